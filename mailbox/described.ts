@@ -1,4 +1,4 @@
-import { OPTIONS, type Options, Packr, RESERVE_START_SPACE } from "./msgpack.ts";
+import { forgetKeys, OPTIONS, type Options, Packr, RESERVE_START_SPACE } from "./msgpack.ts";
 import type { Shape } from "./shapes.ts";
 
 /**
@@ -80,6 +80,11 @@ export class WrittenKinds {
       return undefined;
     if (this.#last?.is(message) !== true) this.#last = this.#kindOf(message);
     return this.#last;
+  }
+
+  /** See {@link forgetKeys}. */
+  forgetKeys(): void {
+    for (const { packr } of this.#kinds) forgetKeys(packr);
   }
 
   #kindOf(message: object): WrittenKind | undefined {

@@ -1,5 +1,5 @@
 /** msgpackr as all of the mesh uses it. */
-import { addExtension, type Options } from "msgpackr";
+import { addExtension, type Options, type Packr } from "msgpackr";
 import {
   ENCLOSED_EXTENSION,
   EnclosedMessage,
@@ -50,3 +50,13 @@ export const OPTIONS: Options = { copyBuffers: true, mapsAsObjects: true };
  * shape.
  */
 export const NO_SHAPES = { useRecords: () => false } as unknown as Options;
+
+/**
+ * Has a packer forget the keys of objects that got no shape. msgpackr looks shapes up in a tree of all keys that it has
+ * ever seen, some 190 bytes each, and prunes that only where it may have shapes of its own. This is how it prunes: the
+ * tree is made again of the shared shapes.
+ */
+export function forgetKeys(packr: Packr): void {
+  const { structures } = packr as unknown as { structures: { transitions: unknown } };
+  structures.transitions = null;
+}

@@ -1,6 +1,7 @@
 import { copyBytes, type WordMemory } from "./copy.ts";
 import { DescribedReader, WrittenKinds } from "./described.ts";
 import {
+  forgetKeys,
   NO_SHAPES,
   OPTIONS,
   type Options,
@@ -15,6 +16,9 @@ const EMPTY_BINARY = [0xc4, 0];
 const BINARY_32 = 0xc6;
 
 const MODE = REUSE_BUFFER_MODE | RESET_BUFFER_MODE;
+
+/** Keys that got no shape are forgotten whenever so many bytes were encoded: ids as keys take some MiB until then. */
+const FORGET_AFTER_BYTES = 256 * 1024;
 
 /**
  * What `pack` gives in REUSE_BUFFER_MODE: the whole target with the place of the result; or, when a new
@@ -38,6 +42,8 @@ export class PayloadCodec {
   readonly #written = new WrittenKinds();
   readonly #described = new DescribedReader();
   #viewing: Packr | undefined;
+  /** Since keys were forgotten last. */
+  #encodedBytes = 0;
   /** The scratch of the last {@link encode}: its bytes, and as words for copying. */
   bytes: Uint8Array = new Uint8Array(0);
   words: Int32Array = new Int32Array(0);
@@ -101,7 +107,16 @@ export class PayloadCodec {
     if (packed.buffer !== this.bytes.buffer || offset !== this.bytes.byteOffset) {
       this.#view(packed.buffer, offset);
     }
-    return (packed.end ?? packed.length) - start;
+    const length = (packed.end ?? packed.length) - start;
+    this.#encodedBytes += length;
+    if (this.#encodedBytes > FORGET_AFTER_BYTES) this.#forgetKeys();
+    return length;
+  }
+
+  #forgetKeys(): void {
+    this.#encodedBytes = 0;
+    forgetKeys(this.#packr);
+    this.#written.forgetKeys();
   }
 
   /** Decodes `length` bytes that begin at `word` of `words`; `bytes` is a view of the same memory. */
