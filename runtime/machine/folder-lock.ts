@@ -1,5 +1,6 @@
 import {
   closeSync,
+  existsSync,
   mkdirSync,
   openSync,
   readFileSync,
@@ -14,6 +15,9 @@ import { MeshError } from "../../actors/errors.ts";
 const held = new Set<string>();
 /** Times to look again at a lock whose holder died just then. */
 const ATTEMPTS = 10;
+/** Who has made a lock has so long to write its name into it, and is looked at so often meanwhile, ms. */
+const NAMELESS_MS = 2_000;
+const LOOK_MS = 5;
 
 /** What a mesh keeps for itself while it runs. */
 export interface FolderLock {
@@ -35,7 +39,8 @@ export function lockFolder(path: string): FolderLock {
         },
       };
     }
-    const holder = readHolder(path);
+    const holder = awaitHolder(path);
+    if (holder === undefined && !existsSync(path)) continue;
     if (holder !== undefined && isAlive(path, holder)) throw inUse(path, holder.pid);
     takeAway(path, holder);
   }
@@ -71,6 +76,16 @@ function tryTake(path: string): boolean {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;
     throw error;
+  }
+}
+
+/** An empty lock is one that is being taken just now, or one that a crash has left so. */
+function awaitHolder(path: string): Holder | undefined {
+  const never = new Int32Array(new SharedArrayBuffer(4));
+  for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
+    const holder = readHolder(path);
+    if (holder?.pid !== 0 || waitedMs >= NAMELESS_MS) return holder;
+    Atomics.wait(never, 0, 0, LOOK_MS);
   }
 }
 
