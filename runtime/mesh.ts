@@ -72,6 +72,7 @@ import { AgentDesks } from "./workers/agent-desks.ts";
 import type { MainModule } from "./workers/behavior-modules.ts";
 import { untilBooted } from "./workers/boot.ts";
 import { runDuty } from "./workers/duty.ts";
+import { ModuleVersions } from "./workers/module-versions.ts";
 import { Reloads } from "./workers/reloads.ts";
 import { ShardPool } from "./workers/shard-pool.ts";
 import { Watchdog } from "./workers/watchdog.ts";
@@ -174,7 +175,7 @@ export class ThreadedMesh implements Mesh {
     this.audits = this.#headquarters.conflicts.audits;
     this.traces = this.nodes?.traces ?? this.#headquarters.traces();
     this.#why = new WhyReader(this.#plan, dispatcher.view, statusReader, interventions);
-    const versions = { sources: [...settings.modules], states: new Map() };
+    const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
     this.#pool = new ShardPool(
       this.#plan,
       this.topology.agents,
@@ -191,7 +192,6 @@ export class ThreadedMesh implements Mesh {
       {
         plan: this.#plan,
         log,
-        dataDir: settings.dataDir,
         workers: this.#pool,
         failures: {
           onIncident: (listener) => this.#headquarters.listeners.on("incident", listener),

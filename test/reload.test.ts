@@ -33,6 +33,13 @@ function counter(version: string, turn = "", restore = "({ total })"): string {
   `;
 }
 
+/** Ends a worker; resolves when its successor serves. */
+async function replace(mesh: Mesh, worker: string): Promise<void> {
+  const back = new Promise((resolve) => mesh.on("workerBack", resolve));
+  await mesh.kill(worker);
+  await back;
+}
+
 describe("a module whose file has changed", () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-reload-"));
   const file = join(folder, "counter.ts");
@@ -194,33 +201,97 @@ describe("a module whose file has changed", () => {
   });
 
   test.each([
-    ["an agent", 'throw new Error("unlucky");'],
-    ["a worker", 'Promise.reject(new Error("unlucky"));'],
+    ["an agent", 'throw new Error("unlucky");', false],
+    ["a worker", 'Promise.reject(new Error("unlucky"));', false],
+    ["an agent, on workers that have begun with it,", 'throw new Error("unlucky");', true],
   ])(
     "is taken back for %s with the states of before when the old one cannot read its snapshots",
-    async (_, fault) => {
+    async (_, fault, areReplaced) => {
       const other = "sector-2/cluster-1/agent-1";
       const before = [await total(ONE), await total(LAST)];
       const restore = 'typeof total === "number" ? { total } : { total: (total as any).sum }';
       const text = counter("v2", `if (message.add === 13) ${fault}`, restore);
       writeFileSync(file, text.replace("=> state.total,", "=> ({ sum: state.total }),"));
       const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
-      for (const agent of [ONE, LAST]) {
+      for (const [i, agent] of [ONE, LAST].entries()) {
         await until("the new version", async () => /^v2/.test(String(await call(mesh, agent, {}))));
+        if (areReplaced) await replace(mesh, `worker-${i + 1}`);
         await call(mesh, agent, { add: 4 });
       }
       mesh.tell(other, { add: 13 });
       assert.equal((await reloading)[0].outcome, "reverted");
       await mesh.kill("worker-2");
-      assert.equal(await call(mesh, ONE, {}), `v1 ${before[0]}`);
+      assert.equal(await call(mesh, ONE, { add: 1 }), `v1 ${before[0] + 1}`);
       assert.equal(await call(mesh, LAST, {}), `v1 ${before[1]}`);
+      await replace(mesh, "worker-1");
+      assert.equal(await call(mesh, ONE, {}), `v1 ${before[0] + 1}`, "and only once");
     },
   );
+
+  test("is taken back behind a turn that is open on a worker that has begun with it", async () => {
+    writeFileSync(file, counter("v2", 'if (message.add === 13) throw new Error("unlucky");'));
+    const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
+    for (const agent of [ONE, LAST])
+      await until("the new version", async () => /^v2/.test(String(await call(mesh, agent, {}))));
+    await replace(mesh, "worker-2");
+    const before = await total(LAST);
+    const open = call(mesh, LAST, { add: 4, waitMs: 500 });
+    mesh.tell(ONE, { add: 13 });
+    assert.equal((await reloading)[0].outcome, "reverted");
+    await open;
+    assert.equal(await call(mesh, LAST, {}), `v1 ${before + 4}`);
+  });
 
   test("must be one of the mesh", async () => {
     const error = await mesh.reload("other.ts").catch((failed: Error) => failed.message);
     assert.match(String(error), /module: expected one of counter\.ts, got "other\.ts"/);
   });
+});
+
+test.each([
+  ["is half written", (file: string) => writeFileSync(file, "export default {")],
+  ["is another version", (file: string) => writeFileSync(file, counter("v2"))],
+  ["is gone", (file: string) => rmSync(file)],
+])("a worker begins with the first version while its file %s", async (_, change) => {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-first-"));
+  const file = join(folder, "counter.ts");
+  writeFileSync(file, counter("v1"));
+  try {
+    await using mesh = await createMesh({ ...SMALL, agent: file });
+    await call(mesh, ONE, { add: 3 });
+    change(file);
+    const lost = new Promise((resolve) => mesh.on("workerLost", resolve));
+    await mesh.kill("worker-1");
+    await lost;
+    assert.equal(await call(mesh, ONE, {}), "v1 3");
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+test("an agent that is still beginning changes over before its first message", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-beginning-"));
+  const [file, gate] = ["gated.mjs", "shut"].map((name) => join(folder, name));
+  const gated = (version: string): string =>
+    `import { existsSync } from "node:fs";
+     import { setTimeout } from "node:timers/promises";
+     export default {
+       async init() { while (existsSync(${JSON.stringify(gate)})) await setTimeout(5); },
+       receive: () => ({ state: 1, value: "${version}" }),
+     };`;
+  writeFileSync(file, gated("v1"));
+  try {
+    await using mesh = await createMesh({ ...SMALL, agent: file });
+    writeFileSync(gate, "");
+    const restarted = mesh.restart(ONE);
+    writeFileSync(file, gated("v2"));
+    await mesh.reload(undefined, { windowMs: 0 });
+    rmSync(gate);
+    await restarted;
+    assert.equal(await call(mesh, ONE, {}), "v2");
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
 });
 
 test("a file that is watched is reloaded when it is written", async () => {

@@ -197,13 +197,9 @@ export class Agents {
     registry.state[agent] = state;
   }
 
-  /**
-   * Changes the agents of a module over to another version; returns how many. `back` to the one of before. Throws, with
-   * nothing changed, when a state cannot be taken over to a new one.
-   */
-  change(module: number, behavior: Behavior, back: boolean): number {
-    const own = this.#agentsOf(module);
-    const changed = back ? this.swap.back(own, behavior) : this.swap.forward(own, behavior);
+  /** Has `swap` change the agents of a module over to another version, which holds unless it throws; says how many. */
+  change(module: number, behavior: Behavior, swap: (agents: Iterable<number>) => number): number {
+    const changed = swap(this.#agentsOf(module));
     this.#behaviors[module] = behavior;
     this.#dispatcher.nudge();
     return changed;
@@ -278,6 +274,7 @@ export class Agents {
         if (!cell.alive) return;
         cell.busy = false;
         cell.state = value;
+        this.swap.late(cell);
         this.#ready(cell);
         this.#dispatcher.nudge();
       },

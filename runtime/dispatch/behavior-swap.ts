@@ -8,15 +8,21 @@ import type { SavedState } from "./requests.ts";
 
 /** An agent as it was before its module changed over. */
 interface Before {
-  readonly cell: AgentCell;
+  /** Its incarnation of then; undefined when that was on a thread that has ended. */
+  readonly cell: AgentCell | undefined;
   readonly behavior: Behavior;
   readonly state: unknown;
   /** What its version made of the state; undefined where it makes none. */
   readonly snapshot: unknown;
-  /** The last of its timers. */
-  readonly timer: number;
   /** A snapshot was in custody. */
   readonly isSaved: boolean;
+}
+
+/** One that has changed over on this thread. */
+interface Turned extends Before {
+  readonly cell: AgentCell;
+  /** The last of its timers. */
+  readonly timer: number;
 }
 
 /**
@@ -26,7 +32,7 @@ interface Before {
 export class BehaviorSwap {
   readonly #dispatcher: Dispatcher;
   /** By agent, since the last change: to go back to. */
-  readonly #before = new Map<number, Before>();
+  readonly #before = new Map<number, Turned>();
   /** Agents that are to be started again, or to go back after their turn. */
   readonly #owed = new Map<number, Before>();
   /** What the newer version writes the older one can read: it has all that this one wrote. */
@@ -64,33 +70,18 @@ export class BehaviorSwap {
     );
   }
 
-  /** Changes `agents` back to `old`: with what they have become, or else with what they were. */
-  back(agents: Iterable<number>, old: Behavior): number {
-    let changed = 0;
-    for (const agent of agents) {
-      const before = this.#before.get(agent);
-      const cell = this.#dispatcher.agents.cellOf(agent);
-      if (cell?.extras !== undefined) delete cell.extras.nextBehavior;
-      if (before === undefined) {
-        // Of a worker that began with the newer version.
-        if (cell?.alive && !cell.busy && cell.behavior !== old) this.#return(cell, old, undefined);
-        continue;
-      }
-      changed++;
-      if (cell === undefined || !cell.alive) this.#owe(agent, before);
-      else if (cell !== before.cell) {
-        this.#set(cell, old, kept(before, cell));
-        this.#save(cell, before);
-      } else if (cell.behavior !== before.behavior) {
-        if (!cell.busy) this.#return(cell, old, before);
-        else {
-          cell.more.nextBehavior = old;
-          this.#owed.set(agent, before);
-        }
-      }
-    }
+  /**
+   * Changes `agents` back to `old`: with what they have become, or else with what they were. A thread that began with
+   * the newer version knows that only by its predecessor's {@link unreadable}.
+   */
+  back(agents: Iterable<number>, old: Behavior, unreadable: readonly SavedState[]): number {
+    const befores = new Map<number, Before>(this.#before);
     this.#before.clear();
-    return changed;
+    const inherited = { cell: undefined, behavior: old, state: undefined, isSaved: true };
+    for (const [agent, snapshot] of unreadable)
+      if (!befores.has(agent)) befores.set(agent, { ...inherited, snapshot });
+    for (const agent of agents) this.#turnBack(agent, old, befores.get(agent));
+    return befores.size;
   }
 
   /** The new version stays. */
@@ -112,7 +103,7 @@ export class BehaviorSwap {
     return cell.state;
   }
 
-  /** The turn of an agent has ended that was to change over after it. */
+  /** The turn of an agent has ended, or its `init`, that was to change over after it. */
   late(cell: AgentCell): void {
     const next = cell.extras?.nextBehavior;
     if (next === undefined || cell.extras === undefined) return;
@@ -154,6 +145,29 @@ export class BehaviorSwap {
       this.#isReadable &&= holds(structuredClone(next.snapshot(cell.state)), snapshot);
   }
 
+  #turnBack(agent: number, old: Behavior, before: Before | undefined): void {
+    const cell = this.#dispatcher.agents.cellOf(agent);
+    if (cell?.extras !== undefined) delete cell.extras.nextBehavior;
+    if (cell === undefined || !cell.alive) {
+      if (before !== undefined) this.#owe(agent, before);
+      return;
+    }
+    if (cell.behavior === (before?.behavior ?? old)) return;
+    if (!cell.busy) {
+      this.#return(cell, old, before);
+      return;
+    }
+    cell.more.nextBehavior = old;
+    if (before === undefined) return;
+    if (this.#isSpoilt(cell, before)) this.#owe(agent, before);
+    else this.#owed.set(agent, before);
+  }
+
+  /** Whether what the agent has become is of no use: it has begun anew since, or the older version cannot read it. */
+  #isSpoilt(cell: AgentCell, before: Before): boolean {
+    return cell !== before.cell || !this.#isReadable;
+  }
+
   /** The agent is to begin with what it was; so it is in custody, too, should the thread die before. */
   #owe(agent: number, before: Before): void {
     this.#owed.set(agent, before);
@@ -168,7 +182,7 @@ export class BehaviorSwap {
     const timer = cell.extras?.timers?.last ?? 0;
     let state: unknown;
     try {
-      const isLost = before !== undefined && !this.#isReadable;
+      const isLost = before !== undefined && this.#isSpoilt(cell, before);
       state = isLost ? kept(before, cell) : converted(cell, old);
     } catch {
       cell.extras?.timers?.endAfter(timer);

@@ -15,12 +15,16 @@ export class Checkpoints {
   readonly #dispatcher: Dispatcher;
   /** Where an agent's newest snapshot is, by row; 0 without one. */
   readonly #slots: Int32Array;
-  /** What they take of custody. */
-  words = 0;
+  #words = 0;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
     this.#slots = new Int32Array(dispatcher.view.topology.rows);
+  }
+
+  /** What they take of custody. */
+  get words(): number {
+    return this.#words;
   }
 
   /** Takes over what a predecessor left. */
@@ -115,13 +119,13 @@ export class Checkpoints {
   leave(agent: number): void {
     if (!this.has(agent)) return;
     const slot = this.#slots[agent];
-    this.words -= this.#dispatcher.view.custody.wordsOf(slot);
+    this.#words -= this.#dispatcher.view.custody.wordsOf(slot);
     this.#dispatcher.giveBack(slot);
     this.#slots[agent] = 0;
   }
 
   #put(agent: number, slot: number): void {
     this.#slots[agent] = slot;
-    this.words += this.#dispatcher.view.custody.wordsOf(slot);
+    this.#words += this.#dispatcher.view.custody.wordsOf(slot);
   }
 }

@@ -133,9 +133,9 @@ function kindUrl(kind: string): string {
   return new URL(module, import.meta.url).href;
 }
 
-/** Whether a module is that of a kind, and not the user's. */
-export function isReadyMade(url: string): boolean {
-  return [...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
+/** Whether a module is a file of the user's, and not that of a kind. */
+export function isUsersFile(url: string): boolean {
+  return url.startsWith("file:") && ![...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
 }
 
 function moduleUrl(agent: string | URL): string {

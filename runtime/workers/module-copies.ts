@@ -1,5 +1,5 @@
-import { readFileSync, realpathSync, rmSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -41,6 +41,16 @@ export class ModuleCopies {
     return text === undefined ? url : this.#write(url, text);
   }
 
+  /** Whether the file is known to say something else than when the mesh was made, or nothing any more. */
+  hasChanged(url: string): boolean {
+    const text = this.#first.get(url);
+    try {
+      return text !== undefined && text !== readFileSync(fileURLToPath(url), "utf8");
+    } catch {
+      return true;
+    }
+  }
+
   /** The version is needed no more; a module's own file is left alone. */
   async drop(url: string): Promise<void> {
     const folder = this.#folders.get(url);
@@ -53,7 +63,7 @@ export class ModuleCopies {
   }
 
   async #write(url: string, text: string): Promise<string> {
-    this.#home ??= await mkdtemp(join(tmpdir(), "mesh-reloaded-"));
+    this.#home ??= mkdtempSync(join(tmpdir(), "mesh-reloaded-"));
     const folder = join(this.#home, String(++this.#count));
     const file = fileURLToPath(url);
     // What it imports lies where its folder really is. A link to the file itself may lead elsewhere by now, and what it

@@ -6,16 +6,11 @@ import type { Log } from "../../actors/ports.ts";
 import { createTopology, type Topology } from "../../coordination/topology.ts";
 import type { ReloadOptions, ReloadResult } from "../api/reload-api.ts";
 import type { SavedState } from "../dispatch/requests.ts";
-import { isReadyMade } from "../plan/agent-modules.ts";
+import { isUsersFile } from "../plan/agent-modules.ts";
 import type { MeshPlan } from "../plan/memory.ts";
-import { ModuleCopies } from "./module-copies.ts";
+import type { ModuleVersions } from "./module-versions.ts";
 import { ModuleWatch } from "./module-watch.ts";
-import {
-  orderVersion,
-  type VersionOrder,
-  type VersionReply,
-  type Versions,
-} from "./version-line.ts";
+import { orderVersion, type VersionOrder, type VersionReply } from "./version-line.ts";
 import { tryVersion } from "./version-trial.ts";
 import { type Failures, VersionWatch } from "./version-watch.ts";
 
@@ -30,8 +25,6 @@ const MAX_WINDOW_MS = 3_600_000;
 export interface ReloadPorts {
   readonly plan: MeshPlan;
   readonly log: Log;
-  /** Where copies of modules can lie. */
-  readonly dataDir: string | undefined;
   readonly workers: {
     /** Lines to those that run now, by thread. */
     readonly lines: ReadonlyMap<number, MessagePort>;
@@ -52,20 +45,17 @@ export type Agree = (why: string | undefined) => Promise<string | undefined>;
  * or none does, and for a while a failure of its agents or their workers takes it back.
  */
 export class Reloads {
-  readonly #versions: Versions;
+  readonly #versions: ModuleVersions;
   readonly #ports: ReloadPorts;
   readonly #topology: Topology;
-  readonly #copies: ModuleCopies;
   #watch: ModuleWatch | undefined;
   /** One at a time. */
   #last: Promise<unknown> = Promise.resolve();
 
-  /** `versions` are at first the modules themselves. */
-  constructor(ports: ReloadPorts, versions: Versions) {
+  constructor(ports: ReloadPorts, versions: ModuleVersions) {
     this.#ports = ports;
     this.#topology = createTopology(ports.plan.topology);
     this.#versions = versions;
-    this.#copies = new ModuleCopies(ports.plan.modules.filter(isFile), ports.dataDir);
   }
 
   /** Reloads the modules that `name` fits, as {@link placesOf} has it. */
@@ -101,7 +91,6 @@ export class Reloads {
 
   close(): void {
     this.#watch?.close();
-    this.#copies.close();
   }
 
   /** Paths of the modules that `name` fits. */
@@ -112,7 +101,7 @@ export class Reloads {
   /** Places of the modules with this URL, path or file name, or of all that are files; InvalidOptionError when none. */
   placesOf(name: string | undefined): readonly number[] {
     const { modules } = this.#ports.plan;
-    const files = modules.map((url) => (isFile(url) ? fileURLToPath(url) : undefined));
+    const files = modules.map((url) => (isUsersFile(url) ? fileURLToPath(url) : undefined));
     const places = modules.flatMap((url, place) => {
       const file = files[place];
       if (file === undefined) return [];
@@ -126,7 +115,7 @@ export class Reloads {
       name,
       known.length > 0
         ? `one of ${known.join(", ")}`
-        : "agents of a module file: this mesh has none",
+        : "agents of a module file, not isolated ones: this mesh has none",
     );
   }
 
@@ -147,22 +136,22 @@ export class Reloads {
     agree: Agree,
   ): Promise<Omit<ReloadResult, "module">> {
     const module = this.#ports.plan.modules[place];
-    const before = this.#versions.sources[place];
+    const { copies } = this.#versions;
+    let old: string;
     let next: string;
     try {
-      next = await this.#copies.now(module);
+      old = await this.#versions.pin(place);
+      next = await copies.now(module);
     } catch (error) {
       return { outcome: "refused", agents: 0, why: (error as Error).message };
     }
     const refused = await this.#look(place, next);
     if (refused !== undefined) {
-      await this.#copies.drop(next);
+      await copies.drop(next);
       return { outcome: "refused", agents: 0, why: refused.replaceAll(next, module) };
     }
-    // The module's file says something else by now.
-    const old = before === module ? await this.#copies.first(module) : before;
     const { agents, why } = await this.#change(place, next, old, windowMs, agree);
-    await this.#copies.drop(why === undefined ? old : next);
+    await copies.drop(why === undefined ? old : next);
     return why === undefined
       ? { outcome: "reloaded", agents }
       : { outcome: "reverted", agents, why };
@@ -180,20 +169,27 @@ export class Reloads {
     const { sources, states } = this.#versions;
     const unreadable = new Map<number, readonly SavedState[]>();
     const goBack = (): void => {
+      // Once: a successor may have gone on from those states since.
+      if (sources[place] === old) return;
       sources[place] = old;
       for (const [thread, of] of unreadable) states.set(thread, of);
     };
     const watch = new VersionWatch(place, plan, this.#topology, failures, goBack);
     // Before the order: a worker that begins meanwhile begins with it.
     sources[place] = next;
-    const order = { module: place, url: next, back: false, settle: false };
+    const forward = (): VersionOrder => ({ step: "forward", module: place, url: next });
+    const back = (thread: number): VersionOrder => {
+      return { step: "back", module: place, url: old, unreadable: unreadable.get(thread) ?? [] };
+    };
     let agents = 0;
     let refusal: string | undefined;
-    await this.#order(order, (thread, reply) => {
+    await this.#order(forward, (thread, reply) => {
       if ("why" in reply) refusal ??= reply.why;
       else {
         agents += reply.agents;
         unreadable.set(thread, reply.unreadable);
+        // Another one has failed before this one had answered.
+        if (sources[place] === old) states.set(thread, reply.unreadable);
         watch.changed(thread);
       }
     });
@@ -201,15 +197,15 @@ export class Reloads {
     watch.close();
     const why = await agree(own);
     if (why === undefined) {
-      await this.#order({ ...order, settle: true });
+      await this.#order(() => ({ step: "settle" }));
       return { agents, why };
     }
     goBack();
-    await this.#order({ ...order, url: old, back: true }, (thread, reply) => {
-      // From now on what it leaves counts.
-      states.delete(thread);
+    await this.#order(back, (thread, reply) => {
       // Its successor begins with the old version.
       if ("why" in reply) workers.kill(thread, `it did not change back: ${reply.why}`);
+      // From now on what it leaves counts.
+      else states.delete(thread);
     });
     return { agents, why };
   }
@@ -228,20 +224,15 @@ export class Reloads {
 
   /** Gives an order to all workers; `hear` has the answers of those that live to give one. */
   async #order(
-    order: VersionOrder,
+    orderOf: (thread: number) => VersionOrder,
     hear: (thread: number, reply: VersionReply) => void = () => {},
   ): Promise<void> {
     const lines = [...this.#ports.workers.lines];
     await Promise.all(
       lines.map(async ([thread, line]) => {
-        const reply = await orderVersion(line, order, ORDER_MS);
+        const reply = await orderVersion(line, orderOf(thread), ORDER_MS);
         if (reply !== undefined) hear(thread, reply);
       }),
     );
   }
-}
-
-/** Whether a module is a file of the user's. */
-function isFile(url: string): boolean {
-  return url.startsWith("file:") && !isReadyMade(url);
 }

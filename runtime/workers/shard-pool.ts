@@ -22,8 +22,8 @@ import { sourceLoader } from "../machine/source-loader.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 import type { Session } from "../trust/trust-plan.ts";
 import { serveDesks } from "./desk-line.ts";
+import type { ModuleVersions } from "./module-versions.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
-import type { Versions } from "./version-line.ts";
 
 /**
  * The nursery of a worker's heap, three semi-spaces, MiB; it grows to that only where so much lives at once. Each small
@@ -92,7 +92,7 @@ export class ShardPool {
   /** Main's side of the agents, by module. */
   readonly #desks: Promise<readonly AgentDesk[]>;
   /** As reloads have them: what a worker begins with. */
-  readonly #versions: Versions;
+  readonly #versions: ModuleVersions;
   /** Its threads rehearse. */
   readonly #practises: boolean;
   readonly #shards: Shard[] = [];
@@ -112,7 +112,7 @@ export class ShardPool {
     log: Log,
     listener: PoolListener,
     desks: Promise<readonly AgentDesk[]>,
-    versions: Versions,
+    versions: ModuleVersions,
     openSession?: SessionOpener,
     call?: OwnDesk,
   ) {
@@ -167,13 +167,16 @@ export class ShardPool {
   /** Makes a thread for the next worker that is lost. */
   #keepSpare(afterMs: number): void {
     clearTimeout(this.#spare);
-    const make = (): void => {
+    const make = async (): Promise<void> => {
+      await this.#versions.pinChanged();
       const [plan, sources, practises] = [this.#plan, [...this.#versions.sources], this.#practises];
       const task: SpareTask = { spare: true, plan, sources, practises };
       // A pool that ends meanwhile, or whose thread dies, has none, and needs none until the next is lost.
-      if (!this.#stopping) this.#loading = this.#pool.run(task).catch(() => {});
+      if (!this.#stopping) await this.#pool.run(task).catch(() => {});
     };
-    this.#spare = setTimeout(make, afterMs);
+    this.#spare = setTimeout(() => {
+      if (!this.#stopping) this.#loading = make();
+    }, afterMs);
     this.#spare.unref();
   }
 
@@ -236,7 +239,7 @@ export class ShardPool {
     shard.restarts++;
     shard.abort = new AbortController();
     Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
-    shard.running = this.#host(shard);
+    shard.running = this.#versions.pinChanged().then(() => this.#host(shard));
     return true;
   }
 
@@ -258,6 +261,7 @@ export class ShardPool {
     // Node 20 may abort the whole process when a thread is ended that still loads its modules.
     await this.#loading;
     await this.#pool.destroy();
+    this.#versions.copies.close();
   }
 
   /** Runs a shard and its successors until it ends in good order or is given up. */
@@ -267,6 +271,7 @@ export class ShardPool {
       const end = await this.#runOnce(shard, lostMs);
       if (end === undefined || this.#stopping) break;
       Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
+      await this.#versions.pinChanged();
       const neverReady = Atomics.load(shard.control, CONTROL_CYCLES) === 0 || shard.failures > 0;
       // An error of main's own class is one that the shard has reported: its modules cannot be loaded.
       if (end instanceof MeshError || (neverReady && shard.failures >= MAX_BOOT_FAILURES)) {
@@ -323,7 +328,12 @@ export class ShardPool {
       return unloadable && new MeshError(unloadable.code, unloadable.sentence);
     } catch (error) {
       if (Atomics.load(shard.control, CONTROL_STATE) === ThreadState.STARTING) shard.failures++;
-      else shard.failures = 0;
+      else {
+        shard.failures = 0;
+        // It had gone on from them: what it has left is newer.
+        const { states } = this.#versions;
+        if (states.get(shard.thread) === task.states) states.delete(shard.thread);
+      }
       const { signal } = shard.abort;
       return signal.aborted ? (signal.reason as Error) : (error as Error);
     } finally {

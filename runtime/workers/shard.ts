@@ -181,20 +181,26 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
 /** Carries out what main orders: on this thread between two cycles, which the event loop is given. */
 async function changeVersion(
   { agents, belongings, plan }: Dispatcher,
-  { module, url, back, settle }: VersionOrder,
+  order: VersionOrder,
   sources: string[],
   hostOf: (place: number) => AgentHost,
 ): Promise<Changed> {
-  if (settle) {
+  // A successor may have begun with the version of before already, and with the states of then.
+  if (order.step === "settle" || (order.step === "back" && sources[order.module] === order.url)) {
     agents.swap.settle();
     return { agents: 0, unreadable: [] };
   }
+  const { module, url } = order;
   const behavior = await loadBehavior(url, plan.moduleOptions[module], hostOf(module));
   const versions = sources.map((source, place) => (place === module ? url : source));
   const { origins, behaviors } = await loadBreeds(versions);
   // Nothing is waited for from here on: main has the answer before the new version can end this thread.
-  const changed = agents.change(module, behavior, back);
-  const unreadable = back ? [] : agents.swap.unreadable;
+  const changed = agents.change(module, behavior, (own) =>
+    order.step === "back"
+      ? agents.swap.back(own, behavior, order.unreadable)
+      : agents.swap.forward(own, behavior),
+  );
+  const { unreadable } = agents.swap;
   sources[module] = url;
   // Children that live are of the version that spawned them.
   const known = belongings.breeds.origins;

@@ -6,24 +6,19 @@
 import type { MessagePort } from "node:worker_threads";
 import type { SavedState } from "../dispatch/requests.ts";
 
-/** What workers begin with. */
-export interface Versions {
-  /** By module: the URL of the version that holds. */
-  readonly sources: string[];
-  /** By thread: states of agents that count more than what its predecessor has left. */
-  readonly states: Map<number, readonly SavedState[]>;
-}
-
-/** What is ordered. */
-export interface VersionOrder {
-  /** Place of the module among the mesh's. */
-  readonly module: number;
-  readonly url: string;
-  /** To the version of before, whatever that costs; else all or nothing. */
-  readonly back: boolean;
+/** What is ordered; `module` is the place of one among the mesh's. */
+export type VersionOrder =
+  /** All of its agents change over, or none. */
+  | { readonly step: "forward"; readonly module: number; readonly url: string }
+  /** To the version of before, whatever that costs; `unreadable` is what this thread had said of the way forward. */
+  | {
+      readonly step: "back";
+      readonly module: number;
+      readonly url: string;
+      readonly unreadable: readonly SavedState[];
+    }
   /** The version that runs stays: nothing is kept any more to go back to. */
-  readonly settle: boolean;
-}
+  | { readonly step: "settle" };
 
 /** What has changed over. */
 export interface Changed {
