@@ -6,13 +6,14 @@ import type { Answer, MeshStatus } from "../index.ts";
 import { pause, until } from "./mesh.ts";
 import { NodeProcess } from "./mesh-node.ts";
 
+/** Sectors of the mesh of `node-process.mjs`, and the mesh of the specification. */
 const SECTORS = 4;
-/** Agents that messages go to: one of each cluster. */
-export const TARGETS: readonly string[] = Array.from(
-  { length: SECTORS * 2 },
-  (_, i) => `sector-${(i >> 1) + 1}/cluster-${(i % 2) + 1}/agent-1`,
-);
+const FULL_SIZE = { topology: { sectors: 100 }, heartbeatMs: 5_000 };
+/** Agents that messages go to. */
+const TARGETS = 8;
 const ANSWER_MS = 2_000;
+/** For an agent that is on its way to another node, ms. */
+const PATIENCE_MS = 15_000;
 /** Between two askings of an agent that may not be there yet, ms. */
 const AGAIN_MS = 50;
 
@@ -40,12 +41,18 @@ interface FleetOptions {
   readonly leaseMs: number;
   /** Between a message that was accepted and the next of its stream, ms. Default 0. */
   readonly restMs?: number;
+  /** 30,000 agents, not 40. */
+  readonly isFullSize?: boolean;
 }
 
-/** Nodes of one mesh, of which each tells all {@link TARGETS} one durable message after the other. */
+/** Nodes of one mesh, of which each tells all `targets` one durable message after the other. */
 export class LoadedFleet {
   readonly #options: FleetOptions;
   readonly nodes: Map<string, NodeProcess> = new Map();
+  /** Agents that messages go to, spread evenly over the sectors. */
+  readonly targets: readonly string[];
+  /** With them, an agent of every other sector. */
+  readonly witnesses: readonly string[];
   /** By stream, the numbers that were promised. */
   readonly #promised = new Map<string, number[]>();
   readonly #faults: string[] = [];
@@ -53,6 +60,14 @@ export class LoadedFleet {
 
   constructor(options: FleetOptions) {
     this.#options = options;
+    const sectors = options.isFullSize ? FULL_SIZE.topology.sectors : SECTORS;
+    const first = (sector: number, cluster: number): string =>
+      `sector-${sector + 1}/cluster-${cluster + 1}/agent-1`;
+    this.targets = Array.from({ length: TARGETS }, (_, i) =>
+      first(Math.floor((i * sectors) / TARGETS), i % 2),
+    );
+    const ofEach = Array.from({ length: sectors }, (_, sector) => first(sector, 0));
+    this.witnesses = [...new Set([...this.targets, ...ofEach])];
   }
 
   async start(name: string): Promise<void> {
@@ -61,6 +76,7 @@ export class LoadedFleet {
       agent: new URL("./node-books-agent.mjs", import.meta.url).href,
       dataDir: join(folder, name),
       nodes: { join: servers, name, expected, leaseMs },
+      ...(this.#options.isFullSize && FULL_SIZE),
     });
     this.nodes.set(name, node);
     await node.ready;
@@ -73,7 +89,7 @@ export class LoadedFleet {
       this.#promised.set(stream, promised);
       promised.push(id);
     };
-    await node.do("load", `${name}${++this.#lives}`, TARGETS, restMs);
+    await node.do("load", `${name}${++this.#lives}`, this.targets, restMs);
   }
 
   async stop(name: string): Promise<void> {
@@ -101,29 +117,27 @@ export class LoadedFleet {
     });
   }
 
-  /** Names of the nodes that have the {@link TARGETS}. */
-  hosts(): Promise<string[]> {
-    return Promise.all(TARGETS.map((address) => this.any.do<string>("hostOf", address)));
+  /** Names of the nodes that have these agents. */
+  hosts(agents: readonly string[]): Promise<string[]> {
+    return Promise.all(agents.map((address) => this.any.do<string>("hostOf", address)));
   }
 
   /** What an agent has in its books, as a node sees it; undefined when it does not answer. */
-  async answers(address: string, node: NodeProcess = this.any): Promise<Books | undefined> {
-    const options = { timeoutMs: ANSWER_MS };
+  async answers(
+    address: string,
+    node: NodeProcess = this.any,
+    timeoutMs: number = ANSWER_MS,
+  ): Promise<Books | undefined> {
+    const options = { timeoutMs };
     const answer = await node.do<Answer<Books>>("ask", address, {}, options).catch(() => undefined);
     return answer?.state === 1 ? answer.value : undefined;
   }
 
-  /** Resolves when an agent has answered: asked again and again, for one who is asked may die with the question. */
-  async answered(address: string): Promise<void> {
-    let hasAnswered = false;
-    const ask = async (): Promise<void> => {
-      if ((await this.answers(address)) !== undefined) hasAnswered = true;
-    };
-    await until(`${address} answers`, async () => {
-      void ask();
-      await pause(AGAIN_MS);
-      return hasAnswered;
-    });
+  /** Resolves when these agents have answered a question of now, which waits behind all that they were told. */
+  async answered(agents: readonly string[]): Promise<void> {
+    const answers = async (address: string): Promise<unknown> =>
+      (await this.answers(address, this.any, PATIENCE_MS)) ?? pause(AGAIN_MS);
+    await Promise.all(agents.map((address) => until(`${address} answers`, () => answers(address))));
   }
 
   async end(): Promise<void> {
@@ -149,7 +163,7 @@ export class LoadedFleet {
   async #audit(): Promise<{ lost: string[]; twice: string[] }> {
     const lost: string[] = [];
     const twice: string[] = [];
-    for (const [i, address] of TARGETS.entries()) {
+    for (const [i, address] of this.targets.entries()) {
       const books = (await until(`${address} answers`, () => this.answers(address))) as Books;
       twice.push(...books.twice);
       for (const [stream, promised] of this.#promised) {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NatsServer } from "../bench/nats-server.ts";
-import { type Kept, LoadedFleet, TARGETS } from "./loaded-fleet.ts";
+import { type Kept, LoadedFleet } from "./loaded-fleet.ts";
 import { pause } from "./mesh.ts";
 
 export interface NodeKills extends Kept {
@@ -13,6 +13,8 @@ export interface NodeKills extends Kept {
   readonly disks: number;
   /** From a kill until agents of all sectors of that node answered elsewhere, ms. */
   readonly awayMs: readonly number[];
+  /** And until they had worked off what was told to them by then, ms. */
+  readonly behindMs: readonly number[];
 }
 
 interface Options {
@@ -24,16 +26,19 @@ interface Options {
   readonly ending?: "lost" | "missed" | "stopped";
   readonly nodes: number;
   readonly leaseMs: number;
+  /** 30,000 agents, not 40. */
+  readonly isFullSize?: boolean;
   readonly random: () => number;
   readonly tell?: (line: string) => void;
 }
 
 export async function killNodes(options: Options): Promise<NodeKills> {
-  const { kills, nodes, leaseMs, random, tell, ending = "lost" } = options;
+  const { kills, nodes, leaseMs, random, tell, ending = "lost", isFullSize = false } = options;
   const folder = mkdtempSync(join(tmpdir(), "mesh-node-kills-"));
   const server = await NatsServer.start();
-  const fleet = new LoadedFleet({ join: server.url, folder, nodes, leaseMs });
+  const fleet = new LoadedFleet({ join: server.url, folder, nodes, leaseMs, isFullSize });
   const awayMs: number[] = [];
+  const behindMs: number[] = [];
   let disks = 0;
   try {
     const names = Array.from({ length: nodes }, (_, i) => `n${i}`);
@@ -41,19 +46,21 @@ export async function killNodes(options: Options): Promise<NodeKills> {
     for (let kill = 0; kill < kills; kill++) {
       await fleet.whole();
       await pause(500 + random() * 500);
-      const hosts = await fleet.hosts();
+      const hosts = await fleet.hosts(fleet.witnesses);
       const name = hosts[Math.floor(random() * hosts.length)];
-      const away = TARGETS.filter((_, i) => hosts[i] === name);
+      const away = fleet.witnesses.filter((_, i) => hosts[i] === name);
       const withDisk = ending === "lost" && random() < 0.5;
       if (withDisk) disks++;
       const killedMs = performance.now();
       await (ending === "stopped" ? fleet.stop(name) : fleet.kill(name, withDisk));
-      if (ending !== "missed") await Promise.all(away.map((address) => fleet.answered(address)));
+      if (ending !== "missed") await fleet.answered(away);
       awayMs.push(performance.now() - killedMs);
+      if (ending === "lost") await fleet.answered(away);
+      behindMs.push(performance.now() - killedMs);
       tell?.(`${name}${withDisk ? " and its disk" : ""}: ${Math.round(awayMs[kill])} ms`);
       await fleet.start(name);
     }
-    return { kills, disks, awayMs, ...(await fleet.account()) };
+    return { kills, disks, awayMs, behindMs, ...(await fleet.account()) };
   } finally {
     await fleet.end();
     await server.stop();

@@ -194,22 +194,31 @@ const nodeKills: Proof = {
   run: async ({ full, seed, tell }) => {
     const [kills, nodes] = full ? [50, 3] : [2, 2];
     const options = { kills, nodes, leaseMs: DEFAULT_LEASE_MS, random: randomOf(seed), tell };
-    const { disks, promised, lost, twice, awayMs, faults } = await killNodes(options);
-    const [middle, longest] = [awayMs.length >>> 1, awayMs.length - 1]
-      .map((at) => [...awayMs].sort((a, b) => a - b)[at])
-      .map((ms) => (ms / 1000).toFixed(1));
-    return [
-      {
-        fault: `kill -9 of one of ${nodes} nodes under durable load, ${disks} times with its disk`,
+    const rows = [];
+    for (const isFullSize of [false, true]) {
+      const counted = await killNodes({ ...options, isFullSize });
+      const { disks, promised, lost, twice, awayMs, behindMs, faults } = counted;
+      const mesh = `${nodes} nodes of ${isFullSize ? "30,000" : "40"} agents`;
+      rows.push({
+        fault: `kill -9 of one of ${mesh} under durable load, ${disks} times with its disk`,
         count: `${count(kills, "kills")}, ${count(promised, "messages promised")}`,
-        outcome:
-          `${lost} lost, ${twice} twice; its sectors answer elsewhere after ${middle} s, ` +
-          `${longest} s at most${faults.length > 0 ? `; ${faults.slice(0, 3).join("; ")}` : ""}`,
+        outcome: [
+          `${lost} lost, ${twice} twice`,
+          `all its sectors answer elsewhere after ${middleAndLongest(awayMs)}`,
+          `what was told to them meanwhile is worked off after ${middleAndLongest(behindMs)}`,
+          ...faults.slice(0, 3),
+        ].join("; "),
         holds: faults.length === 0 && promised > 0 && Math.max(...awayMs) <= AWAY_MS,
-      },
-    ];
+      });
+    }
+    return rows;
   },
 };
+
+function middleAndLongest(timesMs: readonly number[]): string {
+  const seconds = [...timesMs].sort((a, b) => a - b).map((ms) => (ms / 1000).toFixed(1));
+  return `${seconds[seconds.length >>> 1]} s, ${seconds.at(-1)} s at most`;
+}
 
 /** From when an agent is revoked at one node until no other hears it, at most, ms. */
 const REVOKED_MS = 1_000;

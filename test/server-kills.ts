@@ -7,7 +7,7 @@ import { connect } from "@nats-io/transport-node";
 import { NatsServer } from "../bench/nats-server.ts";
 import type { MeshStatus } from "../index.ts";
 import { DEFAULT_LEASE_MS } from "../remote/lease-records.ts";
-import { type Kept, LoadedFleet, TARGETS } from "./loaded-fleet.ts";
+import { type Kept, LoadedFleet } from "./loaded-fleet.ts";
 import { pause, until } from "./mesh.ts";
 import { sectorsOf } from "./mesh-node.ts";
 
@@ -41,13 +41,13 @@ async function askAtHome(
   fleet: LoadedFleet,
   forMs: number,
 ): Promise<{ answered: number; silent: string[] }> {
-  const hosts = await fleet.hosts();
+  const hosts = await fleet.hosts(fleet.targets);
   const silent: string[] = [];
   let answered = 0;
   const endMs = performance.now() + forMs;
-  for (let i = 0; performance.now() < endMs; i = (i + 1) % TARGETS.length) {
+  for (let i = 0; performance.now() < endMs; i = (i + 1) % fleet.targets.length) {
     const node = fleet.nodes.get(hosts[i]);
-    if ((await fleet.answers(TARGETS[i], node)) === undefined) silent.push(TARGETS[i]);
+    if ((await fleet.answers(fleet.targets[i], node)) === undefined) silent.push(fleet.targets[i]);
     else answered++;
     await pause(ASK_MS);
   }
@@ -79,7 +79,7 @@ export async function killServers(which: "one" | "all", outageMs: number): Promi
     await Promise.all(killed.map((server) => server.kill(true)));
     const { answered, silent } = await askAtHome(fleet, outageMs);
     // Two of three are a cluster: one node hears agents of the other before the third is back.
-    if (which === "one") await Promise.all(TARGETS.map((address) => fleet.answered(address)));
+    if (which === "one") await fleet.answered(fleet.targets);
     const startedMs = performance.now();
     await Promise.all(killed.map((server) => server.start()));
     await until("each has its sectors again", () => isSettled(fleet), 60_000);
