@@ -261,6 +261,12 @@ describe("start", () => {
   });
 });
 
+test("two commands at once, where a mesh has run, both say that none does", async () => {
+  assert.equal(await someone().run("start", ...SMALL, "--no-repl", "--run", "status"), 0);
+  const both = [someone(), someone()].map((person) => person.run("restart", AGENT));
+  assert.deepEqual(await Promise.all(both), [69, 69]);
+});
+
 describe("commands on a running mesh", () => {
   const cases: [string[], number, RegExp][] = [
     [["status"], 0, /│ Agents: 24 \/ 24 active \(100\.0%\) +│/],

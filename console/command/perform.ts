@@ -1,5 +1,7 @@
 /** Running one command for a person: by hand on the command line, or line by line in a REPL. */
 
+import { setTimeout } from "node:timers/promises";
+import type { MeshError } from "../../actors/errors.ts";
 import { hasAudit } from "../operator/audit-file.ts";
 import { Gate } from "../operator/gate.ts";
 import { ownerOf } from "../operator/role.ts";
@@ -20,6 +22,10 @@ import { dataFolder } from "./config.ts";
 import { type Face, paintOf, print, printJson, say } from "./face.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
 import type { MeshLine } from "./line.ts";
+
+/** Where no mesh runs a command waits so long for another one to end, and looks so often, ms. */
+const TURN_MS = 10_000;
+const LOOK_MS = 50;
 
 /**
  * How data is printed: as a page for people, or as JSON: as it is, as `{"command":…,"data":…}`, or with the
@@ -115,12 +121,24 @@ async function writtenDown(
 ): Promise<unknown> {
   if (!command.changesWith(args) || !hasAudit(dataDir)) return act();
   const gate = new Gate({ dataDir, env });
-  gate.openLog();
+  await openInTurn(gate);
   try {
     const deed = { command: command.name, args, need: command.needOf(args), changes: true };
     return await gate.run(ownerOf("offline"), deed, act, (data) => command.failed(data));
   } finally {
     gate.closeLog();
+  }
+}
+
+/** Another command may be writing that log just now. */
+async function openInTurn(gate: Gate): Promise<void> {
+  for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
+    try {
+      return gate.openLog();
+    } catch (error) {
+      if ((error as MeshError).code !== "MESH_DATA_IN_USE" || waitedMs >= TURN_MS) throw error;
+      await setTimeout(LOOK_MS);
+    }
   }
 }
 
