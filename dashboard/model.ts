@@ -21,6 +21,8 @@ export interface Status {
   readonly state: string;
   /** What stands still: `all`, or addresses. */
   readonly frozen?: readonly { readonly scope: string; readonly agents: number }[];
+  /** By level; absent while all are closed. */
+  readonly openCircuits?: Readonly<Record<string, number>>;
   /** Absent while there was none. */
   readonly threats?: {
     readonly open: number;

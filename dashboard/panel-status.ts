@@ -31,6 +31,9 @@ export function showStatus(status: Status): void {
     ...(status.frozen ?? []).map(({ scope, agents: standing }) =>
       fact("FROZEN", `${scope}, ${count(standing)} agents`, "poor"),
     ),
+    ...Object.entries(status.openCircuits ?? {})
+      .filter(([, open]) => open > 0)
+      .map(([level, open]) => fact("Circuits not closed", `${count(open)} ${level}`, "bad")),
     ...nodeFacts(status),
     ...threatFacts(status),
     fact("In flight", count(status.messages.inFlight)),

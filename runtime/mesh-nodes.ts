@@ -218,6 +218,11 @@ export class MeshNodes implements Nodes, OtherNodes {
     await this.#node?.join(signal);
   }
 
+  /** A node that has just begun to run: resolves when it stands still, if its mesh does. */
+  standAsOrdered(): Promise<void> {
+    return this.#freezer.obeyed(this.joined.orders);
+  }
+
   /** Whom the key store of this node has revoked, or renewed, no other node believes, or all do again. */
   #tellRevoked(): void {
     const { trust, log } = this.#ports;

@@ -54,8 +54,9 @@ import type { Traces } from "./api/trace-api.ts";
 import type { Trust } from "./api/trust-api.ts";
 import type { Why } from "./api/why-api.ts";
 import { resolve } from "./dispatch/cell.ts";
-import { drain } from "./drain.ts";
+import { drain, haltMain } from "./drain.ts";
 import { Headquarters } from "./headquarters.ts";
+import { withOpenCircuits } from "./inspection/open-circuits.ts";
 import type { MeshJournal } from "./journal/journal.ts";
 import { systemClock } from "./machine/clock.ts";
 import { systemLater } from "./machine/later.ts";
@@ -81,8 +82,6 @@ import { Watchdog } from "./workers/watchdog.ts";
 const TICK_MS = 1000;
 /** What shards get to stop their agents after the drain, ms. */
 const STOP_GRACE_MS = 2000;
-/** Main's cycles after the shards have ended: far more than their lanes can hold. */
-const LAST_CYCLES = 10_000;
 
 /** What a mesh is made of, besides its options. */
 export interface MeshParts {
@@ -312,12 +311,14 @@ export class ThreadedMesh implements Mesh {
     if (this.#watch !== undefined) this.#reloads.watch(this.#watch);
     this.#headquarters.become("running");
     this.#headquarters.goOn();
+    await this.nodes?.standAsOrdered();
   }
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {
     const trust = this.trust?.status();
     const own = { ...this.#headquarters.status(), ...(trust && { trust }) };
-    return of === "node" ? own : (this.nodes?.statusOf(own) ?? own);
+    if (of === "node") return withOpenCircuits(own, this.#headquarters.guards.circuits);
+    return withOpenCircuits(this.nodes?.statusOf(own) ?? own, this.circuits);
   }
 
   stats(): GlobalStats {
@@ -480,12 +481,7 @@ export class ThreadedMesh implements Mesh {
     clearInterval(this.#ticks);
     this.#trust?.end();
     await this.#pool.stop(STOP_GRACE_MS);
-    // What the shards said last: answers, dead letters.
-    for (let i = 0; i < LAST_CYCLES && this.#headquarters.dispatcher.cycle(); i++);
-    this.#headquarters.dispatcher.asks.abandon();
-    this.#headquarters.gathers.abandon();
-    this.#headquarters.halted = true;
-    this.#headquarters.dispatcher.nudge();
+    haltMain(this.#headquarters);
     await this.#duty;
     await this.journal?.stop(this.#headquarters.dispatcher.journal);
     await this.nodes?.close();

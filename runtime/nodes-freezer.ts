@@ -125,6 +125,12 @@ export class NodesFreezer {
     }
   }
 
+  /** The same, and waits for a standstill; of one that fails the log tells. */
+  async obeyed(orders: MeshOrders): Promise<void> {
+    this.obey(orders);
+    await this.#standing?.result.catch(() => {});
+  }
+
   async freeze(scope: string = ALL, options: FreezeOptions = {}): Promise<FreezeResult> {
     const { freezer, nodes, dataDir } = this.#ports;
     if (scope !== ALL) {

@@ -187,3 +187,12 @@ test("a worker that dies six times within a minute opens what lived on it; one t
     "sector-2/cluster-2",
   ]);
 });
+
+test("the status of a mesh counts its circuits that are not closed", async () => {
+  await using mesh = await startMesh("puppet");
+  const tripped = [CLUSTER, "sector-2/cluster-1", "sector-3"];
+  for (const address of tripped) await mesh.circuits.trip(address);
+  expect(mesh.status().openCircuits).toEqual({ cluster: 2, sector: 1, global: 0 });
+  for (const address of tripped) await mesh.circuits.reset(address);
+  expect(mesh.status()).not.toHaveProperty("openCircuits");
+});

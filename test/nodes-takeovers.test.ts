@@ -184,6 +184,10 @@ test("a node that is stopped while the mesh stands still leaves its states, also
   await a.do("freeze", "all");
   await b.do("stop");
   await b.exited;
+  const c = start("c", { dataDir: undefined });
+  await c.ready;
+  assert.equal((await c.do<MeshStatus>("status")).state, "frozen", "who comes stands at once");
+  await c.do("stop");
   await a.do("thaw");
   await until("a has all", async () => (await sectorsOf(a)).a === 4);
   const counted = await Promise.all(agents.map((agent) => count(a, agent)));

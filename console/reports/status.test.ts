@@ -51,6 +51,11 @@ describe("the box of spec 7.1", () => {
     assert.include(box, "Trust: all, 7 batches verified, 2 refused");
   });
 
+  test("tells of circuits that are not closed, though all agents are active", () => {
+    const status = statusOf({ openCircuits: { cluster: 1_000, sector: 2, global: 0 } });
+    assert.match(renderStatus(status, PLAIN), /Circuits not closed: 1,000 cluster, 2 sector +│/);
+  });
+
   test("names the nodes that do not answer, and those that are lost", () => {
     const node = { here: false, state: "alive", sectors: 1, orchestrator: false } as const;
     const box = renderStatus(

@@ -50,12 +50,21 @@ export function renderStatus(status: StatusDocument, paint: Paint): string {
     `Conflicts (last hour): ${formatNumber(status.conflictsLastHour)}`,
     `Mode: ${paintState(status.mode, paint)}`,
     `Last cascade: ${cascade}`,
+    ...circuitLine(status, paint),
     ...trustLine(status, paint),
     ...storeLine(status, paint),
     ...nodeLines(status, paint),
     ...threatLine(status, paint),
   ];
   return box("MESH-30K STATUS", lines, paint);
+}
+
+/** Nothing while all are closed. */
+function circuitLine({ openCircuits }: StatusDocument, paint: Paint): string[] {
+  if (openCircuits === undefined) return [];
+  const open = Object.entries(openCircuits).filter(([, count]) => count > 0);
+  const words = open.map(([level, count]) => `${formatNumber(count)} ${level}`);
+  return [`Circuits not closed: ${paint.red(words.join(", "))}`];
 }
 
 /** Nothing of a log that is the mesh's own, while it can be written. */

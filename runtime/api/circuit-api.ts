@@ -27,6 +27,9 @@ export interface CircuitStatus {
   readonly dueMs?: number;
 }
 
+/** How many circuits of each level are not CLOSED. */
+export type OpenCircuits = Readonly<Record<CircuitLevel, number>>;
+
 /** A circuit has changed: the message of the protocol, and when. */
 export interface CircuitEvent extends CircuitBreakerMessage {
   readonly atMs: number;

@@ -10,7 +10,7 @@ import type { ClusterSummary, GlobalStats, SectorSummary } from "../../coordinat
 import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
 import type { RestartType, SupervisionOptions } from "../../supervisors/restart.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
-import type { BreakerOptions, CircuitEvent, Circuits } from "./circuit-api.ts";
+import type { BreakerOptions, CircuitEvent, Circuits, OpenCircuits } from "./circuit-api.ts";
 import type { Conflicts, HumanInbox, Quarantine } from "./conflict-api.ts";
 import type { Cut, LiveCut } from "./cut.ts";
 import type { FailureReport } from "./failure-api.ts";
@@ -95,6 +95,8 @@ export interface MeshStatus {
   readonly store?: StoreStatus;
   /** Threats that are open and what is in force because of them; absent when there was none. */
   readonly threats?: ThreatStatus;
+  /** Agents behind these count as active, and get no traffic or little; absent when all are CLOSED. */
+  readonly openCircuits?: OpenCircuits;
   /** What is frozen, the mesh or parts of it; absent when nothing is. */
   readonly frozen?: readonly Frozen[];
   /** The nodes that run the mesh; absent where it is alone by itself. */
