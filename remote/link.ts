@@ -183,6 +183,8 @@ export class DoneIds {
   /** A ring once it is as long as it may be. */
   readonly #ids: number[] = [];
   #next = 0;
+  /** Most ids rise: those are new without a look at the others. */
+  #highest = Number.NEGATIVE_INFINITY;
 
   /** `kept` ids are remembered; it must cover all that can come before one comes again. */
   constructor(kept = 64) {
@@ -190,10 +192,11 @@ export class DoneIds {
   }
 
   has(id: number): boolean {
-    return this.#ids.includes(id);
+    return id <= this.#highest && this.#ids.includes(id);
   }
 
   add(id: number): void {
+    if (id > this.#highest) this.#highest = id;
     this.#ids[this.#next] = id;
     this.#next = (this.#next + 1) % this.#kept;
   }

@@ -134,10 +134,9 @@ export class Threads implements WorkerHost {
   step(): boolean {
     const { time, chance } = this.#ports;
     const nowMs = time.currentMs;
-    this.#runnable.length = 0;
+    let length = 0;
     for (const thread of this.#threads)
-      if (this.#canRun(thread, nowMs)) this.#runnable.push(thread);
-    const { length } = this.#runnable;
+      if (this.#canRun(thread, nowMs)) this.#runnable[length++] = thread;
     if (length === 0) return false;
     this.#cycle(this.#runnable[length === 1 ? 0 : chance.below(length)]);
     return true;

@@ -90,8 +90,14 @@ export class TimerWheel {
     // After a long sleep one turn of the wheel passes every slot.
     if (now - this.#tick > SLOTS) this.#tick = now - SLOTS;
     while (this.#tick < now) {
-      const slot = ++this.#tick & MASK;
-      if ((this.#occupied[slot >>> 5] & (1 << (slot & 31))) === 0) continue;
+      const slot = (this.#tick + 1) & MASK;
+      const ahead = this.#occupied[slot >>> 5] >>> (slot & 31);
+      if ((ahead & 1) === 0) {
+        const empty = ahead === 0 ? 32 - (slot & 31) : lowestBit(ahead);
+        this.#tick = Math.min(now, this.#tick + empty);
+        continue;
+      }
+      this.#tick++;
       fired += this.#fire(slot, nowMs, limit - fired);
       if (fired < limit) continue;
       // The slot may have more: it is looked at again.
@@ -166,8 +172,7 @@ export class TimerWheel {
     for (let i = 0; i < SLOTS; ) {
       const slot = (start + i) & MASK;
       const word = this.#occupied[slot >>> 5] >>> (slot & 31);
-      if (word !== 0)
-        return (start + i + (31 - Math.clz32(word & -word))) / this.#ticksPerMs - nowMs;
+      if (word !== 0) return (start + i + lowestBit(word)) / this.#ticksPerMs - nowMs;
       i += 32 - (slot & 31);
     }
     return SLOTS / this.#ticksPerMs;
@@ -176,16 +181,19 @@ export class TimerWheel {
   #fire(slot: number, nowMs: number, limit: number): number {
     // What is due is noted before anything fires: a firing timer may schedule and cancel others.
     const due = this.#due;
-    due.length = 0;
-    for (let node = this.#first[slot]; node !== 0 && due.length < limit; node = this.#next[node]) {
-      if (this.#dueMs[node] <= nowMs) due.push(this.#generation[node] * NODE_LIMIT + node);
+    // By a count: an array that is cut to no length gives its memory back, and allocates it again.
+    let count = 0;
+    for (let node = this.#first[slot]; node !== 0 && count < limit; node = this.#next[node]) {
+      if (this.#dueMs[node] <= nowMs) due[count++] = this.#generation[node] * NODE_LIMIT + node;
     }
     let fired = 0;
-    for (let i = 0; i < due.length; i++) {
-      const node = due[i] % NODE_LIMIT;
+    for (let i = 0; i < count; i++) {
+      const node = this.#nodeOf(due[i]);
+      if (node === 0) continue;
       const target = this.#targets[node];
       const data = this.#data[node];
-      if (!this.cancel(due[i])) continue;
+      this.#unlink(node);
+      this.#release(node);
       fired++;
       (target as TimerTarget).onTimer(data, nowMs);
     }
@@ -252,4 +260,9 @@ export class TimerWheel {
     this.#generation = grown(new Int32Array(length), this.#generation);
     this.#slots = grown(new Int32Array(length), this.#slots);
   }
+}
+
+/** Place of the lowest bit that is set in a word that is not 0. */
+function lowestBit(word: number): number {
+  return 31 - Math.clz32(word & -word);
 }

@@ -161,9 +161,9 @@ export class FailureWatch implements FailureReport {
     const { dispatcher, routes, log } = this.#ports;
     const { registry, topology } = dispatcher.view;
     const spiking: number[] = [];
-    for (let agent = 0; agent < topology.agents; agent++)
-      if ((registry.flags[agent] & FLAG_SPIKING) !== 0 && isBeating(registry.state[agent]))
-        spiking.push(agent);
+    const { flags, state } = registry;
+    for (let agent = 0, { agents } = topology; agent < agents; agent++)
+      if ((flags[agent] & FLAG_SPIKING) !== 0 && isBeating(state[agent])) spiking.push(agent);
     const { around, back, clusters } = this.#spikes.look(spiking, this.#nowMs());
     for (const agent of around) {
       routes.setMark(agent, 1, RouteMark.SPIKE, true);
