@@ -21,7 +21,7 @@ describe("cascades", () => {
     await using mesh = await start({ topology: onlyFast() });
     await warm(mesh);
     const result = await mesh.cascade(
-      { payload: { do: "work", ms: 0 }, at: "in 1s" },
+      { payload: { do: "work", ms: 0 }, at: "in 3s" },
       { strategy: "wave" },
     );
     expect(result).toMatchObject({

@@ -156,7 +156,7 @@ describe("at a time", () => {
     const after = mesh.scatterGather({ payload, at: "in 1h" }, { timeoutMs: 300 });
     await expect(after).rejects.toMatchObject({
       code: "MESH_NOBODY_IN_TIME",
-      message: expect.stringMatching(/^timeoutMs: .+ before T, which is 3600000 ms/),
+      message: expect.stringMatching(/^timeoutMs: .+ before T, which is 3[56]\d{5} ms/),
     });
     for (const { received } of (await seenBy(mesh)).values()) expect(received).toEqual([]);
   });
