@@ -44,7 +44,8 @@ function tree(): string {
     execFileSync("git", ["-C", fileURLToPath(new URL("..", import.meta.url)), ...words], {
       encoding: "utf8",
     }).trim();
-  const isChanged = git("status", "--porcelain", "--untracked-files=no") !== "";
+  // But for the page itself, which the proof before this one has written.
+  const isChanged = git("status", "--porcelain", "--untracked-files=no", ":!docs/proof.md") !== "";
   return `commit ${git("rev-parse", "--short=7", "HEAD")}${isChanged ? " and changes" : ""}`;
 }
 
