@@ -74,6 +74,19 @@ describe("invariants", () => {
     }
   }, 900_000);
 
+  test("do not hold against main that it was made to stand still beyond all deadlines", async () => {
+    const script: ScriptedFault[] = [
+      { atMs: 500, fault: { kind: "stall", thread: 1, ms: 600 } },
+      { atMs: 1000, fault: { kind: "stall", thread: 0, ms: 8000 } },
+    ];
+    const { violation } = await simulateSmall(1, {
+      faults: profile("none"),
+      script,
+      forMs: 10_000,
+    });
+    assert.isUndefined(violation);
+  });
+
   // Found by proof: bookkeepers that filled each other's mailboxes stood still until the operations' end.
   test("hold where agents fill each other's mailboxes", async () => {
     const faults = { ...profile("storm"), coordinatorDeathsAnHour: 0, leadDeathsAnHour: 0 };

@@ -56,6 +56,8 @@ interface Thread {
   restarts: number;
   /** Does nothing until then. */
   stalledUntilMs: number;
+  /** Of all its stalls, those that have not ended too. */
+  stalledMs: number;
   /** Its successor is on its way. */
   lostMs: number;
   booting: boolean;
@@ -90,6 +92,7 @@ export class Threads implements WorkerHost {
         dispatcher: undefined,
         restarts: 0,
         stalledUntilMs: 0,
+        stalledMs: 0,
         lostMs: 0,
         booting: false,
         dueMs: 0,
@@ -212,11 +215,17 @@ export class Threads implements WorkerHost {
     const untilMs = time.currentMs + ms;
     thread.stalledUntilMs = Math.max(thread.stalledUntilMs, untilMs);
     if (ms === Number.POSITIVE_INFINITY) return;
+    thread.stalledMs += ms;
     const { dispatcher } = thread;
     time.at(untilMs, () => {
       if (thread.dispatcher !== dispatcher || thread.stalledUntilMs > time.currentMs) return;
       for (const act of thread.missed.splice(0)) act();
     });
+  }
+
+  /** How long a thread was told to {@link stall} in all, hangs without an end apart, ms. */
+  stalledMsOf(index: number): number {
+    return this.#threads[index].stalledMs;
   }
 
   restartsOf(index: number): number {

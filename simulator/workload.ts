@@ -116,12 +116,20 @@ export class Workload {
 
   /** Waits for something that must end within `withinMs`, whatever becomes of it. */
   #expect<T>(what: string, withinMs: number, promise: Promise<T>, then: (value: T) => void): void {
-    const { time, witness } = this.#ports;
+    const { time, threads, witness } = this.#ports;
     this.#open++;
-    this.#latestMs = Math.max(this.#latestMs, time.currentMs + withinMs + SLACK_MS);
-    const callOff = time.later(withinMs + SLACK_MS, () =>
-      witness.accuse("settles", `${what} has not ended ${SLACK_MS} ms after it should have`),
-    );
+    let callOff: () => void;
+    const allow = (ms: number): void => {
+      const stalledMs = threads.stalledMsOf(0);
+      this.#latestMs = Math.max(this.#latestMs, time.currentMs + ms);
+      callOff = time.later(ms, () => {
+        // Nothing can end while main is made to stand still.
+        const lostMs = threads.stalledMsOf(0) - stalledMs;
+        if (lostMs > 0) allow(lostMs);
+        else witness.accuse("settles", `${what} has not ended ${SLACK_MS} ms after it should have`);
+      });
+    };
+    allow(withinMs + SLACK_MS);
     const done = (): void => {
       callOff();
       this.#open--;

@@ -67,6 +67,16 @@ const MUTANTS: readonly Mutant[] = [
     },
   },
   {
+    name: "an ask whose deadline is forgotten, with its answer",
+    found: ["settles"],
+    sabotage: {
+      headquarters: ({ dispatcher: { asks } }) => {
+        asks.onTimer = () => {};
+        asks.resolve = () => true;
+      },
+    },
+  },
+  {
     name: "a successor that skips the first message that it should deliver again",
     found: ["lost", "settles"],
     sabotage: {
