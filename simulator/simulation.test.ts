@@ -76,8 +76,8 @@ describe("invariants", () => {
 
   test("do not hold against main that it was made to stand still beyond all deadlines", async () => {
     const script: ScriptedFault[] = [
-      { atMs: 500, fault: { kind: "stall", thread: 1, ms: 600 } },
-      { atMs: 1000, fault: { kind: "stall", thread: 0, ms: 8000 } },
+      { atMs: 2000, fault: { kind: "stall", thread: 1, ms: 900 } },
+      { atMs: 2800, fault: { kind: "stall", thread: 0, ms: 9000 } },
     ];
     const { violation } = await simulateSmall(1, {
       faults: profile("none"),

@@ -184,7 +184,7 @@ export class Workload {
     select: string | undefined,
     start: () => Promise<GatherResult | CascadeResult>,
   ): Promise<void> {
-    const { trace, time, witness, headquarters } = this.#ports;
+    const { trace, time, threads, witness, headquarters } = this.#ports;
     const { orchestrator, dispatcher } = headquarters;
     const options = { ...(select !== undefined && { select }), limit: 0 };
     let availableMs: number;
@@ -205,22 +205,28 @@ export class Workload {
     this.#operations++;
     const withinMs = Math.max(OPERATION_MS, availableMs) + WINDOW_MS;
     const latestT = time.currentMs + Math.max(OPERATION_MS, availableMs);
+    const stalledMs = threads.stalledMsOf(0);
     this.#expect(what, withinMs, started, (result) => {
       trace.note(time.elapsedMs, Event.operation, result.ready, result.addressed);
-      this.#judgeTime(what, result.arrivalMs, latestT);
+      this.#judgeTime(what, result.arrivalMs, latestT, threads.stalledMsOf(0) - stalledMs);
       checkOperation(result, witness, dispatcher.view.topology, operation.verb === "observe");
     });
   }
 
   /** An operation is planned for no later than what was known said, and has ended by its own T and the window. */
-  #judgeTime(what: string, arrivalMs: number | undefined, latestT: number): void {
+  #judgeTime(
+    what: string,
+    arrivalMs: number | undefined,
+    latestT: number,
+    stalledMs: number,
+  ): void {
     if (arrivalMs === undefined) return;
     const { witness, time } = this.#ports;
     const late = (ms: number): string => (ms / 1000).toFixed(3);
     if (arrivalMs > latestT)
       witness.accuse("settles", `${what} was planned ${late(arrivalMs - latestT)} s too late`);
     const afterMs = time.currentMs - arrivalMs;
-    if (afterMs > WINDOW_MS + SLACK_MS)
+    if (afterMs > WINDOW_MS + SLACK_MS + stalledMs)
       witness.accuse("settles", `${what} has ended ${late(afterMs)} s after its T`);
   }
 
