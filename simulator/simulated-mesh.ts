@@ -116,7 +116,7 @@ export async function passUntil(
   while (time.currentMs < untilMs && witness.violation === undefined) {
     const happened = time.happen();
     let stepped = 0;
-    for (const { threads } of meshes()) if (threads.step()) stepped++;
+    for (const { threads } of meshes()) if (threads.step() !== "none") stepped++;
     for (let i = 0; i < SETTLE_TURNS; i++) await undefined;
     if (stepped > 0 || happened > 0) continue;
     if (isDone()) return;

@@ -12,8 +12,9 @@ import type { ConflictLog } from "../runtime/api/conflict-log.ts";
 import type { MeshStatus } from "../runtime/api/mesh-api.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { Headquarters } from "../runtime/headquarters.ts";
-import { turnOfEventLoop } from "../runtime/machine/later.ts";
+import { microtasksDone, turnOfEventLoop } from "../runtime/machine/later.ts";
 import { createMemory, type MeshPlan, planLanes } from "../runtime/plan/memory.ts";
+import { SETTLE_TURNS } from "../runtime/workers/duty.ts";
 import { Watchdog } from "../runtime/workers/watchdog.ts";
 import { completeSupervision } from "../supervisors/restart.ts";
 import { Accounts } from "./accounts.ts";
@@ -48,8 +49,6 @@ const BOOKKEEPER = 1;
 /** One of so many agents keeps books. */
 const BOOKKEEPER_EVERY = 10;
 
-/** Microtask turns after each step. */
-const SETTLE_TURNS = 8;
 const SETTLED = Promise.resolve();
 const TICK_MS = 1000;
 const WATCHDOG_MS = 2000;
@@ -344,10 +343,11 @@ class Simulation {
         loopMs = time.currentMs;
       }
       const happened = time.happen();
-      const stepped = threads.step();
-      if (stepped || happened > 0) {
-        // As in `duty.ts`: awaiting handlers go on before the next cycle. What takes more turns goes on after it.
-        for (let i = 0; i < SETTLE_TURNS; i++) await SETTLED;
+      const step = threads.step();
+      if (step !== "none" || happened > 0) {
+        // As in `duty.ts`: after work awaiting handlers go on for some turns, and all the way when a thread lies down.
+        if (step === "worked") for (let i = 0; i < SETTLE_TURNS; i++) await SETTLED;
+        else await microtasksDone();
         if (++steps % this.#countsEvery === 0) this.#invariants.lookAtCounts();
         continue;
       }

@@ -28,6 +28,9 @@ const REPLACED_TO_MS = 300;
 /** A thread that has work it cannot do looks again after this time, ms. */
 const SPIN_MS = 0.05;
 
+/** What a thread did in a step of the simulation; `none` when no thread could run. */
+export type Step = "worked" | "lay down" | "none";
+
 /** Thrown at a failpoint: the thread is no more. */
 class ThreadDeath extends Error {}
 
@@ -133,19 +136,18 @@ export class Threads implements WorkerHost {
     return Atomics.load(thread.control, CONTROL_PARKED) === 0 || thread.dueMs <= nowMs;
   }
 
-  /** Lets one of those that can run go through one cycle; false when none can. */
-  step(): boolean {
+  /** Lets one of those that can run go through one cycle. */
+  step(): Step {
     const { time, chance } = this.#ports;
     const nowMs = time.currentMs;
     let length = 0;
     for (const thread of this.#threads)
       if (this.#canRun(thread, nowMs)) this.#runnable[length++] = thread;
-    if (length === 0) return false;
-    this.#cycle(this.#runnable[length === 1 ? 0 : chance.below(length)]);
-    return true;
+    if (length === 0) return "none";
+    return this.#cycle(this.#runnable[length === 1 ? 0 : chance.below(length)]);
   }
 
-  #cycle(thread: Thread): void {
+  #cycle(thread: Thread): Step {
     const { time, trace, witness } = this.#ports;
     const dispatcher = thread.dispatcher as Dispatcher;
     standUp(thread.control);
@@ -155,19 +157,20 @@ export class Threads implements WorkerHost {
     } catch (error) {
       // It has died at a failpoint; all else is a bug of the runtime, or of the simulator.
       if (!(error instanceof ThreadDeath)) this.#accuse(thread.index, error);
-      return;
+      return "worked";
     }
     witness.step++;
     trace.note(time.elapsedMs, Event.cycle, thread.index, worked ? 1 : 0);
-    if (thread.dispatcher !== dispatcher) return;
+    if (thread.dispatcher !== dispatcher) return "worked";
     dispatcher.clockStale = true;
-    if (worked) return;
+    if (worked) return "worked";
     lieDown(thread.control);
     const nowMs = time.currentMs;
     // As in `duty.ts`: a thread that lies down looks once more. One that cannot do its work now looks again soon.
     thread.dueMs = dispatcher.busy
       ? nowMs + SPIN_MS
       : nowMs + Math.min(dispatcher.wheel.nextDueMs(nowMs), dispatcher.releases.nextDueMs(nowMs));
+    return "lay down";
   }
 
   #accuse(index: number, error: unknown): void {

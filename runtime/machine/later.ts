@@ -1,3 +1,5 @@
+import { nextTick } from "node:process";
+
 /** Does something after a while; returns what calls it off. A port, so that the simulator can hold the time. */
 export type Later = (delayMs: number, act: () => void) => () => void;
 
@@ -10,4 +12,9 @@ export const systemLater: Later = (delayMs, act) => {
 /** Lets the event loop of this thread have a turn. */
 export function turnOfEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
+}
+
+/** Lets all promises go on that can, without a turn of the event loop. */
+export function microtasksDone(): Promise<void> {
+  return new Promise(nextTick);
 }

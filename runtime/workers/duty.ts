@@ -5,7 +5,7 @@ import { emptyNursery } from "../machine/nursery.ts";
 /** How long cycles may follow each other before the event loop (I/O, timers of others) gets its turn, ms. */
 const LOOP_SHARE_MS = 1;
 /** Microtask turns given to awaiting handlers after a cycle, so that their next sends join the next one. */
-const SETTLE_TURNS = 4;
+export const SETTLE_TURNS = 4;
 
 /** A sleep shorter than this is not worth its two system calls, ms. */
 const SHORT_SLEEP_MS = 0.15;
