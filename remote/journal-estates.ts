@@ -26,6 +26,13 @@ export interface OpenedEstate {
   readonly at?: JournalPlace | undefined;
 }
 
+/** A log as it was read before anybody sealed it. */
+interface Foreseen {
+  readonly entries: readonly LogEntry[];
+  /** What it comes to if nothing follows, as nothing does of a node that is dead. */
+  readonly estate?: JournalEstate;
+}
+
 interface EstatesPorts {
   readonly bus: NodeBus;
   readonly clock: Clock;
@@ -41,7 +48,7 @@ export class JournalEstates {
   readonly #callOff: (() => void)[] = [];
   readonly #opened = new Map<string, Promise<OpenedEstate>>();
   /** What was read of logs before they were opened. */
-  readonly #foreseen = new Map<string, Promise<readonly LogEntry[]>>();
+  readonly #foreseen = new Map<string, Promise<Foreseen>>();
 
   constructor(ports: EstatesPorts) {
     this.#ports = ports;
@@ -63,9 +70,21 @@ export class JournalEstates {
     if (this.#opened.has(log) || this.#foreseen.has(log)) return;
     this.#foreseen.set(
       log,
-      this.#ports.bus.entries(log).catch(() => []),
+      this.#readAhead(log).catch(() => ({ entries: [] })),
     );
     this.#callOff.push(this.#ports.later(KEPT_MS, () => this.#foreseen.delete(log)));
+  }
+
+  async #readAhead(log: string): Promise<Foreseen> {
+    const entries = await this.#ports.bus.entries(log);
+    const parts: JournalPart[] = [];
+    for (const entry of entries) {
+      const word = this.#wordOf(entry);
+      if (word.kind === "seal") break;
+      parts.push(word.part);
+    }
+    const estate = new JournalEstate(filesOf(parts));
+    return { entries: entries.slice(0, parts.length), estate };
   }
 
   close(): void {
@@ -80,7 +99,9 @@ export class JournalEstates {
     if (!sealed.ok) throw new Error(`log ${log} is not sealed: ${sealed.why}`);
     const parts: JournalPart[] = [];
     let aheadMs = 0;
-    for (const entry of await this.#entries(log)) {
+    let lastNumber: number | undefined;
+    const foreseen = await this.#foreseen.get(log);
+    for (const entry of await this.#entries(log, foreseen?.entries ?? [])) {
       const word = this.#wordOf(entry);
       const sinceMs = word.madeMs - entry.writtenMs;
       if (word.kind === "seal") {
@@ -89,11 +110,13 @@ export class JournalEstates {
         const at = last === undefined ? word.at : behind(last);
         const forget = (): unknown => this.#forget(log, { ...word, at }).catch(() => {});
         this.#callOff.push(this.#ports.later(LEFT_MS, forget));
-        const estate = new JournalEstate(filesOf(parts));
+        const isForeseen = lastNumber === foreseen?.entries.at(-1)?.number;
+        const estate = (isForeseen && foreseen?.estate) || new JournalEstate(filesOf(parts));
         if (last === undefined) return { estate, heir: word.by, offsetMs: 0, at };
         return { estate, heir: word.by, offsetMs: aheadMs - sinceMs };
       }
       aheadMs = sinceMs;
+      lastNumber = entry.number;
       parts.push(word.part);
     }
     throw new Error(`log ${log} has lost its end`);
@@ -106,8 +129,7 @@ export class JournalEstates {
     if (kept.ok) await bus.forget(log, kept.revision);
   }
 
-  async #entries(log: string): Promise<readonly LogEntry[]> {
-    const known = (await this.#foreseen.get(log)) ?? [];
+  async #entries(log: string, known: readonly LogEntry[]): Promise<readonly LogEntry[]> {
     // With the last one that is known: it is what the next one has to name.
     const rest = await this.#ports.bus.entries(log, known.at(-1)?.number);
     return [...known.slice(0, -1), ...rest];

@@ -98,6 +98,8 @@ class NatsBus implements NodeBus {
   #bucket: Bucket | undefined;
   /** Those that have the logs. */
   #streams: Streams | undefined;
+  /** The bucket of states, once it is asked for. */
+  #opened: Promise<Bucket> | undefined;
   /** When the server made the bucket, by its own clock: another one is of another time. */
   #madeMs = Number.NaN;
   #listener: RecordListener | undefined;
@@ -150,6 +152,7 @@ class NatsBus implements NodeBus {
     if (isAnother) await this.#makeLogs(manager);
     this.#madeMs = madeMs;
     this.#bucket = bucket;
+    this.#opened = undefined;
     if (isAnother) this.#listener?.onBucket(madeMs);
   }
 
@@ -317,7 +320,11 @@ class NatsBus implements NodeBus {
   /** A bucket of its own, which nobody watches. What was left of a sector is there until more is. */
   #states(): Promise<Bucket> {
     const manager = new this.#kv.Kvm(this.#connection);
-    return manager.create(`${this.#name}-states`, this.#bucketOptions);
+    this.#opened ??= manager.create(`${this.#name}-states`, this.#bucketOptions).catch((error) => {
+      this.#opened = undefined;
+      throw error;
+    });
+    return this.#opened;
   }
 
   /** Read from the server that leads: another one may not have yet what somebody has just written. */
