@@ -87,6 +87,13 @@ export type { Journal, JournalRestored, JournalStatus } from "./runtime/api/jour
 export type * from "./runtime/api/live-api.ts";
 export type * from "./runtime/api/mesh-api.ts";
 export type * from "./runtime/api/mode-api.ts";
+export type {
+  FrameWay,
+  NodeOptions,
+  NodeStatus,
+  Nodes,
+  NodesStatus,
+} from "./runtime/api/node-api.ts";
 export type * from "./runtime/api/operation-api.ts";
 export type * from "./runtime/api/reload-api.ts";
 export type * from "./runtime/api/roles-api.ts";

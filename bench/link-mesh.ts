@@ -1,5 +1,6 @@
 import type { TopologyOptions } from "../coordination/topology.ts";
 import type { Mesh } from "../index.ts";
+import type { FrameWay } from "../runtime/api/node-api.ts";
 import type { TrustLevel } from "../runtime/trust/trust-plan.ts";
 import { startMesh } from "./mesh.ts";
 
@@ -9,6 +10,7 @@ export interface LinkNode {
   readonly name: string;
   /** Default: that of a mesh. */
   readonly trust?: TrustLevel;
+  readonly frames?: FrameWay;
   /** The same at both. */
   readonly topology: TopologyOptions;
 }
@@ -23,9 +25,15 @@ export const TWO_AGENTS: TopologyOptions = {
 /** One of the two nodes of a bench. */
 export function linkMesh(
   agent: "agent-tell" | "agent-count",
-  { url: join, name, trust = "all", topology }: LinkNode,
+  { url: join, name, trust = "all", frames = "core", topology }: LinkNode,
 ): Promise<Mesh> {
-  const nodes = { join, name, expected: 2, secret: "what the nodes of the bench all share" };
+  const nodes = {
+    join,
+    name,
+    frames,
+    expected: 2,
+    secret: "what the nodes of the bench all share",
+  };
   // A turn that tells all is long, and on purpose.
   return startMesh(agent, { workers: 1, topology, trust, nodes, watchdogMs: 120_000 });
 }

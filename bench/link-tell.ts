@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import type { ActorRef } from "../actors/ref.ts";
+import type { FrameWay } from "../runtime/api/node-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../runtime/trust/trust-plan.ts";
 import type { TellFigures, TellOrder } from "./agent-tell.ts";
 import { perSecond } from "./exchange.ts";
@@ -32,12 +33,15 @@ async function ours(measured: Measured): Promise<void> {
     measured(`perSecond${level}`, rate);
     measured(`share${level}`, (100 * rate) / client);
   }
+  const rate = await meshPerSecond("all", "jetstream");
+  measured("perSecond.jetstream", rate);
+  measured("share.jetstream", (100 * rate) / client);
 }
 
 /** What is signed: nothing, what goes from node to node, and what goes from thread to thread as well. */
-async function meshPerSecond(trust: TrustLevel): Promise<number> {
+async function meshPerSecond(trust: TrustLevel, frames: FrameWay = "core"): Promise<number> {
   let rate = Number.NaN;
-  await onTwoNodes("agent-tell", { trust, topology: TWO_AGENTS }, async (mesh) => {
+  await onTwoNodes("agent-tell", { trust, frames, topology: TWO_AGENTS }, async (mesh) => {
     const agents = [1, 2].map((sector) => `sector-${sector}/cluster-1/agent-1`);
     const here = agents.find((address) => mesh.nodes?.hostOf(address) === "one") as string;
     const there = agents.find((address) => mesh.nodes?.hostOf(address) === "two") as string;
@@ -102,6 +106,8 @@ export const linkTell: Bench = {
     // What a mesh does unless it is told otherwise.
     "perSecond.all": { ...RATE, goal: 100_000 },
     "share.all": SHARE,
+    "perSecond.jetstream": RATE,
+    "share.jetstream": SHARE,
   },
   ours,
   peers: {

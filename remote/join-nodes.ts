@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { InvalidOptionError } from "../actors/errors.ts";
-import type { NodeOptions } from "../runtime/api/node-api.ts";
+import { FRAME_WAYS, type NodeOptions } from "../runtime/api/node-api.ts";
 import type { NodeTrust } from "../runtime/trust/node-trust.ts";
 import { KindOptions } from "./kind-options.ts";
 import { DEFAULT_LEASE_MS } from "./lease-records.ts";
@@ -18,6 +18,7 @@ const NAMES = [
   "expected",
   "patienceMs",
   "drainMs",
+  "frames",
   "secret",
   "credentials",
   "user",
@@ -58,6 +59,7 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
     expected: options.number("expected", 1, 1, 1_000),
     patienceMs: options.number("patienceMs", 30_000, 0, 3_600_000),
     drainMs: options.number("drainMs", 2_000, 0, 3_600_000),
+    frames: options.oneOf("frames", FRAME_WAYS),
   };
   const bus = await openNatsBus({ ...nodes, name }, mesh, ports.log);
   if (ports.maxPayloadBytes + FRAME_ROOM > bus.maxBytes / 2) {

@@ -34,6 +34,13 @@ export class KindOptions {
     throw new InvalidOptionError(`${this.#field}.${name}`, value, "true or false");
   }
 
+  /** One of these words, the first where nothing is said. */
+  oneOf<Word extends string>(name: string, words: readonly Word[]): Word {
+    const value = this.#options[name] ?? words[0];
+    if (words.includes(value as Word)) return value as Word;
+    throw new InvalidOptionError(`${this.#field}.${name}`, value, words.join(" or "));
+  }
+
   /** Text that is not empty; undefined where there is none. */
   text(name: string): string | undefined {
     const value = this.#options[name];

@@ -43,7 +43,9 @@ const FROZEN_MS = 50;
 
 /** What a node needs. */
 export interface MeshNodePorts {
-  readonly options: Required<Pick<NodeOptions, "leaseMs" | "expected" | "patienceMs" | "drainMs">>;
+  readonly options: Required<
+    Pick<NodeOptions, "leaseMs" | "expected" | "patienceMs" | "drainMs" | "frames">
+  >;
   readonly name: string;
   /** Another at each start. */
   readonly incarnation: string;
@@ -105,6 +107,7 @@ export class MeshNode {
     this.#orders = new OrderBook(ports.bus, (ms) => this.#wait(ms), ports.onOrders);
     this.#peers = new NodePeers({
       ...ports,
+      frames: options.frames,
       incarnation: () => this.#leases.incarnation,
       onMet: (peer) => this.#onMet(peer),
     });

@@ -2,6 +2,7 @@
 import { MeshError } from "../actors/errors.ts";
 import type { Log } from "../actors/ports.ts";
 import type { NodeOptions } from "../runtime/api/node-api.ts";
+import { FrameStream } from "./frame-stream.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "./lease-records.ts";
 import { withoutLogin } from "./nats-login.ts";
 import { connectNats, type NatsConnection, noClient, wordsOf } from "./nats-transport.ts";
@@ -75,7 +76,11 @@ export async function openNatsBus(options: NodeOptions, name: string, log: Log):
   }
   // Of a cluster each record is kept by three, so that one of them may be lost.
   const replicas = servers.length < CLUSTER ? 1 : CLUSTER;
-  const bus = new NatsBus(connection, kv, name, log, replicas);
+  const frames =
+    options.frames === "jetstream"
+      ? new FrameStream(name, options.name ?? "", replicas)
+      : undefined;
+  const bus = new NatsBus(connection, kv, name, log, replicas, frames);
   try {
     await bus.open();
   } catch (error) {
@@ -95,6 +100,8 @@ class NatsBus implements NodeBus {
   readonly #name: string;
   readonly #log: Log;
   readonly #replicas: number;
+  /** Undefined where frames go by core NATS. */
+  readonly #frames: FrameStream | undefined;
   #bucket: Bucket | undefined;
   /** Those that have the logs. */
   #streams: Streams | undefined;
@@ -108,7 +115,15 @@ class NatsBus implements NodeBus {
   /** Of the watch that counts; those before it are over. */
   #watching = 0;
 
-  constructor(connection: NatsConnection, kv: KvModule, name: string, log: Log, replicas: number) {
+  constructor(
+    connection: NatsConnection,
+    kv: KvModule,
+    name: string,
+    log: Log,
+    replicas: number,
+    frames: FrameStream | undefined,
+  ) {
+    this.#frames = frames;
     this.#replicas = replicas;
     this.#connection = connection;
     this.#kv = kv;
@@ -129,6 +144,7 @@ class NatsBus implements NodeBus {
     for (let tries = 1; ; tries++) {
       try {
         await this.#openBucket();
+        await this.#openFrames();
         break;
       } catch (error) {
         if (tries >= most) throw error;
@@ -201,13 +217,29 @@ class NatsBus implements NodeBus {
         });
         if (watching !== this.#watching) return;
         this.#listener?.onConnection(true);
-        return;
+        return this.#reopenFrames(watching);
       } catch (error) {
         this.#log.debug({ error: wordsOf(error) }, "JetStream does not answer yet");
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
         // Another connection has been opened since.
         if (watching !== this.#watching) return;
         watching = ++this.#watching;
+      }
+    }
+  }
+
+  async #openFrames(): Promise<void> {
+    await this.#frames?.open(await new this.#kv.Kvm(this.#connection).js.jetstreamManager());
+  }
+
+  /** Nothing waits for that: a frame that the stream does not carry is sent again without it. */
+  async #reopenFrames(watching: number): Promise<void> {
+    while (watching === this.#watching) {
+      try {
+        return await this.#openFrames();
+      } catch (error) {
+        this.#log.debug({ error: wordsOf(error) }, "the stream of frames is not there yet");
+        await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
       }
     }
   }
@@ -221,7 +253,8 @@ class NatsBus implements NodeBus {
 
   subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void {
     const prefix = `mesh30k.${this.#name}.`;
-    this.#connection.subscribe(prefix + subject, {
+    const isStreamed = subject === this.#frames?.subject;
+    this.#connection.subscribe(isStreamed ? this.#frames.inbox : prefix + subject, {
       callback: (error, message) => {
         if (error !== null) {
           this.#log.error({ subject, error: wordsOf(error) }, "nats subscription");

@@ -6,8 +6,6 @@
 import { ClockOffset, type ClockReading } from "../coordination/clock-offset.ts";
 import { type Acknowledgement, type LinkFrame, LinkReceiver, LinkSender } from "./link.ts";
 
-/** Messages in one frame, at most. */
-export const FRAME_MESSAGES = 1024;
 /** How often the other clock is asked, ms. */
 const PING_MS = 1_000;
 /** A first ping that was not answered is sent again after this time, ms. */
@@ -47,6 +45,11 @@ export class NodeLink<T> {
   /** Frames that have come, and the other end has not been told so. */
   get untold(): number {
     return this.#untold;
+  }
+
+  /** What has come from the other end so far. */
+  get acknowledgement(): Acknowledgement {
+    return this.#receiver.acknowledgement;
   }
 
   /** Whether it takes another frame. */

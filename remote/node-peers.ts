@@ -1,11 +1,16 @@
 import type { Clock } from "../actors/ports.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
+import type { FrameWay } from "../runtime/api/node-api.ts";
 import type { Later } from "../runtime/machine/later.ts";
 import { NodeKind, type NodeMessage } from "../runtime/nodes/node-message.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
+import { streamedSubject } from "./frame-stream.ts";
 import type { NodeBus } from "./node-bus.ts";
-import { FRAME_MESSAGES, type LinkWord, NodeLink } from "./node-link.ts";
+import { type LinkWord, NodeLink } from "./node-link.ts";
 import { behind, SpareMemory } from "./spare-memory.ts";
+
+/** Messages in one frame, at most. Each frame costs a signature; a stream lets go of whole frames. */
+const FRAME_MESSAGES: Readonly<Record<FrameWay, number>> = { core: 1_024, jetstream: 256 };
 
 /**
  * What nobody waits for, that frames have come and how their messages have ended, is said after this time, ms, unless
@@ -30,6 +35,7 @@ export interface NodePeersPorts {
   readonly name: string;
   /** Of this node, by now. */
   readonly incarnation: () => string;
+  readonly frames: FrameWay;
   readonly bus: NodeBus;
   readonly side: NodeSide;
   readonly clock: Clock;
@@ -69,7 +75,9 @@ export class NodePeers {
     this.#ports = ports;
     ports.side.wanted = (key) => this.#want(key);
     ports.side.owes = (key) => this.#owe(key);
-    ports.bus.subscribe(`link.*.${ports.name}`, (bytes) => this.#onLink(bytes));
+    ports.bus.subscribe(`link.*.${ports.name}`, (bytes) => this.#onLink(bytes, false));
+    // Whichever way this node has chosen for its own.
+    ports.bus.subscribe(streamedSubject("*", ports.name), (bytes) => this.#onLink(bytes, true));
   }
 
   get all(): readonly Peer[] {
@@ -107,7 +115,7 @@ export class NodePeers {
     this.#ports.side.gone(key);
   }
 
-  /** Says what is due. */
+  /** Says what is due: never through the stream, which may be what has lost it. */
   tick(nowMs: number): void {
     for (const peer of this.#peers.values()) {
       for (const word of peer.link.tick(nowMs)) this.#say(peer, word);
@@ -133,7 +141,7 @@ export class NodePeers {
 
   #pump(): void {
     this.#pumping = false;
-    const { side, bus, clock } = this.#ports;
+    const { side, bus, clock, frames } = this.#ports;
     const wanted = [...this.#wanted];
     this.#wanted.clear();
     if (!bus.connected) return;
@@ -142,9 +150,9 @@ export class NodePeers {
       if (peer === undefined) continue;
       const most = bus.maxBytes / 2;
       const words = peer.link.pump(clock.nowMs(), () =>
-        this.#written(side.next(key, FRAME_MESSAGES, most)),
+        this.#written(side.next(key, FRAME_MESSAGES[frames], most)),
       );
-      for (const word of words) this.#say(peer, word);
+      for (const word of words) this.#say(peer, word, frames === "jetstream");
     }
   }
 
@@ -170,17 +178,18 @@ export class NodePeers {
     return this.#codec.decodeBytes(payload) as readonly NodeMessage[];
   }
 
-  #say({ name, incarnation, generation }: Peer, word: Word): void {
+  #say({ name, incarnation, generation }: Peer, word: Word, isStreamed = false): void {
     const { bus, name: self, incarnation: own } = this.#ports;
     const payload = word.kind === "frame" ? word.frame.payload : NOTHING;
     const said: Said = [own(), incarnation, generation, withPayload(word, NOTHING), NOTHING];
-    bus.publish(`link.${self}.${name}`, this.#codec.encodeAhead(said, payload.length), (parts) =>
+    const subject = isStreamed ? streamedSubject(self, name) : `link.${self}.${name}`;
+    bus.publish(subject, this.#codec.encodeAhead(said, payload.length), (parts) =>
       behind(parts, payload),
     );
   }
 
-  #onLink(bytes: Uint8Array): void {
-    const { side, clock, incarnation: own } = this.#ports;
+  #onLink(bytes: Uint8Array, isStreamed: boolean): void {
+    const { side, clock, frames, incarnation: own } = this.#ports;
     const [from, to, generation, word, carried] = this.#codec.decodeInPlace(bytes) as Said;
     if (to !== own()) return;
     let peer = this.all.find(({ incarnation }) => incarnation === from);
@@ -195,6 +204,9 @@ export class NodePeers {
     const wasFull = !link.hasRoom;
     const { words, payloads } = link.take(withPayload(word, carried), clock.nowMs());
     for (const answer of words) this.#say(peer, answer);
+    // While the stream carries nothing, it would not carry the word that this has come either.
+    if (word.kind === "frame" && !isStreamed && frames === "jetstream")
+      this.#say(peer, { kind: "ack", ack: link.acknowledgement });
     const offsetMs = link.clock?.offsetMs ?? 0;
     for (const payload of payloads) side.receive(key, this.#read(payload), offsetMs);
     if (link.untold >= MOST_UNTOLD || (wasFull && link.hasRoom)) this.#want(key);

@@ -145,13 +145,24 @@ describe("words between nodes", () => {
     assert.deepEqual(b.refused, ["certificate: link.a.b"]);
   });
 
+  test("are heard though very many at another subject have overtaken them", () => {
+    const a = new Node();
+    a.say("through a stream", "link.a.b.stream");
+    const [late] = server.said;
+    const b = new Node();
+    for (let i = 0; i < 1_100; i++) a.say("at once");
+    for (let i = 0; i < 2; i++) server.say(late.subject, late.bytes);
+    assert.deepEqual(b.heard.slice(1_100), ["through a stream"]);
+    assert.deepEqual(b.refused, ["replay: link.a.b.stream"]);
+  });
+
   test("are heard once, at their own subject, and whole: no bit of one can be another", () => {
     const [a, b] = [new Node(), new Node()];
     a.say("pay 1");
     const [{ bytes }] = server.said;
     server.say("link.a.b", bytes);
     server.say("link.a.c", bytes);
-    assert.deepEqual(b.refused.splice(0), ["replay: link.a.b", "replay: link.a.c"]);
+    assert.deepEqual(b.refused.splice(0), ["replay: link.a.b", "signature: link.a.c"]);
     // Nobody has heard it yet: it is for another subject all the same.
     const late = new Node();
     server.say("link.a.c", bytes);

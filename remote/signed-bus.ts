@@ -28,7 +28,8 @@ export interface SignedBusPorts {
 
 /** A key that was believed, and what was heard under it. */
 interface Heard extends BelievedKey {
-  readonly window: ReplayWindow;
+  /** By the subject that a word is signed for: what comes through a stream may be far behind what comes at once. */
+  readonly windows: Map<string, ReplayWindow>;
 }
 
 /** A record in the bucket that this node has signed. */
@@ -205,9 +206,13 @@ export class SignedBus implements NodeBus {
     if (word === undefined) return this.#refuse("form", about);
     const key = this.#believe(word.certificates, lasting, clock.nowMs());
     if (typeof key === "string") return this.#refuse(key, about);
-    if (!lasting && key.window.has(word.number)) return this.#refuse("replay", about);
+    const window = lasting ? undefined : (key.windows.get(about) ?? new ReplayWindow());
+    if (window?.has(word.number)) return this.#refuse("replay", about);
     if (!isSignedBy(key.verifier, trust.meshId, word)) return this.#refuse("signature", about);
-    if (!lasting) key.window.add(word.number);
+    if (window !== undefined) {
+      window.add(word.number);
+      key.windows.set(about, window);
+    }
     trust.count("verified");
     return word;
   }
@@ -226,7 +231,7 @@ export class SignedBus implements NodeBus {
     // Those that have ended are refused by their certificates.
     for (const [other, { notAfterMs }] of this.#heard)
       if (nowMs >= notAfterMs) this.#heard.delete(other);
-    const heard = { ...believed, window: new ReplayWindow() };
+    const heard = { ...believed, windows: new Map() };
     this.#heard.set(name, heard);
     return heard;
   }

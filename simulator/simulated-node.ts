@@ -40,7 +40,7 @@ export class SimulatedNode {
     openNewsDesk({ headquarters, events, clock: world.time, name: () => name, origin });
     this.line = server.line((act) => mesh.inside(act));
     this.member = new MeshNode({
-      options: { leaseMs, expected, patienceMs: PATIENCE_MS, drainMs: DRAIN_MS },
+      options: { leaseMs, expected, patienceMs: PATIENCE_MS, drainMs: DRAIN_MS, frames: "core" },
       name,
       incarnation: origin,
       bus: guard?.(this.line) ?? this.line,

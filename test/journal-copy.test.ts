@@ -192,6 +192,25 @@ test("the log of who may be lost is read ahead: then only what has come since", 
   assert.deepEqual(asked, [3, 3]);
 });
 
+test("the log of who is dead is gone through before it is sealed, and not again", async () => {
+  const desk = new JournalDesk(undefined, 1 << 20);
+  desk.accept(0, 1);
+  desk.publish(0);
+  desk.pump();
+  const part = { segment: 1, offset: 0, bytes: desk.files.read(segmentName(1)) };
+  server.append("dead", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+  const estates = new JournalEstates({ bus: line, clock: time, later: time.later, self: "heir" });
+  estates.foresee("dead");
+  await pass(20);
+  // Whoever went through it again would find nothing.
+  const empty = { ...part, bytes: new Uint8Array() };
+  const [entry] = server.logs.get("dead") ?? [];
+  Object.assign(entry, { bytes: encodeWord(codec, { kind: "part", madeMs: 0, part: empty }) });
+  const opened = estates.open("dead");
+  await pass(20);
+  assert.isTrue((await opened).estate.isOpen(256, 1));
+});
+
 test("what a lost node has left goes after ten minutes, but for the word that it was given up", async () => {
   const part = { segment: 1, offset: 0, bytes: Uint8Array.of(1, 2, 3) };
   server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);

@@ -2,7 +2,7 @@
 // to have accepted is looked for afterwards.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Answer, MeshStatus } from "../index.ts";
+import type { Answer, FrameWay, MeshStatus } from "../index.ts";
 import { pause, until } from "./mesh.ts";
 import { NodeProcess } from "./mesh-node.ts";
 
@@ -41,6 +41,7 @@ interface FleetOptions {
   readonly leaseMs: number;
   /** Between a message that was accepted and the next of its stream, ms. Default 0. */
   readonly restMs?: number;
+  readonly frames?: FrameWay | undefined;
   /** 30,000 agents, not 40. */
   readonly isFullSize?: boolean;
 }
@@ -71,11 +72,11 @@ export class LoadedFleet {
   }
 
   async start(name: string): Promise<void> {
-    const { join: servers, folder, nodes: expected, leaseMs, restMs } = this.#options;
+    const { join: servers, folder, nodes: expected, leaseMs, restMs, frames } = this.#options;
     const node = new NodeProcess(name, servers, {
       agent: new URL("./node-books-agent.mjs", import.meta.url).href,
       dataDir: join(folder, name),
-      nodes: { join: servers, name, expected, leaseMs },
+      nodes: { join: servers, name, expected, leaseMs, frames },
       ...(this.#options.isFullSize && FULL_SIZE),
     });
     this.nodes.set(name, node);

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NatsServer } from "../bench/nats-server.ts";
+import type { FrameWay } from "../index.ts";
 import { type Kept, LoadedFleet } from "./loaded-fleet.ts";
 import { pause } from "./mesh.ts";
 
@@ -28,15 +29,25 @@ interface Options {
   readonly leaseMs: number;
   /** 30,000 agents, not 40. */
   readonly isFullSize?: boolean;
+  readonly frames?: FrameWay;
   readonly random: () => number;
   readonly tell?: (line: string) => void;
 }
 
 export async function killNodes(options: Options): Promise<NodeKills> {
-  const { kills, nodes, leaseMs, random, tell, ending = "lost", isFullSize = false } = options;
+  const {
+    kills,
+    nodes,
+    leaseMs,
+    random,
+    tell,
+    frames,
+    ending = "lost",
+    isFullSize = false,
+  } = options;
   const folder = mkdtempSync(join(tmpdir(), "mesh-node-kills-"));
   const server = await NatsServer.start();
-  const fleet = new LoadedFleet({ join: server.url, folder, nodes, leaseMs, isFullSize });
+  const fleet = new LoadedFleet({ join: server.url, folder, nodes, leaseMs, isFullSize, frames });
   const awayMs: number[] = [];
   const behindMs: number[] = [];
   let disks = 0;

@@ -195,10 +195,14 @@ const nodeKills: Proof = {
     const [kills, nodes] = full ? [50, 3] : [2, 2];
     const options = { kills, nodes, leaseMs: DEFAULT_LEASE_MS, random: randomOf(seed), tell };
     const rows = [];
-    for (const isFullSize of [false, true]) {
-      const counted = await killNodes({ ...options, isFullSize });
+    for (const [isFullSize, frames] of [
+      [false, "core"],
+      [true, "core"],
+      [true, "jetstream"],
+    ] as const) {
+      const counted = await killNodes({ ...options, isFullSize, frames });
       const { disks, promised, lost, twice, awayMs, behindMs, faults } = counted;
-      const mesh = `${nodes} nodes of ${isFullSize ? "30,000" : "40"} agents`;
+      const mesh = `${nodes} nodes of ${isFullSize ? "30,000" : "40"} agents, frames by ${frames},`;
       rows.push({
         fault: `kill -9 of one of ${mesh} under durable load, ${disks} times with its disk`,
         count: `${count(kills, "kills")}, ${count(promised, "messages promised")}`,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { NatsServer } from "../bench/nats-server.ts";
-import type { MeshStatus } from "../index.ts";
+import type { FrameWay, MeshStatus } from "../index.ts";
 import { DEFAULT_LEASE_MS } from "../remote/lease-records.ts";
 import { type Kept, LoadedFleet } from "./loaded-fleet.ts";
 import { pause, until } from "./mesh.ts";
@@ -65,13 +65,17 @@ async function isSettled(fleet: LoadedFleet): Promise<boolean> {
 }
 
 /** Kills the one that leads, or all three, for `outageMs`. */
-export async function killServers(which: "one" | "all", outageMs: number): Promise<ServerKills> {
+export async function killServers(
+  which: "one" | "all",
+  outageMs: number,
+  frames?: FrameWay,
+): Promise<ServerKills> {
   const folder = mkdtempSync(join(tmpdir(), "mesh-server-kills-"));
   const servers = await NatsServer.cluster(3);
   const urls = servers.map(({ url }) => url).join(",");
   // As long a lease as it is unless somebody says so: a cluster that elects answers nobody for seconds.
   const timing = { leaseMs: DEFAULT_LEASE_MS, restMs: REST_MS };
-  const fleet = new LoadedFleet({ join: urls, folder, nodes: NODES.length, ...timing });
+  const fleet = new LoadedFleet({ join: urls, folder, nodes: NODES.length, frames, ...timing });
   try {
     await Promise.all(NODES.map((name) => fleet.start(name)));
     await until("each has its sectors", () => isSettled(fleet));

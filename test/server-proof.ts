@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FRAME_WAYS, type FrameWay } from "../runtime/api/node-api.ts";
 import { randomOf, startMesh } from "./mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "./postgres-server.ts";
 import { count, type Proof, type Row } from "./proof.ts";
@@ -15,8 +16,10 @@ export const serverKills: Proof = {
     const outageMs = full ? 30_000 : 2_000;
     const rows: Row[] = [];
     for (const trial of [
-      () => natsRow("one", outageMs),
-      () => natsRow("all", outageMs),
+      ...FRAME_WAYS.flatMap((frames) => [
+        () => natsRow("one", outageMs, frames),
+        () => natsRow("all", outageMs, frames),
+      ]),
       () => storeRow(outageMs, seed),
     ]) {
       rows.push(await trial());
@@ -26,11 +29,15 @@ export const serverKills: Proof = {
   },
 };
 
-async function natsRow(which: "one" | "all", outageMs: number): Promise<Row> {
-  const { promised, lost, twice, answered, backMs, faults } = await killServers(which, outageMs);
+async function natsRow(which: "one" | "all", outageMs: number, frames: FrameWay): Promise<Row> {
+  const { promised, lost, twice, answered, backMs, faults } = await killServers(
+    which,
+    outageMs,
+    frames,
+  );
   const back = `; nothing waits ${seconds(backMs)} after they are started`;
   return {
-    fault: `${which} of three NATS servers killed with its data for ${seconds(outageMs)}`,
+    fault: `${which} of three NATS servers killed with its data for ${seconds(outageMs)}, frames by ${frames}`,
     count: `${count(promised, "messages promised")}, ${count(answered, "answers")} meanwhile`,
     outcome: `${lost} lost, ${twice} twice${back}${words(faults)}`,
     holds: faults.length === 0 && promised > 0 && answered > 0,

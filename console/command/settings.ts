@@ -7,6 +7,7 @@ import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/predicti
 import { DEFAULT_LEASE_MS } from "../../remote/lease-records.ts";
 import type { AgentKind, AgentsByClass } from "../../runtime/api/agent-api.ts";
 import type { OverflowPolicy } from "../../runtime/api/mesh-api.ts";
+import { FRAME_WAYS, type FrameWay } from "../../runtime/api/node-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../runtime/trust/trust-plan.ts";
 import type { RestartType } from "../../supervisors/restart.ts";
 import { ROLES, type Role } from "../operator/role.ts";
@@ -81,6 +82,7 @@ export interface Settings {
   readonly nodes: number | undefined;
   readonly meshName: string | undefined;
   readonly lease: number | undefined;
+  readonly frames: FrameWay | undefined;
   readonly joinSecret: string | undefined;
   readonly joinCreds: string | undefined;
   readonly joinUser: string | undefined;
@@ -332,6 +334,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     `a node that is silent for so long loses its sectors to others (default: ${DEFAULT_LEASE_MS / 1_000}s)`,
     "duration",
     duration(200, 600_000),
+  ),
+  frames: setting(
+    "how messages go to other nodes: core, or jetstream, through a stream of the server (default: core)",
+    "way",
+    choice(FRAME_WAYS),
   ),
   joinSecret: setting(
     "what nodes know each other by (rather MESH_JOIN_SECRET; default: that of ~/.mesh-30k/join.secret)",

@@ -28,6 +28,12 @@ export interface NodeOptions {
   /** How long agents of a sector that goes to another node may finish what they have, ms. Default 2,000. */
   readonly drainMs?: number;
   /**
+   * How this node's messages and acknowledgements go to the others, at least once either way. "core": by core NATS, in
+   * frames of up to 1,024. "jetstream": through a stream in the server's memory, in frames of up to 256, which keeps
+   * them for a node whose connection is away for a moment. Default "core", which is faster.
+   */
+  readonly frames?: FrameWay;
+  /**
    * What nodes of one mesh know each other by, the same for all, at least 32 characters (`openssl rand -hex 32`).
    * Default: MESH_JOIN_SECRET, else what is in ~/.mesh-30k/join.secret, which the first node makes. Not used where
    * there are keys in the data folder, or no trust.
@@ -41,6 +47,12 @@ export interface NodeOptions {
   /** Paths of PEM files: the authority that signed the server's certificate, and one's own certificate and key. */
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
 }
+
+/** The ways of `NodeOptions.frames`, the default first. */
+export const FRAME_WAYS: readonly FrameWay[] = ["core", "jetstream"];
+
+/** Which way frames go from node to node. */
+export type FrameWay = "core" | "jetstream";
 
 /** A node as this one sees it. */
 export interface NodeStatus {
