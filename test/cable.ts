@@ -5,16 +5,18 @@ export class Cable {
   readonly #port: number;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
+  readonly #delayMs: number;
   #isCut = false;
 
-  private constructor(port: number) {
+  private constructor(port: number, delayMs: number) {
+    this.#delayMs = delayMs;
     this.#port = port;
     this.#server = createServer((near) => this.#join(near));
   }
 
-  /** To that port of this machine. */
-  static async to(port: number): Promise<Cable> {
-    const cable = new Cable(port);
+  /** To that port of this machine, each way taking `delayMs`. */
+  static async to(port: number, delayMs = 0): Promise<Cable> {
+    const cable = new Cable(port, delayMs);
     await new Promise<void>((resolve) => cable.#server.listen(0, "127.0.0.1", resolve));
     return cable;
   }
@@ -29,7 +31,8 @@ export class Cable {
       return;
     }
     const far = connect(this.#port, "127.0.0.1");
-    near.pipe(far).pipe(near);
+    this.#carry(near, far);
+    this.#carry(far, near);
     for (const socket of [near, far]) {
       this.#sockets.add(socket);
       socket.on("error", () => {});
@@ -39,6 +42,11 @@ export class Cable {
         far.destroy();
       });
     }
+  }
+
+  #carry(from: Socket, to: Socket): void {
+    if (this.#delayMs === 0) from.pipe(to);
+    else from.on("data", (bytes) => setTimeout(() => to.write(bytes), this.#delayMs));
   }
 
   cut(): void {

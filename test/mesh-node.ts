@@ -41,13 +41,20 @@ export class NodeProcess {
   #id = 0;
   readonly #dataDir: string;
 
-  /** `more` are options of the mesh that are not those of `node-process.mjs`. */
-  constructor(name: string, server: string, more: object = {}) {
+  /** `more` are options of the mesh that are not those of `node-process.mjs`; its clocks are `apartMs` ahead. */
+  constructor(name: string, server: string, more: object = {}, apartMs = 0) {
     this.#dataDir = String((more as { dataDir?: string }).dataDir);
     const path = fileURLToPath(new URL("./node-process.mjs", import.meta.url));
     this.#process = fork(path, [name, server, JSON.stringify(more)], {
       serialization: "advanced",
       silent: true,
+      ...(apartMs !== 0 && {
+        env: {
+          ...process.env,
+          NODE_OPTIONS: `--import ${new URL("./clock-apart.mjs", import.meta.url)}`,
+          CLOCK_APART_MS: String(apartMs),
+        },
+      }),
     });
     let said = "";
     this.#process.stderr?.on("data", (bytes) => {

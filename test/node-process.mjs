@@ -80,6 +80,7 @@ const deeds = {
       [...result.outcomes()].map(({ address, value }) => [address, value?.total]),
     );
   },
+  forecast: (operation, options) => mesh.forecast(operation, options),
   history: () => mesh.traces.history(),
   way: (operationId, options) => mesh.traces.operation(operationId, options),
   trace: (target) => mesh.traces.of(target),

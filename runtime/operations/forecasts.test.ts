@@ -19,6 +19,12 @@ test("an agent of another node is as late as its row says, with what waits there
   assert.equal(forecasts.leadMs(away, 0.5, 1, 0), 165);
   registry.processingSpreadMs[away] = 10;
   assert.isAbove(forecasts.leadMs(away, 0.95, 1, 0), 165);
+  const question = { nowMs: 0, readyBy: 0.95, weight: 1, payload: null, quorum: 1, ttlMs: 5000 };
+  const asked = { ...question, agents: Int32Array.of(away), windowMs: 0 };
+  const expected = (atMs: number): number =>
+    forecasts.forecast(asked, atMs, 0, new Int32Array()).expectedInWindow;
+  assert.deepEqual([4, 85, 165].map(expected), [0, 0.25, 0.5]);
+  assert.closeTo(expected(1_000), 0.95, 0.001, "it is sent to at its lead");
 });
 
 test("a quorum that nobody is needed for has a T at which the first agent can be READY", () => {

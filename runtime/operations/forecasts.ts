@@ -1,6 +1,7 @@
 import { type Behavior, weightOf } from "../../actors/behavior.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
+import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
 import {
   agentsFor,
@@ -20,6 +21,9 @@ const DISPATCH_MS_AN_AGENT = 1e-4;
 
 /** Mean deviations above the median within which nearly all is done. */
 const SURE_SPREADS = 2;
+/** Margins of .90 and .99 of a normal distribution, where that of .95 is 1. */
+const NORMAL_90 = 0.78;
+const NORMAL_99 = 1.41;
 
 /** What a forecast is about. */
 export interface Question {
@@ -155,6 +159,18 @@ export class Forecasts {
     return usualMs + (q > 0.5 ? SURE_SPREADS * spreadMs : 0);
   }
 
+  /** The inverse: an agent of another node is READY by then as surely as its row lets expect. */
+  #probabilityAway(agent: number, availableMs: number): number {
+    const usualMs = this.#awayMs(agent, 0.5, 0);
+    if (availableMs < usualMs) {
+      // Nothing is READY before it has come.
+      const wayMs = this.#view.registry.latencyMs[agent];
+      return availableMs <= wayMs ? 0 : (0.5 * (availableMs - wayMs)) / (usualMs - wayMs);
+    }
+    const sureMs = this.#awayMs(agent, 0.95, 0) - usualMs;
+    return probabilityAt(availableMs - usualMs, sureMs * NORMAL_90, sureMs, sureMs * NORMAL_99);
+  }
+
   /** Whether an agent that is believed too slow is sent to all the same, as its shard would. */
   #isTried(agent: number, availableMs: number): boolean {
     const thread = this.#view.placement[agent];
@@ -180,7 +196,7 @@ export class Forecasts {
     const { weight, payload, nowMs } = question;
     const thread = this.#view.placement[agent];
     const predictor = this.#predictors[thread];
-    if (predictor === undefined) return 0;
+    if (predictor === undefined) return this.#probabilityAway(agent, availableMs);
     const index = agent - this.#firstAgents[thread];
     const own = this.weightFor(agent, payload, weight);
     const load = this.#loadOf(agent, predictor, index, own, nowMs);
