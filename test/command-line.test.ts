@@ -212,6 +212,17 @@ test("a copy has the original's settings and its agents by class, or those of --
   assert.match(other, /^error: payload is 100011 bytes/);
 });
 
+test("a copy that was killed is not stopped: the id of its process may be another's by now", async () => {
+  const stranger = begin(["start", ...SMALL, "--no-repl", "--no-http", "--data", "other"]);
+  const data = join(cwd, ".mesh-30k", "forks", "fork-1");
+  mkdirSync(data, { recursive: true });
+  writeFileSync(join(data, "mesh.pid"), `${stranger.child.pid}\n`);
+  const { code, talk } = await run("fork", "--stop", "fork-1");
+  assert.equal(code, 2);
+  assert.match(talk, /fork-1 has ended already/);
+  await stranger.says(/mesh ready/);
+});
+
 test("a mesh is frozen from another terminal, thawed, and copied beside itself", async () => {
   await beginMesh("--no-repl");
   const frozen = await run("freeze", "--json");

@@ -14,7 +14,8 @@ import { type Settings, variableOf } from "../command/settings.ts";
 import { pidPath, socketPath } from "../command/socket-path.ts";
 import { type Variables, variablesOf } from "../command/start-variables.ts";
 import { text, wholeNumber } from "../command/values.ts";
-import { ConsoleError, UsageError } from "../terminal/exit.ts";
+import { ControlClient } from "../control/control-client.ts";
+import { ConsoleError, NoMeshError, UsageError } from "../terminal/exit.ts";
 import { formatDuration } from "../terminal/format.ts";
 
 /** How long a copy may take until all its agents are ready, ms. */
@@ -255,14 +256,14 @@ function noFork(why: string): UsageError {
 
 async function stopFork(dataDir: string, id: string): Promise<Outcome> {
   const forks = forksOf(dataDir);
-  const path = pidPath(join(forks, id));
-  if (!/^fork-\d+$/.test(id) || !existsSync(path))
+  const data = join(forks, id);
+  if (!/^fork-\d+$/.test(id) || !existsSync(pidPath(data)))
     throw noFork(`expected a copy that runs under ${forks}, got ${JSON.stringify(id)}`);
-  const pid = Number.parseInt(readFileSync(path, "utf8"), 10);
-  try {
-    process.kill(pid, "SIGTERM");
-  } catch {
-    throw noFork(`${id} has ended already`);
-  }
-  return { id, stopping: pid };
+  // Asked of the copy itself: the id of a process that was killed stays in its file, and may be another's by now.
+  const copy = await ControlClient.connect(data, process.env).catch((error) => {
+    throw error instanceof NoMeshError ? noFork(`${id} has ended already`) : error;
+  });
+  copy.close();
+  process.kill(copy.pid, "SIGTERM");
+  return { id, stopping: copy.pid };
 }
