@@ -8,6 +8,7 @@ import { type ConflictLog, promised } from "../api/conflict-log.ts";
 import { Incidents } from "../inspection/incidents.ts";
 import { systemLater } from "../machine/later.ts";
 import { ConflictDesk } from "./conflict-desk.ts";
+import { MAX_QUEUED } from "./conflict-queue.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";
 import type { Finding, Strategist } from "./conflict-strategist.ts";
@@ -42,13 +43,14 @@ async function deskOver(memory: MemoryLog, strategy: () => Promise<Finding> = as
     state.strategies++;
     return strategy();
   };
+  const incidents = new Incidents(lines, () => {});
   const desk = new ConflictDesk({
     ...ports,
     recorder,
     topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
     quarantine: new QuarantineStore({ ...ports, recorder, tell: () => ACCEPTED }),
     strategist: { run } as unknown as Strategist,
-    incidents: new Incidents(lines, () => {}),
+    incidents,
     lines,
     reviews: new ConflictReviews(inbox, log),
     holds: {
@@ -65,7 +67,7 @@ async function deskOver(memory: MemoryLog, strategy: () => Promise<Finding> = as
   };
   const wordsOn = (n: number): string[] =>
     (memory.get(`conflict-${n}`)?.resolutions ?? []).map(({ by, outcome }) => `${by}: ${outcome}`);
-  return { desk, inbox, state, begin, wordsOn };
+  return { desk, inbox, state, begin, wordsOn, incidents };
 }
 
 function logWith(...entries: Parameters<MemoryLog["append"]>[0]): MemoryLog {
@@ -86,6 +88,29 @@ describe("a conflict that waits for its strategy", () => {
     assert.equal(state.strategies, 1);
     assert.deepEqual(wordsOn(1), ["anna: done by hand"]);
     assert.lengthOf(wordsOn(2), 1);
+  });
+
+  test("is told of when its time is over, all of one moment in one incident", async () => {
+    const late = [conflict(1, { dueMs: 0 }), conflict(2, { dueMs: 0, priority: 3 }), conflict(3)];
+    const { desk, incidents } = await deskOver(logWith(...late));
+    desk.tick();
+    desk.tick();
+    assert.lengthOf(incidents.list(), 1);
+    assert.match(incidents.list()[0].error, /\(conflict-2\) is overdue, and so are 1 more/);
+  });
+
+  test("and has found no room in the queue gets its turn when that is empty", async () => {
+    const memory = new MemoryLog();
+    memory.append(Array.from({ length: MAX_QUEUED + 5 }, (_, n) => conflict(n)));
+    const { desk, begin, state } = await deskOver(memory);
+    assert.equal(desk.counts().queued, MAX_QUEUED);
+    // People have been quicker with those: their strategies would take the test's time.
+    memory.append(Array.from({ length: MAX_QUEUED }, (_, n) => resolved(n + 5)));
+    await until("the others are resolved, too", () => {
+      begin();
+      return memory.list({ state: "open" }).length === 0;
+    });
+    assert.equal(state.strategies, 5);
   });
 
   test("goes on waiting while the log cannot be read", async () => {

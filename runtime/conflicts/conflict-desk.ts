@@ -148,9 +148,8 @@ export class ConflictDesk implements Conflicts {
 
   #putBefore(to: string, record: ConflictRecord): void {
     const { incidents } = this.#ports;
-    const { conflictId, type, priority, agent, atMs } = record;
-    const error = `${type} of priority ${priority} at ${agent} (${conflictId})`;
-    incidents.add({ atMs, subject: to, error, decision: "escalate", delayMs: 0 });
+    const error = sentenceOf(record);
+    incidents.add({ atMs: record.atMs, subject: to, error, decision: "escalate", delayMs: 0 });
     this.#listeners.emit("escalated", { record, to });
   }
 
@@ -168,19 +167,27 @@ export class ConflictDesk implements Conflicts {
   async adopt(): Promise<void> {
     const { log, reviews } = this.#ports;
     await this.#holdAgain();
-    const left = [...(await log.list({ state: "review", own: true, limit: MAX_QUEUED }))];
-    for (const priority of [4, 3, 2, 1, 0] as const) {
-      const limit = MAX_QUEUED - this.#queue.size;
-      if (limit <= 0) break;
-      const open = await log.list({ state: "open", own: true, priority, limit });
-      left.push(...open);
-      // As they came; the log gives the newest first.
-      for (const { record } of open.toReversed())
-        if (!this.#working.has(record.conflictId)) this.#queue.push(record);
-    }
+    const reviewed = await log.list({ state: "review", own: true, limit: MAX_QUEUED });
+    const left = [...reviewed, ...(await this.#queueOpen())];
     for (const item of await reviews.notCarriedOut(left)) this.onReviewed(item);
     for (const { record, resolution } of await reviews.resolvedInBetween(left))
       if (resolution !== undefined) await this.#settle(record, resolution);
+  }
+
+  /** Fills the queue from the log; gives what it has found there. */
+  async #queueOpen(): Promise<readonly Conflict[]> {
+    const found: Conflict[] = [];
+    for (const priority of [4, 3, 2, 1, 0] as const) {
+      const limit = MAX_QUEUED - this.#queue.size;
+      if (limit <= 0) break;
+      const open = await this.#ports.log.list({ state: "open", own: true, priority, limit });
+      found.push(...open);
+      // As they came; the log gives the newest first.
+      for (const { record } of open.toReversed())
+        if (!this.#working.has(record.conflictId)) this.#queue.push(record);
+      if (open.length === limit) this.#queue.hasLeftOut = true;
+    }
+    return found;
   }
 
   /** Sources of conflicts that are not resolved stay held; who was spawned is not there any more. */
@@ -374,9 +381,35 @@ export class ConflictDesk implements Conflicts {
   tick(): void {
     this.#isBlind = false;
     this.goOn();
-    for (const record of this.#queue.overdue(this.#ports.nowMs()))
-      this.#listeners.emit("overdue", record);
+    this.#tellOverdue();
+    if (!this.#queue.hasLeftOut || this.#queue.size > 0) return;
+    this.#queue.hasLeftOut = false;
+    this.#queueOpen().catch(() => {
+      // Whoever keeps the log tells of its trouble.
+      this.#queue.hasLeftOut = true;
+    });
   }
+
+  /** Thousands may be at once: they are one incident. */
+  #tellOverdue(): void {
+    const atMs = this.#ports.nowMs();
+    const overdue = this.#queue.overdue(atMs);
+    if (overdue.length === 0) return;
+    const more = overdue.length > 1 ? `, and so are ${overdue.length - 1} more` : "";
+    const error = `${sentenceOf(overdue[0])} is overdue${more}: see \`conflicts list\``;
+    this.#ports.incidents.add({
+      atMs,
+      subject: "orchestrator",
+      error,
+      decision: "escalate",
+      delayMs: 0,
+    });
+    for (const record of overdue) this.#listeners.emit("overdue", record);
+  }
+}
+
+function sentenceOf({ conflictId, type, priority, agent }: ConflictRecord): string {
+  return `${type} of priority ${priority} at ${agent} (${conflictId})`;
 }
 
 /** Whether somebody has sent what came damaged; the payload of an operation is the mesh's own. */
