@@ -4,7 +4,7 @@ import { SPIKE_TIMES, SpikeWatch } from "./spike-watch.ts";
 let watch: SpikeWatch;
 
 beforeEach(() => {
-  watch = new SpikeWatch(100, 10);
+  watch = new SpikeWatch(100, 10, 3);
 });
 
 test("who spikes is routed around once, and let in when it has recovered", () => {

@@ -14,8 +14,6 @@ export const SPIKE_TIMES: { readonly aroundMs: number; readonly trialMs: number 
 });
 /** Share of the agents beyond which it is not they who are slow. */
 const MOST_SHARE = 0.2;
-/** So many at once in a cluster are no matter of single agents (spec 6.1: "multiple agents in cluster affected"). */
-const MANY_IN_CLUSTER = 3;
 
 /** What has changed with one look. */
 export interface SpikeNews {
@@ -31,13 +29,16 @@ export interface SpikeNews {
 export class SpikeWatch {
   readonly #agents: number;
   readonly #agentsPerCluster: number;
+  readonly #many: number;
   /** Who is around, and when it is tried. */
   readonly #around = new Map<number, number>();
   /** Who is on trial, and until when. */
   readonly #trials = new Map<number, number>();
   #clusters = new Set<number>();
 
-  constructor(agents: number, agentsPerCluster: number) {
+  /** So `many` in a cluster are no matter of single agents (spec 6.1: "multiple agents in cluster affected"). */
+  constructor(agents: number, agentsPerCluster: number, many: number) {
+    this.#many = many;
     this.#agents = agents;
     this.#agentsPerCluster = agentsPerCluster;
   }
@@ -91,6 +92,6 @@ export class SpikeWatch {
       const cluster = Math.floor(agent / this.#agentsPerCluster);
       counts.set(cluster, (counts.get(cluster) ?? 0) + 1);
     }
-    return new Set([...counts].filter(([, count]) => count >= MANY_IN_CLUSTER).map(([c]) => c));
+    return new Set([...counts].filter(([, count]) => count >= this.#many).map(([c]) => c));
   }
 }

@@ -156,6 +156,25 @@ test("IMPEDANCE_SPIKE: routed around, let in again when it has recovered", async
   expect(routes.isRoutable(0)).toBe(true);
 });
 
+test("IMPEDANCE_SPIKE: who becomes slow is found by its heartbeats; the third of a cluster escalates", async () => {
+  let slow = 0;
+  const probe = (_: unknown, { self }: { self: number }): Probe => ({
+    rttMs: self < slow ? 2_000 : 10,
+  });
+  const mesh = await Guarded.of({ probe }, PATIENT, {}, 5);
+  // Only who has worked has something that is normal for it.
+  for (let i = 0; i < 3 * 40; i++) mesh.tell(i % 3, "work");
+  await mesh.pass(5_000);
+  const slowDown = async (agents: number): Promise<string[]> => {
+    slow = agents;
+    for (let beat = 0; beat < 40; beat++) await mesh.pass(5_000);
+    return mesh.story("sector-1/cluster-1");
+  };
+  expect(await slowDown(2)).toEqual([]);
+  expect(mesh.story(ONE)).toContain("IMPEDANCE_SPIKE route-around");
+  expect(await slowDown(3)).toEqual(["IMPEDANCE_SPIKE escalate!"]);
+});
+
 describe("CONTEXT_CORRUPTION", () => {
   test("a context that has changed is loaded again at the next heartbeat, and the agent goes on", async () => {
     const mesh = await Guarded.of(

@@ -9,12 +9,13 @@ import type { ModeEvent, OperatorOptions } from "../runtime/api/mode-api.ts";
 import { openAsk } from "../runtime/dispatch/cell.ts";
 import { DEAD_LETTER_REASONS } from "../runtime/dispatch/dead-letter-code.ts";
 import type { ShardIncident } from "../runtime/dispatch/failures.ts";
+import type { MainSink } from "../runtime/dispatch/main-sink.ts";
 import { Safeguards } from "../runtime/recovery/safeguards.ts";
 import { type TwoThreads, twoThreads } from "./two-threads.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Eight agents in four clusters of two sectors, and what main has heard and said of them. */
+/** Four clusters, usually of two agents, in two sectors, and what main has heard and said of them. */
 export class Guarded {
   readonly incidents: Incident[] = [];
   readonly circuits: CircuitEvent[] = [];
@@ -31,9 +32,10 @@ export class Guarded {
     behavior: Partial<Behavior>,
     breakers: Partial<BreakerSettings> = {},
     operators: OperatorOptions = {},
+    agentsPerCluster?: number,
   ): Promise<Guarded> {
     const it = new Guarded();
-    it.threads = await twoThreads(behavior, {
+    const heard: Partial<MainSink> = {
       onIncidents: (list) => {
         for (const incident of list as readonly ShardIncident[])
           it.incidents.push(it.guards.take(incident));
@@ -41,7 +43,8 @@ export class Guarded {
       onSilence: (agent) => it.guards.failures.silent(agent),
       onDeadLetter: (_words, doubles, word) =>
         it.letters.push(DEAD_LETTER_REASONS[doubles[(word >>> 1) + 2] % 16]),
-    });
+    };
+    it.threads = await twoThreads(behavior, heard, 1, undefined, undefined, agentsPerCluster);
     const { main, shard } = it.threads;
     it.listeners.on("circuit", (event) => it.circuits.push(event));
     it.listeners.on("mode", (event) => it.modes.push(event));

@@ -85,8 +85,9 @@ export async function twoThreads(
   workers = 1,
   journal?: JournalPlan,
   custodyBytes: number = 1024 * 1024,
+  agentsPerCluster = 2,
 ): Promise<TwoThreads> {
-  const options = { sectors: 2, clustersPerSector: 2, agentsPerCluster: 2, spawnCapacity: 0 };
+  const options = { sectors: 2, clustersPerSector: 2, agentsPerCluster, spawnCapacity: 0 };
   const plan = planThreads(options, workers, custodyBytes, {
     capabilities: behavior.capabilities ?? [],
     ...(journal !== undefined && { journal }),

@@ -8,7 +8,11 @@ import { FLAG_SPIKING, type Registry } from "../../coordination/registry.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { SpikeWatch } from "../../coordination/spike-watch.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
-import { FAILURE_CLASSES, type FailureClass } from "../../supervisors/failure-classes.ts";
+import {
+  FAILURE_CLASSES,
+  type FailureClass,
+  failureClass,
+} from "../../supervisors/failure-classes.ts";
 import { ProgressMap } from "../../supervisors/sector-coordinator.ts";
 import { isTooLong, Silences } from "../../supervisors/silence.ts";
 import type { FailureCount, FailureReport } from "../api/failure-api.ts";
@@ -45,7 +49,8 @@ export interface FailureWatchPorts {
 export class FailureWatch implements FailureReport {
   readonly #ports: FailureWatchPorts;
   readonly #counts = new Map<FailureClass, { count: number; escalated: number; lastMs: number }>();
-  readonly #crashes = new Map<number, number>();
+  /** By agent: when it failed last, and how often on end. */
+  readonly #crashes = new Map<number, { readonly atMs: number; readonly onEnd: number }>();
   readonly #silences = new Silences();
   readonly #growth = new FailureGrowth();
   readonly #spikes: SpikeWatch;
@@ -55,7 +60,11 @@ export class FailureWatch implements FailureReport {
   constructor(ports: FailureWatchPorts) {
     this.#ports = ports;
     const { agents, agentsPerCluster } = ports.dispatcher.view.topology;
-    this.#spikes = new SpikeWatch(agents, agentsPerCluster);
+    this.#spikes = new SpikeWatch(
+      agents,
+      agentsPerCluster,
+      failureClass("IMPEDANCE_SPIKE").escalateAt,
+    );
   }
 
   classes(): readonly FailureCount[] {
@@ -75,7 +84,9 @@ export class FailureWatch implements FailureReport {
     const failure = incident.class ?? "AGENT_CRASH";
     // A lead that fails is the last of its agents' failures, which have all been counted.
     const isAgent = subject < topology.agents || subject >= topology.spawnBase;
-    const escalated = incident.escalated ?? (!isAgent || this.#fellAgain(subject, atMs));
+    const escalated =
+      incident.escalated ??
+      (!isAgent || this.#failuresOnEnd(subject, atMs) >= failureClass(failure).escalateAt);
     this.#count(failure, escalated, atMs);
     if (isAgent) this.#failed(subject, `${failure}: ${error}`, atMs);
     return { ...whole, class: failure, ...(escalated && { escalated }) };
@@ -202,14 +213,15 @@ export class FailureWatch implements FailureReport {
     known.lastMs = atMs;
   }
 
-  /** True when it failed a moment ago, so that it is its replacement that fails now. */
-  #fellAgain(agent: number, atMs: number): boolean {
+  /** With this one; more than one when it failed a moment ago, so that it is its replacement that fails now. */
+  #failuresOnEnd(agent: number, atMs: number): number {
     const before = this.#crashes.get(agent);
+    const onEnd = before !== undefined && atMs - before.atMs < REPLACED_MS ? before.onEnd + 1 : 1;
     this.#crashes.delete(agent);
-    this.#crashes.set(agent, atMs);
+    this.#crashes.set(agent, { atMs, onEnd });
     if (this.#crashes.size > REMEMBERED)
       this.#crashes.delete(this.#crashes.keys().next().value as number);
-    return before !== undefined && atMs - before < REPLACED_MS;
+    return onEnd;
   }
 
   /** A failure of an agent: for the breakers, and for whether failures spread. */
