@@ -15,7 +15,7 @@ const SLOW_MS = 400;
 /** The disk under the log of conflicts: what it has said to have taken, it has. */
 export class Disk {
   readonly #time: VirtualTime;
-  readonly #file = new MemoryLog();
+  #file = new MemoryLog();
   #fault: DiskFault | undefined;
   #untilMs = 0;
 
@@ -32,6 +32,11 @@ export class Disk {
   /** Nothing is wrong with it any more. */
   heal(): void {
     this.#fault = undefined;
+  }
+
+  /** Loses all that it had said to have taken, as no disk may: for tests of the invariants. */
+  wipe(): void {
+    this.#file = new MemoryLog();
   }
 
   /** What is really on it. */

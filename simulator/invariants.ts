@@ -1,4 +1,5 @@
 import { ACTIVE, DEGRADED, NOT_STARTED, OFFLINE, STARTING } from "../coordination/agent-state.ts";
+import { EMPTY_CHAIN } from "../coordination/log-chain.ts";
 import { controlDoublesOf } from "../mailbox/lanes.ts";
 import { COUNT_COUNT, Count } from "../mailbox/layout.ts";
 import { readCounts } from "../mailbox/ledger.ts";
@@ -22,6 +23,7 @@ export class Invariants {
   readonly #now = new Float64Array(COUNT_COUNT);
   /** By agent: since when it is away, ms; 0 while it is not. */
   readonly #awaySinceMs: Float64Array;
+  #logHead = EMPTY_CHAIN;
 
   constructor(main: Dispatcher, witness: Witness) {
     const { plan, view } = main;
@@ -78,6 +80,13 @@ export class Invariants {
           `agent ${agent} is away for ${HEALING_MS} ms (state ${state})`,
         );
     }
+  }
+
+  /** The log of conflicts only grows: the entry that was its last one is there still, and is the same. */
+  lookAtLog({ file }: Disk): void {
+    if (!file.hasGrownFrom(this.#logHead))
+      this.#witness.accuse("monotone", `the log no longer has its entry ${this.#logHead.count}`);
+    this.#logHead = file.head();
   }
 
   /** Nothing may be in flight any more. */

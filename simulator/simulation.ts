@@ -105,7 +105,7 @@ export interface Sabotage {
   readonly thread?: (dispatcher: Dispatcher) => void;
   readonly elsewhere?: (far: { receiver: LinkReceiver<unknown>; done: DoneIds }) => void;
   readonly headquarters?: (headquarters: Headquarters) => void;
-  readonly disk?: (log: { append: ConflictLog["append"] }) => void;
+  readonly disk?: (log: { append: ConflictLog["append"] }, disk: Disk) => void;
 }
 
 /** How a run went. */
@@ -209,7 +209,7 @@ class Simulation {
       workers: threads,
       openConflictLog: async () => {
         const log = { ...this.#disk.log };
-        sabotage?.disk?.(log);
+        sabotage?.disk?.(log, this.#disk);
         return log;
       },
       // What comes of an operation is asked by whoever would consent to it.
@@ -425,6 +425,7 @@ class Simulation {
       this.#tick();
       this.#threads.inside(0, () => this.#headquarters.tick());
       this.#invariants.lookAtTree(this.#time.currentMs);
+      this.#invariants.lookAtLog(this.#disk);
       this.#transitions.look();
       this.#options.onProgress?.(this.#time.elapsedMs);
     });

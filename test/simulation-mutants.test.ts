@@ -237,6 +237,20 @@ const MUTANTS: readonly Mutant[] = [
     faults: { ...profile("byzantine"), diskFaultsAnHour: 3600, diskFaultMs: 1000 },
   },
   {
+    name: "a log that begins anew with each write",
+    found: ["monotone"],
+    sabotage: {
+      disk: (log, disk) => {
+        const { append } = log;
+        log.append = (entries) => {
+          disk.wipe();
+          return append(entries);
+        };
+      },
+    },
+    faults: profile("byzantine"),
+  },
+  {
     name: "a breaker whose clock is half a minute ahead",
     found: ["circuits"],
     sabotage: {

@@ -216,6 +216,12 @@ export class MemoryLog implements ConflictFile {
     return this.#counts.get(kind) ?? 0;
   }
 
+  /** Whether it has grown from what it was at this head, as far as it keeps that. */
+  hasGrownFrom({ count, hash }: ChainHead): boolean {
+    if (count <= this.#from.count) return count < this.#from.count || hash === this.#from.hash;
+    return this.#entries[count - this.#from.count - 1]?.hash === hash;
+  }
+
   verify({ signers, head }: LogExpectation = {}): Verification {
     const startMs = systemClock.nowMs();
     const check = new ChainCheck(this.#head, this.#from);
