@@ -13,15 +13,18 @@ export interface JetStreamAdmin {
     info(name: string): Promise<unknown>;
     add(config: { name: string }): Promise<unknown>;
   };
-  readonly consumers: { add(stream: string, config: object): Promise<unknown> };
+  readonly consumers: {
+    info(stream: string, name: string): Promise<unknown>;
+    add(stream: string, config: object): Promise<unknown>;
+  };
 }
 
 /**
  * The stream of JetStream that frames between nodes and their acknowledgements go through where `nodes.frames` says so,
  * and one node's place in it: what is said to a node while it is not connected comes when it is back.
  *
- * It is in the server's memory, and nobody waits for an acknowledgement of the server's, nor the server for one:
- * a frame is kept by its sender until the other node has it (`link.ts`), and the link's window bounds what is on its way.
+ * It is in the server's memory, and nobody waits for the server's acknowledgement, nor the server for one: a frame
+ * is kept by its sender until the other node has it (`link.ts`), and the link's window bounds what is on its way.
  */
 export class FrameStream {
   /** At which the others say what is for this node. */
@@ -44,6 +47,7 @@ export class FrameStream {
 
   /** Makes what the server has not, or no more. Rejects when JetStream does not answer, or has no memory for it. */
   async open({ streams, consumers }: JetStreamAdmin): Promise<void> {
+    if (await consumers.info(this.#name, this.#node).then(Boolean, () => false)) return;
     const config = {
       name: this.#name,
       subjects: [this.#prefix + streamedSubject("*", "*")],

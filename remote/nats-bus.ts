@@ -1,4 +1,5 @@
 /** Words between nodes over a NATS server: core NATS for what they say, a JetStream bucket for their records. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { MeshError } from "../actors/errors.ts";
 import type { Log } from "../actors/ports.ts";
 import type { NodeOptions } from "../runtime/api/node-api.ts";
@@ -152,6 +153,7 @@ class NatsBus implements NodeBus {
       }
     }
     this.#follow().catch((error) => this.#log.error({ error: wordsOf(error) }, "nats"));
+    if (this.#frames !== undefined) void this.#keepFrames();
   }
 
   async #openBucket(): Promise<void> {
@@ -217,7 +219,7 @@ class NatsBus implements NodeBus {
         });
         if (watching !== this.#watching) return;
         this.#listener?.onConnection(true);
-        return this.#reopenFrames(watching);
+        return;
       } catch (error) {
         this.#log.debug({ error: wordsOf(error) }, "JetStream does not answer yet");
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
@@ -232,14 +234,19 @@ class NatsBus implements NodeBus {
     await this.#frames?.open(await new this.#kv.Kvm(this.#connection).js.jetstreamManager());
   }
 
-  /** Nothing waits for that: a frame that the stream does not carry is sent again without it. */
-  async #reopenFrames(watching: number): Promise<void> {
-    while (watching === this.#watching) {
+  /** Makes the stream anew whenever it is lost. Nothing waits for that: a frame is sent again without it. */
+  async #keepFrames(): Promise<void> {
+    for (let isMissed = false; !this.#closed; await sleep(LOOK_MS, undefined, { ref: false })) {
+      if (!this.#connected) continue;
       try {
-        return await this.#openFrames();
+        await this.#openFrames();
+        if (isMissed) this.#log.info({}, "frames go through JetStream again");
+        isMissed = false;
       } catch (error) {
-        this.#log.debug({ error: wordsOf(error) }, "the stream of frames is not there yet");
-        await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+        const found = { error: wordsOf(error) };
+        if (!isMissed && !this.#closed)
+          this.#log.warn(found, "JetStream has no stream for frames: they come late, by core NATS");
+        isMissed = true;
       }
     }
   }
@@ -338,7 +345,7 @@ class NatsBus implements NodeBus {
 
   async keep(name: string, bytes: Uint8Array): Promise<boolean> {
     try {
-      await (await this.#states()).put(name, bytes);
+      await this.#withStates((bucket) => bucket.put(name, bytes));
       return true;
     } catch (error) {
       this.#log.warn({ name, error: wordsOf(error) }, "states could not be kept");
@@ -347,17 +354,20 @@ class NatsBus implements NodeBus {
   }
 
   async kept(name: string): Promise<Uint8Array | undefined> {
-    return (await (await this.#states()).get(name))?.value;
+    return (await this.#withStates((bucket) => bucket.get(name)))?.value;
   }
 
   /** A bucket of its own, which nobody watches. What was left of a sector is there until more is. */
-  #states(): Promise<Bucket> {
+  async #withStates<T>(act: (bucket: Bucket) => Promise<T>): Promise<T> {
     const manager = new this.#kv.Kvm(this.#connection);
-    this.#opened ??= manager.create(`${this.#name}-states`, this.#bucketOptions).catch((error) => {
+    this.#opened ??= manager.create(`${this.#name}-states`, this.#bucketOptions);
+    try {
+      return await act(await this.#opened);
+    } catch (error) {
+      // It may be gone: the next one makes it anew.
       this.#opened = undefined;
       throw error;
-    });
-    return this.#opened;
+    }
   }
 
   /** Read from the server that leads: another one may not have yet what somebody has just written. */

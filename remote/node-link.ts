@@ -47,11 +47,6 @@ export class NodeLink<T> {
     return this.#untold;
   }
 
-  /** What has come from the other end so far. */
-  get acknowledgement(): Acknowledgement {
-    return this.#receiver.acknowledgement;
-  }
-
   /** Whether it takes another frame. */
   get hasRoom(): boolean {
     return this.#sender.hasRoom;
@@ -78,14 +73,15 @@ export class NodeLink<T> {
       const payload = next();
       if (payload === undefined) break;
       const frame = this.#sender.send(payload, nowMs) as LinkFrame<T>;
-      words.push({ kind: "frame", frame, ack: this.#owedWord() });
+      words.push({ kind: "frame", frame, ack: this.owedWord() });
     }
-    const ack = this.#owedWord();
+    const ack = this.owedWord();
     if (ack !== null) words.push({ kind: "ack", ack });
     return words;
   }
 
-  #owedWord(): Acknowledgement | null {
+  /** What has come and the other end has not been told, for who says so now; null when there is nothing. */
+  owedWord(): Acknowledgement | null {
     if (this.#untold === 0) return null;
     this.#untold = 0;
     return this.#receiver.acknowledgement;

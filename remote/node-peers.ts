@@ -205,8 +205,9 @@ export class NodePeers {
     const { words, payloads } = link.take(withPayload(word, carried), clock.nowMs());
     for (const answer of words) this.#say(peer, answer);
     // While the stream carries nothing, it would not carry the word that this has come either.
-    if (word.kind === "frame" && !isStreamed && frames === "jetstream")
-      this.#say(peer, { kind: "ack", ack: link.acknowledgement });
+    const ack =
+      word.kind === "frame" && !isStreamed && frames === "jetstream" ? link.owedWord() : null;
+    if (ack !== null) this.#say(peer, { kind: "ack", ack });
     const offsetMs = link.clock?.offsetMs ?? 0;
     for (const payload of payloads) side.receive(key, this.#read(payload), offsetMs);
     if (link.untold >= MOST_UNTOLD || (wasFull && link.hasRoom)) this.#want(key);

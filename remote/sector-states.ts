@@ -184,7 +184,11 @@ export class SectorStates {
     const silent = leases.nodes.filter(({ name, changedMs, leaseMs }) => {
       return name !== leases.name && changedMs < nowMs - leaseMs * SILENT;
     });
-    if (silent.length === 0) return;
+    // Who does not hear itself either knows nothing of the others, and needs its time for its own lease.
+    const isHeard = leases.nodes.some(({ name, changedMs, leaseMs }) => {
+      return name === leases.name && changedMs > nowMs - leaseMs / 2;
+    });
+    if (silent.length === 0 || !isHeard) return;
     for (let post = 0; post < this.#ports.side.topology.sectors; post++) {
       const states = leases.statesOf(post);
       const host = leases.hostOf(post)?.node;

@@ -84,7 +84,14 @@ describe("frames through JetStream", () => {
   });
 
   test("are sent again without the stream while it is gone, more than a window of them", async () => {
-    await (await jetStream()).streams.delete(STREAM);
+    const { streams } = await jetStream();
+    // One that takes its subjects keeps the nodes from making it anew.
+    await until("another one is in its place", async () => {
+      await streams.delete(STREAM).catch(() => {});
+      return streams
+        .add({ name: "squatter", subjects: ["mesh30k.mesh.link.x.x.stream"] })
+        .catch(() => {});
+    });
     await tell("a", "b");
     const frames = Array.from({ length: 70 }, (_, i) => async () => {
       await new Promise((resolve) => setTimeout(resolve, 10 * i));
@@ -93,9 +100,11 @@ describe("frames through JetStream", () => {
     await Promise.all(frames.map((ask) => ask()));
   });
 
-  test("go through a new one when the server is back", async () => {
-    await server.kill();
-    await server.start();
+  test.each([
+    ["it can be made", async () => void (await (await jetStream()).streams.delete("squatter"))],
+    ["the server is back", () => server.kill().then(() => server.start())],
+  ])("go through a new one when %s", async (_, mend) => {
+    await mend();
     for (const name of ["a", "b"])
       await until(`the stream hands ${name} something`, async () => (await handedTo(name)) > 0);
     await tell("b", "a");

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { NatsServer } from "../bench/nats-server.ts";
-import type { FrameWay, MeshStatus } from "../index.ts";
+import type { FrameWay, Incident, MeshStatus } from "../index.ts";
 import { DEFAULT_LEASE_MS } from "../remote/lease-records.ts";
 import { type Kept, LoadedFleet } from "./loaded-fleet.ts";
 import { pause, until } from "./mesh.ts";
@@ -89,7 +89,17 @@ export async function killServers(
     await until("each has its sectors again", () => isSettled(fleet), 60_000);
     const kept = await fleet.account();
     const backMs = performance.now() - startedMs;
-    const faults = [...silent.slice(0, 3).map((each) => `${each} did not answer`), ...kept.faults];
+    const incidents = await Promise.all(
+      [...fleet.nodes.values()].map((node) => node.do<Incident[]>("incidents")),
+    );
+    const alarms = incidents
+      .flat()
+      .flatMap(({ error }) => (/was refused/.test(error) ? [error] : []));
+    const faults = [
+      ...alarms.slice(0, 3),
+      ...silent.slice(0, 3).map((each) => `${each} did not answer`),
+      ...kept.faults,
+    ];
     return { ...kept, answered, backMs, faults };
   } finally {
     await fleet.end();
