@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { OFFLINE } from "../coordination/agent-state.ts";
-import type { CascadeStrategy, Mesh } from "../index.ts";
+import type { CascadeStrategy, Envelope, Mesh } from "../index.ts";
 import type { ApprovalRequest } from "../runtime/api/mode-api.ts";
 import { Guarded } from "./guarded.ts";
 import { call, startMesh } from "./mesh.ts";
@@ -124,6 +124,41 @@ describe("DEGRADED_LIGHT", () => {
       },
     );
     expect(timeouts).toEqual([5_000, 10_000, 20_000, 40_000]);
+  });
+
+  test("an operation that nobody gave a time has a longer one", async () => {
+    await using mesh = await startMesh("puppet");
+    const givenMs = async (run: "scatterGather" | "cascade"): Promise<number> => {
+      const operation = { payload: { do: "envelope" }, at: "now" } as const;
+      const result = await mesh[run](operation, { select: "sector-1", answers: true });
+      const [{ value }] = result.outcomes();
+      const { createdMs, deadlineMs } = value as Envelope;
+      return Math.round(deadlineMs - createdMs);
+    };
+    const full = [await givenMs("scatterGather"), await givenMs("cascade")];
+    await mesh.mode.set("DEGRADED_LIGHT");
+    const light = [await givenMs("scatterGather"), await givenMs("cascade")];
+    expect([full, light]).toEqual([
+      [5_000, 5_000],
+      [10_000, 10_000],
+    ]);
+  });
+
+  test("who has not answered a probe is asked again later", async () => {
+    const askedAgainMs = async (mode: "FULL" | "DEGRADED_MODERATE"): Promise<number> => {
+      let probes = 0;
+      const mesh = await Guarded.of({
+        probe: (_state, { self }) => (self === 0 ? new Promise(() => probes++) : undefined),
+      });
+      mesh.threads.main.view.registry.class[0] = 0;
+      mesh.guards.modes.set(mode);
+      await mesh.pass(5_000);
+      let waitedMs = 0;
+      for (; probes < 2 && waitedMs < 5_000; waitedMs += 50) await mesh.pass(50);
+      return waitedMs;
+    };
+    expect(await askedAgainMs("FULL")).toBeLessThanOrEqual(300);
+    expect(await askedAgainMs("DEGRADED_MODERATE")).toBeGreaterThanOrEqual(500);
   });
 });
 

@@ -102,3 +102,16 @@ test("a server with an operator lets in who has a credentials file, and nobody e
   assert.equal(await joined({ join: signed.url, credentials }), "joined");
   assert.match(await joined({ join: signed.url }), /Authorization Violation/);
 }, 20_000);
+
+test("the command line joins with a password, and with a credentials file", async () => {
+  const start = async (name: string, ...how: string[]): Promise<string> => {
+    const person = new Person({ cwd: root, createMesh, env: { MESH_JOIN_SECRET: "s".repeat(32) } });
+    const size = "--sectors 1 --clusters 1 --agents 3 --workers 1 --no-repl".split(" ");
+    const own = ["--data", join(root, name), "--node", name, "--run", "status"];
+    assert.equal(await person.run("start", ...size, ...own, "--join", ...how), 0, person.talk);
+    return person.out;
+  };
+  const password = [guarded.url, "--join-user", "ann", "--join-password", PASSWORD];
+  assert.match(await start("one", ...password), /Node one: 1 sector/);
+  assert.match(await start("two", signed.url, "--join-creds", credentials), /Node two: 1 sector/);
+});

@@ -2,10 +2,13 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Kvm } from "@nats-io/kv";
+import { connect } from "@nats-io/transport-node";
 import { afterAll, assert, beforeAll, test } from "vitest";
 import type { Mesh } from "../index.ts";
 import { TierCertificates } from "../runtime/trust/tier-certificates.ts";
-import { startMesh } from "./mesh.ts";
+import { createMesh, startMesh } from "./mesh.ts";
+import { Person } from "./person.ts";
 import { startTlsServer, type TlsServer } from "./tls-server.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-nodes-tls-"));
@@ -73,3 +76,19 @@ test("a node with a certificate of the mesh joins; one without, or with a foreig
   assert.equal(mesh.status().state, "running");
   await mesh.stop();
 }, 60_000);
+
+test("the command line joins with a certificate, and sends its frames through JetStream when told so", async () => {
+  const person = new Person({ cwd: root, createMesh, env: { MESH_JOIN_SECRET: "s".repeat(32) } });
+  const [caFile, file] = [join(own, "ca.pem"), join(own, "node-1.pem")];
+  const url = `tls://localhost:${server.port}`;
+  const code = await person.run(
+    ..."start --sectors 1 --clusters 1 --agents 3 --workers 1 --no-repl --run status".split(" "),
+    ...["--data", join(root, "cli"), "--mesh-name", "cli", "--frames", "jetstream"],
+    ...["--join", url, "--join-ca", caFile, "--join-cert", file, "--join-key", file],
+  );
+  assert.equal(code, 0, person.talk);
+  const onlooker = await connect({ servers: url, tls: { caFile, certFile: file, keyFile: file } });
+  const { streams } = await new Kvm(onlooker).js.jetstreamManager();
+  const { config } = await streams.info("cli-frames").finally(() => onlooker.close());
+  assert.equal(config.storage, "memory");
+});

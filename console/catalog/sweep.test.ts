@@ -1,0 +1,27 @@
+// A sweep in which seeds fail: no real one does, so what runs a seed is the test's.
+import { tmpdir } from "node:os";
+import { expect, test } from "vitest";
+import { Person } from "../../test/person.ts";
+import { SimulationProgress } from "../reports/simulation-progress.ts";
+import { paint } from "../terminal/paint.ts";
+import { type RunDocument, simulateCommand } from "./simulate-command.ts";
+import { sweep } from "./sweep.ts";
+
+test("a sweep tells its progress, the smallest failing seed and how to replay it, and exits with 1", async () => {
+  const person = new Person({ cwd: tmpdir() });
+  const request = { agents: 60, forMs: 1_000, faults: "storm", workers: undefined };
+  const runOne = async (_: unknown, seed: number): Promise<RunDocument> => {
+    const broken = { invariant: "once", sentence: "nothing twice", detail: "agent 3", seed };
+    const violation = seed % 7 === 0 ? { ...broken, atMs: 1_500, step: 12 } : null;
+    const replay = `mesh-30k simulate --seed ${seed}`;
+    return { seed, happened: { lost: 1 }, violation, replay } as unknown as RunDocument;
+  };
+  const progress = new SimulationProgress(person.face.stderr);
+  const swept = await sweep(person.face, request, { from: 1, to: 20 }, 1, progress, runOne);
+  progress.done();
+  expect(person.talk).toMatch(/ of 20/);
+  const page = simulateCommand.render({ sweep: swept }, paint(false));
+  expect(page).toMatch(/7 of 1\.\.20 run\n.*7 lost\n.*smallest failing seed 7\n/);
+  expect(page).toMatch(/once broken: nothing twice\n[\s\S]*replay: mesh-30k simulate --seed 7$/);
+  expect(simulateCommand.exitCode?.({ sweep: swept })).toBe(1);
+});
