@@ -95,6 +95,8 @@ export class AwayRows {
     this.#view = view;
     this.#maxMessages = boundsAcrossNodes(plan.bounds).maxMessages;
     this.#map = map;
+    // The same at all nodes, and so not told; a worker writes it only of the agents that it starts.
+    view.registry.class.set(view.topology.classOf);
   }
 
   /** The thread of this node still writes the rows of a sector that has left it, or has stopped to. */
