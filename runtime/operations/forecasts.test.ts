@@ -1,4 +1,5 @@
 import { assert, test } from "vitest";
+import { FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
 import { planThreads } from "../../test/two-threads.ts";
 import { viewMemory } from "../plan/memory.ts";
 import { Forecasts } from "./forecasts.ts";
@@ -25,6 +26,8 @@ test("an agent of another node is as late as its row says, with what waits there
     forecasts.forecast(asked, atMs, 0, new Int32Array()).expectedInWindow;
   assert.deepEqual([4, 85, 165].map(expected), [0, 0.25, 0.5]);
   assert.closeTo(expected(1_000), 0.95, 0.001, "it is sent to at its lead");
+  registry.flags[away] |= FLAG_PROCESSING_MEASURED;
+  assert.equal(forecasts.forecast(asked, 85, 0, new Int32Array()).skipped, 1, "known to be slow");
 });
 
 test("a quorum that nobody is needed for has a T at which the first agent can be READY", () => {

@@ -3,6 +3,7 @@ import { addressOf } from "../../coordination/address.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
+import { FLAG_LATENCY_REPORTED, FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
 import {
   agentsFor,
   earliestArrivalMs,
@@ -18,6 +19,8 @@ import type { GatherSettings, OperationPlan } from "./operation-plan.ts";
 /** What an operation takes on its way to agents before any lead time counts, ms; and for each agent. */
 const DISPATCH_MS = 2;
 const DISPATCH_MS_AN_AGENT = 1e-4;
+
+const MEASURED = FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
 
 /** Mean deviations above the median within which nearly all is done. */
 const SURE_SPREADS = 2;
@@ -174,8 +177,12 @@ export class Forecasts {
   /** Whether an agent that is believed too slow is sent to all the same, as its shard would. */
   #isTried(agent: number, availableMs: number): boolean {
     const thread = this.#view.placement[agent];
-    const samples = this.#predictors[thread]?.samples(agent - this.#firstAgents[thread]) ?? 0;
-    return isTried(samples, this.#view.registry.class[agent], availableMs);
+    const { flags, class: classes } = this.#view.registry;
+    const predictor = this.#predictors[thread];
+    // Another node tells whether it has measured an agent, and not how often.
+    if (predictor === undefined && (flags[agent] & MEASURED) !== 0) return false;
+    const samples = predictor?.samples(agent - this.#firstAgents[thread]) ?? 0;
+    return isTried(samples, classes[agent], availableMs);
   }
 
   /** How heavy `payload` is to `agent`; `weight` is what its sender says, 1 for nothing. */
