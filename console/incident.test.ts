@@ -38,12 +38,16 @@ function sector({ active = [4, 4], silentMs = 1_000, answers = true, errors = []
       workerAnswers: answers,
       ...(!answers && { blockedBy: { address: "sector-2/cluster-1/agent-3", sinceMs: 5_000 } }),
     }),
-    roles: {
-      coordinator: () => ({ heldBy: "worker-2", home: "worker-2", backup: "worker-1" }),
-    },
+    inspect: inspection("worker-2"),
     incidents: () =>
       errors.map((error) => ({ atMs: nowMs - 1, subject: "sector-2/cluster-1/agent-1", error })),
   });
+}
+
+/** Of a sector that lives on worker-2. */
+function inspection(heldBy: string): () => Promise<object> {
+  const coordinator = { heldBy, home: "worker-2", backup: "worker-1" };
+  return async () => ({ worker: "worker-2", coordinator });
 }
 
 async function report(...words: string[]): Promise<IncidentReport> {
@@ -146,9 +150,16 @@ test("a worker that hangs is named with who holds it, and begins anew", async ()
   assert.isFalse(found.resolved);
 });
 
+test("of a node that does not answer it is told that others take over, and nothing is healed", async () => {
+  sector({ answers: false });
+  Object.assign(host.mesh, { inspect: async () => ({ worker: "node two" }) });
+  const found = await report("--yes");
+  assert.match(found.steps[1].found[0], /^node two does not answer: other nodes take its sectors/);
+  assert.deepEqual(commandsOf(found), []);
+});
+
 test("a backup that has taken over is told, and the sector given back", async () => {
-  const coordinator = () => ({ heldBy: "worker-1", home: "worker-2", backup: "worker-1" });
-  Object.assign(host.mesh, { roles: { coordinator } });
+  Object.assign(host.mesh, { inspect: inspection("worker-1") });
   const { out } = await host.say("incident", "sector-2");
   assert.match(out, /worker-1 coordinates it; its home is worker-2, its backup worker-1\n/);
   assert.match(out, /the backup has taken over\n {2}wanted heal sector-2 /);

@@ -27,6 +27,8 @@ import { NodesCircuits } from "./nodes-circuits.ts";
 import { NodesEvents } from "./nodes-events.ts";
 import { NodesFreezer } from "./nodes-freezer.ts";
 import { isolatedIn, NodesHandover } from "./nodes-handover.ts";
+import { NodesHealer } from "./nodes-healer.ts";
+import { NodesInspections } from "./nodes-inspections.ts";
 import { openNewsDesk } from "./nodes-news.ts";
 import { NodesOperations } from "./nodes-operations.ts";
 import { NodesReloads } from "./nodes-reloads.ts";
@@ -78,6 +80,8 @@ export class MeshNodes implements Nodes, OtherNodes {
   readonly tasks: NodesTasks;
   readonly events: NodesEvents;
   readonly children: NodesChildren;
+  readonly inspections: NodesInspections;
+  readonly healer: NodesHealer;
   /** Where modules are reloaded; there when the mesh has its workers. */
   reloads: NodesReloads | undefined;
   readonly #operations: NodesOperations;
@@ -147,6 +151,8 @@ export class MeshNodes implements Nodes, OtherNodes {
     const keyOf = (name: string): string | undefined => this.#node?.others.get(name);
     this.tasks = new NodesTasks(headquarters.tasks, this.#news, this, side, keyOf);
     this.children = new NodesChildren(headquarters, this);
+    this.inspections = new NodesInspections(headquarters, this.#news, this);
+    this.healer = new NodesHealer(headquarters.interventions, this);
     side.questions.answers = {
       replay: (id: number) => office.replay(id),
       kill: (worker: string) => headquarters.interventions.kill(worker),
@@ -162,6 +168,8 @@ export class MeshNodes implements Nodes, OtherNodes {
       ...traces.answers,
       ...this.tasks.answers,
       ...this.children.answers,
+      ...this.inspections.answers,
+      ...this.healer.answers,
     };
   }
 

@@ -256,7 +256,7 @@ export class ThreadedMesh implements Mesh {
   }
 
   get roles(): Roles {
-    return this.#headquarters.interventions.roles;
+    return (this.nodes?.inspections ?? this.#headquarters.interventions).roles;
   }
 
   get scale(): Scale {
@@ -395,13 +395,12 @@ export class ThreadedMesh implements Mesh {
 
   inspect(address: string): Promise<Inspection> {
     const { interventions, incidents } = this.#headquarters;
-    return (
-      this.nodes?.children.inspect(address) ?? interventions.inspect(address, incidents.of(address))
-    );
+    if (this.nodes === undefined) return interventions.inspect(address, incidents.of(address));
+    return this.nodes.children.inspect(address) ?? this.nodes.inspections.inspect(address);
   }
 
   why(address: string): Promise<Why> {
-    return this.#why.read(address);
+    return this.nodes?.inspections.why(address) ?? this.#why.read(address);
   }
 
   agents(filter?: AgentFilter): readonly AgentImpedance[] {
@@ -438,7 +437,7 @@ export class ThreadedMesh implements Mesh {
   }
 
   heal(target = "auto", options?: HealOptions): Promise<HealResult> {
-    return this.#headquarters.interventions.heal(target, options);
+    return (this.nodes?.healer ?? this.#headquarters.interventions).heal(target, options);
   }
 
   freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {

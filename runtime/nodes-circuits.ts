@@ -1,6 +1,6 @@
 import type { CircuitStatus, Circuits } from "./api/circuit-api.ts";
 import type { NewsDesk } from "./nodes/news-desk.ts";
-import type { NodeAnswers, OtherNodes } from "./nodes/node-questions.ts";
+import { type NodeAnswers, type OtherNodes, otherHostOf } from "./nodes/node-questions.ts";
 import type { MeshCircuits } from "./recovery/circuits.ts";
 
 /**
@@ -57,9 +57,8 @@ export class NodesCircuits implements Circuits {
     question: string,
     words: readonly unknown[],
   ): Promise<CircuitStatus> | undefined {
-    const host = this.#nodes.hostOf(address);
-    if (host === undefined || host === this.#nodes.name) return undefined;
-    return this.#asked(host, question, words);
+    const host = otherHostOf(this.#nodes, address);
+    return host === undefined ? undefined : this.#asked(host, question, words);
   }
 
   async #asked(host: string, question: string, words: readonly unknown[]): Promise<CircuitStatus> {

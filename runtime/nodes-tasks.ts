@@ -1,6 +1,6 @@
 import type { ReassignResult, Tasks } from "./api/task-api.ts";
 import type { NewsDesk } from "./nodes/news-desk.ts";
-import type { NodeAnswers, OtherNodes } from "./nodes/node-questions.ts";
+import { type NodeAnswers, type OtherNodes, otherHostOf } from "./nodes/node-questions.ts";
 import type { NodeSide } from "./nodes/node-side.ts";
 import type { MeshTasks } from "./operations/mesh-tasks.ts";
 
@@ -31,8 +31,8 @@ export class NodesTasks implements Tasks {
     this.#keyOf = keyOf;
     own.elsewhere = () => news.tasks();
     own.withdrawElsewhere = (agent, asks) => {
-      const host = nodes.hostOf(agent);
-      if (host === undefined || host === nodes.name) return undefined;
+      const host = otherHostOf(nodes, agent);
+      if (host === undefined) return undefined;
       const words = [nodes.name, agent, side.gateway.idsOf(asks)];
       return nodes.ask(host, "tasks.withdraw", words).then(
         (released) => released === true,

@@ -51,7 +51,7 @@ export class WhyReader {
       address,
       agentClass: impedanceClassName(registry.class[index]),
       state: operationalState(registry.state[index]),
-      worker: worker.name,
+      worker: this.#status.workerOf(index),
       workerAnswers: answers,
       ...(current !== undefined && {
         current: {

@@ -112,7 +112,7 @@ describe("two nodes", () => {
 
   test("see and order each other's agents", async () => {
     const seen = await a.do<{ worker: string; state: { value: string } }>("inspect", inB);
-    assert.equal(seen.worker, "node b");
+    assert.match(seen.worker, /^b\/worker-\d$/);
     assert.match(seen.state.value, /total: 300/);
     assert.deepEqual(await a.do("restart", inB), { restarted: 1 });
     assert.equal((await count(a, inB)).total, 0);

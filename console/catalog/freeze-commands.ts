@@ -123,7 +123,9 @@ export const thawCommand: MeshCommand = meshCommand({
   run: async ({ mesh }, { scope = ALL }): Promise<Thawed> => {
     const all = frozenIn(mesh);
     const thawed = await mesh.thaw(scope);
-    return { ...thawed, frozen: scope === ALL ? all : [scope], still: frozenIn(mesh) };
+    const frozen = scope === ALL ? all : [scope];
+    // Another node tells a second later that it has thawed.
+    return { ...thawed, frozen, still: frozenIn(mesh).filter((part) => !frozen.includes(part)) };
   },
   render: ({ scope, agents, stoodMs, still }, paint) =>
     [

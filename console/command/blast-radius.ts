@@ -104,8 +104,10 @@ function agentsOf(mesh: Mesh, names: readonly string[]): readonly ActorRef[] {
 
 /** Whose sectors another node's worker has is not known here. */
 function agentsOn(mesh: Mesh, worker: string): readonly ActorRef[] {
+  const here = mesh.nodes?.status().name;
   return mesh
     .sectors()
+    .filter(({ sectorId }) => mesh.nodes?.hostOf(sectorId) === here)
     .filter(({ sectorId }) => mesh.roles.coordinator(sectorId).home === worker)
     .flatMap(({ sectorId }) => mesh.select(sectorId));
 }

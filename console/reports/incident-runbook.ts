@@ -50,7 +50,7 @@ export async function* walkRunbook(
     return;
   }
   yield await walk.verify();
-  yield walk.coordinator();
+  yield await walk.coordinator();
   yield walk.clusters();
   yield walk.whole();
   yield walk.afterwards();
@@ -132,11 +132,18 @@ class Walk {
     return { step: REACHED, state, found, proposals: frozen.map(thawOf), decide };
   }
 
-  coordinator(): Finding {
+  async coordinator(): Promise<Finding> {
     const step = "2 Its coordinator";
     const target = this.#target;
     const silentMs = this.#silentMs();
-    const { heldBy, home, backup } = this.#mesh.roles.coordinator(target);
+    const { coordinator, worker } = await this.#mesh.inspect(target);
+    if (coordinator === undefined) {
+      const found = [
+        `${worker} does not answer: other nodes take its sectors when its lease is over`,
+      ];
+      return { step, state: "critical", found, proposals: [], decide: [`what keeps ${worker}`] };
+    }
+    const { heldBy, home, backup } = coordinator;
     const found = [`${heldBy} coordinates it; its home is ${home}, its backup ${backup}`];
     const works = this.#answers && silentMs <= SILENT_MS;
     if (works && heldBy === home) return { step, state: "ok", found, proposals: [], decide: [] };

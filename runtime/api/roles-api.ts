@@ -25,7 +25,10 @@ export interface CoordinatorReport {
   readonly backup: string;
 }
 
-/** The roles of the tree: who holds them, and what is done about those who fail (docs/semantics.md, Roles). */
+/**
+ * The roles of the tree: who holds them, and what is done about those who fail (docs/semantics.md, Roles). Of a sector
+ * that another node runs `inspect` tells them: `lead` and `coordinator` throw MeshError MESH_OTHER_NODE.
+ */
 export interface Roles {
   /** The lead of the cluster of an address (of a cluster or an agent). UnknownActorError for any other address. */
   lead(address: string): LeadReport;

@@ -23,6 +23,12 @@ export interface OtherNodes {
   ): Promise<unknown>;
 }
 
+/** Name of the node that runs the sector of an address, where that is another one. */
+export function otherHostOf(nodes: OtherNodes, address: string): string | undefined {
+  const host = nodes.hostOf(address);
+  return host === nodes.name ? undefined : host;
+}
+
 /** Asks all others; the answers of those that answer, for the status says which do not. */
 export async function askOthers<T>(
   nodes: OtherNodes,

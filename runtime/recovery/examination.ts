@@ -1,4 +1,4 @@
-import { UnknownActorError } from "../../actors/errors.ts";
+import { MeshError, UnknownActorError } from "../../actors/errors.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import {
   ACTIVE,
@@ -16,6 +16,9 @@ import { type AgentRange, selectRange } from "../operations/selection.ts";
 
 /** A turn that has run for longer holds up its worker enough to be ended by order, ms. */
 const BLOCKED_MS = 1000;
+
+/** Targets that mean all of it. */
+export const WHOLE_MESH: ReadonlySet<string> = new Set(["auto", "mesh", "orchestrator"]);
 
 /** A circuit that healing leaves open. */
 export interface LeftCircuit {
@@ -88,10 +91,14 @@ export class Examination {
       const places = ranges.map(({ from }) => sectorAddress(sectorOf(topology, from)));
       return { target, ranges, threads: new Set([thread]), places };
     }
-    const isMesh = target === "auto" || target === "mesh" || target === "orchestrator";
-    const ranges = isMesh ? all : selectRange(topology, target);
-    if (ranges[0].from >= topology.agents)
+    const isMesh = WHOLE_MESH.has(target);
+    const named = isMesh ? all : selectRange(topology, target);
+    if (named[0].from >= topology.agents)
       throw new UnknownActorError(given, "auto, a sector, a cluster, an agent or a worker");
+    // Sectors of other nodes are main's here, and theirs to heal.
+    const ranges = named.filter(({ from }) => placement[from] !== 0);
+    if (!isMesh && ranges.length === 0)
+      throw new MeshError("MESH_NODE_SILENT", `heal: ${target} is on its way to another node`);
     const threads = new Set(ranges.map(({ from }) => placement[from]));
     const name = isMesh ? "mesh" : target;
     return { target: name, ranges, threads, places: [name] };

@@ -16,7 +16,7 @@ import {
 } from "./examination.ts";
 
 /** Findings and failures that a result lists. */
-const MAX_LISTED = 1000;
+export const MAX_LISTED = 1000;
 /** What a worker gets to be back, ms. */
 const WORKER_MS = 30_000;
 /** What an agent gets to show that it takes its turns, ms. */

@@ -2,7 +2,7 @@ import { MeshError, UnknownActorError } from "../../actors/errors.ts";
 import { addressOf, indexOfAddress } from "../../coordination/address.ts";
 import { VACANT_SEAT } from "../../coordination/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/capability.ts";
-import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
+import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import type { HealOptions, HealResult } from "../api/heal-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/incident-api.ts";
 import type { Inspection } from "../api/mesh-api.ts";
@@ -47,14 +47,21 @@ export class Interventions {
     return this.#healer.heal(target, options);
   }
 
-  async inspect(address: string, incidents: readonly Incident[]): Promise<Inspection> {
-    const { dispatcher, status, capabilities, isHalted } = this.#ports;
-    const { topology } = dispatcher.view;
-    const index = indexOfAddress(topology, address);
+  /** What the registry says of an address. */
+  rowsOf(address: string, incidents: readonly Incident[]): Omit<Inspection, "state"> {
+    const { dispatcher, status, capabilities } = this.#ports;
+    const index = indexOfAddress(dispatcher.view.topology, address);
     if (index < 0)
       throw new UnknownActorError(address, "an address such as sector-1/cluster-1/agent-1");
-    const kind = kindOf(topology, index);
-    const base = { ...status.inspect(index, capabilities, incidents), ...this.#rolesOf(index) };
+    return status.inspect(index, capabilities, incidents);
+  }
+
+  async inspect(address: string, incidents: readonly Incident[]): Promise<Inspection> {
+    const { dispatcher, status, isHalted } = this.#ports;
+    const rows = this.rowsOf(address, incidents);
+    const { kind } = rows;
+    const index = indexOfAddress(dispatcher.view.topology, address);
+    const base = { ...rows, ...this.#rolesOf(index) };
     if (kind !== "agent" && kind !== "spawned")
       return {
         ...base,
