@@ -37,3 +37,15 @@ test("an agent of another node is expected later by what its messages need to ge
   assert.equal(here.leadMs(), 72);
   assert.equal(here.view.registry.score[AGENT], 72, "and others are asked rather");
 });
+
+test("how it varies, what waits for it there and that it has worked are known, too", () => {
+  const there = openNode(true);
+  const row = { processingMs: 40, processingSpreadMs: 8, drift: 0.5, queueDepth: 3, handled: 7 };
+  for (const [column, value] of Object.entries(row))
+    there.view.registry[column as keyof typeof row][AGENT] = value;
+  const here = openNode(false);
+  here.rows.adopt(SECTOR, readRows(there.view, SECTOR), 0, 1);
+  const { processingSpreadMs, drift, handled } = here.view.registry;
+  assert.deepEqual([processingSpreadMs[AGENT], drift[AGENT], handled[AGENT]], [8, 0.5, 7]);
+  assert.equal(here.leadMs(), 160);
+});

@@ -1,16 +1,17 @@
 import { isOver, NOT_STARTED, OFFLINE, VACANT_SEAT } from "../../coordination/agent-state.ts";
 import { foldCluster, foldSector } from "../../coordination/aggregate.ts";
 import { RouteMark } from "../../coordination/routes.ts";
+import { decodeShort, encodeShort } from "../../coordination/short-float.ts";
 import { sectorOf, type Topology } from "../../coordination/topology.ts";
 import { boundsAcrossNodes } from "../../mailbox/overflow.ts";
 import type { MeshPlan, ThreadView } from "../plan/memory.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /**
- * Bytes of one agent in {@link SectorRows}: its place, state, flags, six figures, why no traffic is led to it, and whom
- * it waits for.
+ * Bytes of one agent in {@link SectorRows}: its place, state, flags, six figures, why no traffic is led to it, whom
+ * it waits for, how many messages it has handled, and four figures of three digits.
  */
-const ROW_BYTES = 4 + 2 + 6 * 4 + 2 + 4;
+const ROW_BYTES = 4 + 2 + 6 * 4 + 2 + 4 + 4 + 4 * 2;
 const ROW_WORDS = ROW_BYTES / 4;
 /** What the node that has an agent finds out of it: circuits, parts that are frozen, who joins or leaves. */
 const TOLD_MARKS =
@@ -51,6 +52,12 @@ export function readRows({ registry, topology, routes }: ThreadView, sector: num
     const waitsOn = registry.waitsOn[row];
     // A child has another place on each node.
     view.setInt32(at + 32, waitsOn < topology.spawnBase ? waitsOn : -1);
+    view.setUint32(at + 36, registry.handled[row]);
+    view.setInt16(at + 40, encodeShort(registry.latencySpreadMs[row]));
+    view.setInt16(at + 42, encodeShort(registry.processingSpreadMs[row]));
+    view.setInt16(at + 44, encodeShort(registry.drift[row]));
+    const queuedMs = registry.queueDepth[row] * registry.processingMs[row];
+    view.setInt16(at + 46, encodeShort(registry.queuedWorkMs[row] || queuedMs));
   }
   return bytes;
 }
@@ -178,6 +185,7 @@ export class AwayRows {
     const from = sector * agentsPerSector;
     registry.queueDepth.fill(0, from, from + agentsPerSector);
     registry.queueBytes.fill(0, from, from + agentsPerSector);
+    registry.queuedWorkMs.fill(0, from, from + agentsPerSector);
     registry.flags.fill(0, from, from + agentsPerSector);
     registry.waitsOn.fill(-1, from, from + agentsPerSector);
     for (let agent = from; agent < from + agentsPerSector; agent++) {
@@ -226,6 +234,12 @@ export class AwayRows {
       registry.capabilitiesLow[row] = view.getUint32(at + 22);
       registry.capabilitiesHigh[row] = view.getUint32(at + 26);
       registry.waitsOn[row] = view.getInt32(at + 32);
+      registry.handled[row] = view.getUint32(at + 36);
+      registry.latencySpreadMs[row] = decodeShort(view.getInt16(at + 40));
+      registry.processingSpreadMs[row] = decodeShort(view.getInt16(at + 42));
+      registry.drift[row] = decodeShort(view.getInt16(at + 44));
+      // Its depth here is of what this node holds for it.
+      registry.queuedWorkMs[row] = decodeShort(view.getInt16(at + 46));
     }
     this.#known.add(sector);
     this.#heardOf.add(sector);

@@ -156,9 +156,11 @@ export class Forecasts {
   /** The same of another node's agent: of it there is nothing here but its row. */
   #awayMs(agent: number, q: number, out: number): number {
     const { registry } = this.#view;
-    const work = Math.max(outstandingWork(registry, agent), out) + 1;
+    const processingMs = registry.processingMs[agent];
+    const heldMs = Math.max(outstandingWork(registry, agent), out) * processingMs;
     const spreadMs = registry.latencySpreadMs[agent] + registry.processingSpreadMs[agent];
-    const usualMs = registry.latencyMs[agent] + work * registry.processingMs[agent];
+    const usualMs =
+      registry.latencyMs[agent] + Math.max(heldMs, registry.queuedWorkMs[agent]) + processingMs;
     return usualMs + (q > 0.5 ? SURE_SPREADS * spreadMs : 0);
   }
 
