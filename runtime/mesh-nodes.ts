@@ -148,6 +148,7 @@ export class MeshNodes implements Nodes, OtherNodes {
       isShared,
     );
     this.traces = traces;
+    own.tracesOfNodes = traces;
     const keyOf = (name: string): string | undefined => this.#node?.others.get(name);
     this.tasks = new NodesTasks(headquarters.tasks, this.#news, this, side, keyOf);
     this.children = new NodesChildren(headquarters, this);

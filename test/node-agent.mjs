@@ -36,6 +36,7 @@ const behavior = {
       return ctx.ask(message.ask, { add: 0 }).then((answer) => ({ state: 1, value: answer.value }));
     if (message?.stop === true) ctx.stop();
     if (message?.inMs !== undefined) ctx.timers.once(message.inMs, { add: message.later });
+    if (message?.doubtAt !== undefined) ctx.tell(message.doubtAt, { doubt: true });
     if (message?.doubt !== undefined)
       return { state: -1, conflict: { type: "DATA_CONTRADICTION", expected: 1, received: 2 } };
     if (message?.times === true) return { state: 1, value: state.times ?? [] };

@@ -10,6 +10,7 @@ import {
   type RecordedOperation,
 } from "../api/conflict-log.ts";
 import type { AuditStore, StoreStatus } from "../api/store-api.ts";
+import type { Traces } from "../api/trace-api.ts";
 import type { ConflictNewsItem } from "../dispatch/conflict-news.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import type { Later } from "../machine/later.ts";
@@ -49,6 +50,8 @@ export class ConflictFacets {
   readonly conflicts: Conflicts;
   readonly quarantine: Quarantine;
   readonly inbox: HumanInbox;
+  /** Where there are other nodes: the ways of messages over all of them. */
+  tracesOfNodes: Traces | undefined;
   readonly #ports: ConflictPorts;
   readonly #desk: ConflictDesk;
   readonly #questions: QuestionInbox;
@@ -80,7 +83,11 @@ export class ConflictFacets {
     const recorder = this.#recorder;
     this.#questions = new QuestionInbox({ log, recorder, nowMs, newId });
     this.#store = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
-    const strategist = new Strategist({ ...ports, log });
+    const strategist = new Strategist({
+      ...ports,
+      log,
+      traceOverNodes: (messageId) => this.tracesOfNodes?.of(messageId),
+    });
     this.#desk = new ConflictDesk({
       ...ports,
       topology: ports.view.topology,

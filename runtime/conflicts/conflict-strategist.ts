@@ -13,6 +13,7 @@ import type {
 import { readValue } from "../../coordination/written-value.ts";
 import type { ConflictLog } from "../api/conflict-log.ts";
 import type { DelegateOptions, DelegationResult } from "../api/operation-api.ts";
+import type { Trace } from "../api/trace-api.ts";
 import type { Look, Request } from "../dispatch/requests.ts";
 import type { ThreadView } from "../plan/memory.ts";
 import { strategyBranch } from "./strategy-branch.ts";
@@ -46,6 +47,8 @@ export interface StrategyPorts {
   /** Has the payload of an operation sent again to an agent that had a damaged one, if it is what was promised. */
   readonly resend: (operation: number, agent: number, promised: string) => Promise<Resend>;
   readonly delegate: (task: unknown, options: DelegateOptions) => Promise<DelegationResult>;
+  /** The way of a message over all nodes; undefined where the mesh is one. */
+  readonly traceOverNodes?: (messageId: string) => Promise<Trace> | undefined;
 }
 
 /** What came of a strategy: a resolution, but for who, when and how. */

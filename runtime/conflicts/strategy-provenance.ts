@@ -15,6 +15,12 @@ interface Traced extends Provenance {
   readonly origins: readonly number[];
 }
 
+/** The messages that led to one, itself included, and who sent the first; no origin where that is forgotten. */
+interface Way {
+  readonly messages: number;
+  readonly origin?: { readonly name: string; readonly sentMs: number };
+}
+
 /**
  * PROVENANCE_TRACE: walks the causation ids of both values to their origins, prefers the one that stands on firmer
  * ground by the rule of `coordination/provenance.ts`, and tells the origin of the other one, and whoever holds it in
@@ -114,7 +120,6 @@ async function traceOf(
   from: readonly string[] | undefined,
   held: readonly string[],
 ): Promise<Traced> {
-  const { view } = at.ports;
   const ids = from ?? (await idsOf(at, value));
   const sources = new Set(held);
   const origins = new Set<number>();
@@ -123,19 +128,19 @@ async function traceOf(
   let hops = Number.POSITIVE_INFINITY;
   let originMs = 0;
   for (const id of ids) {
-    const walk = walkCauses(view, id);
-    const origin = walk.path[walk.path.length - 1];
-    if (!walk.reachedOrigin || origin === undefined) {
-      told.push(`${id} (not to be traced further than ${walk.path.length} messages)`);
+    const { messages, origin } = await wayOf(at, id);
+    if (origin === undefined) {
+      told.push(`${id} (not to be traced further than ${messages} messages)`);
       continue;
     }
     traced = true;
-    const name = walk.originName;
+    const { name, sentMs } = origin;
     sources.add(name);
-    told.push(`${name}, ${walk.path.length} messages away`);
-    if (walk.origin >= 0) origins.add(walk.origin);
-    hops = Math.min(hops, walk.path.length);
-    originMs = Math.max(originMs, origin.createdMs);
+    told.push(`${name}, ${messages} messages away`);
+    const sender = indexOfAddress(at.ports.view.topology, name);
+    if (sender >= 0) origins.add(sender);
+    hops = Math.min(hops, messages);
+    originMs = Math.max(originMs, sentMs);
   }
   // Who holds a value without saying from where is a source of its own, of which no more is known.
   if (ids.length === 0 && value === at.record.expected) {
@@ -153,6 +158,18 @@ async function traceOf(
     originMs,
     told: told.join(", ") || "of unknown origin",
   };
+}
+
+/** Back from a message, over other nodes too where it ends here without an origin. */
+async function wayOf({ ports }: Case, messageId: string): Promise<Way> {
+  const { path, reachedOrigin, originName } = walkCauses(ports.view, messageId);
+  const first = path.at(-1);
+  if (reachedOrigin && first !== undefined)
+    return { messages: path.length, origin: { name: originName, sentMs: first.createdMs } };
+  const whole = await ports.traceOverNodes?.(messageId)?.catch(() => undefined);
+  if (whole?.reachedOrigin !== true) return { messages: path.length };
+  const [{ from, sentMs }] = whole.hops;
+  return { messages: whole.hops.length, origin: { name: from, sentMs } };
 }
 
 /** What the reporting agent's own behavior knows of the value. */
