@@ -1,7 +1,9 @@
+import { sectorAddress } from "../coordination/address.ts";
 import type { CircuitStatus, Circuits } from "./api/circuit-api.ts";
+import type { Nodes } from "./api/node-api.ts";
 import type { NewsDesk } from "./nodes/news-desk.ts";
 import { type NodeAnswers, type OtherNodes, otherHostOf } from "./nodes/node-questions.ts";
-import type { MeshCircuits } from "./recovery/circuits.ts";
+import type { CircuitFailure, MeshCircuits } from "./recovery/circuits.ts";
 
 /**
  * The circuit breakers of all nodes: those of a sector are where it runs, that of the mesh is the orchestrator's. All
@@ -12,16 +14,23 @@ export class NodesCircuits implements Circuits {
   readonly #news: NewsDesk;
   readonly #nodes: OtherNodes;
 
-  constructor(own: MeshCircuits, news: NewsDesk, nodes: OtherNodes) {
+  constructor(own: MeshCircuits, news: NewsDesk, nodes: OtherNodes & Pick<Nodes, "status">) {
     this.#own = own;
     this.#news = news;
     this.#nodes = nodes;
+    // Of a sector that nobody runs, or whose node cannot be reached, it is not the agents that fail.
+    own.onElsewhere = (sector, failure) => {
+      const host = otherHostOf(nodes, sectorAddress(sector));
+      if (host === undefined || !nodes.status().connected) return;
+      nodes.ask(host, "circuits.fail", [failure]).catch(() => {});
+    };
   }
 
   /** What this node does for another one. */
   get answers(): NodeAnswers {
     return {
       "circuits.trip": (address: string, reason?: string) => this.#own.trip(address, reason),
+      "circuits.fail": async (failure: CircuitFailure) => this.#own.take(failure),
       "circuits.reset": (address: string) => this.#own.reset(address),
     };
   }

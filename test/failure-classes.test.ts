@@ -156,6 +156,15 @@ test("IMPEDANCE_SPIKE: routed around, let in again when it has recovered", async
   expect(routes.isRoutable(0)).toBe(true);
 });
 
+test("IMPEDANCE_SPIKE: an agent of another node is routed around, and told of by that node alone", async () => {
+  const mesh = await Guarded.of({}, PATIENT);
+  const { registry, routes, placement } = mesh.threads.main.view;
+  placement[0] = 0;
+  registry.flags[0] |= FLAG_SPIKING;
+  mesh.guards.tick(8, 8);
+  expect([routes.isRoutable(0), mesh.incidents]).toEqual([false, []]);
+});
+
 test("IMPEDANCE_SPIKE: who becomes slow is found by its heartbeats; the third of a cluster escalates", async () => {
   let slow = 0;
   const probe = (_: unknown, { self }: { self: number }): Probe => ({

@@ -34,6 +34,14 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
   CLOSED: "CLOSE",
 };
 
+/** What is held against a circuit: an agent's failure, a whole cluster's, or that a sector is to be isolated. */
+export interface CircuitFailure {
+  readonly of: "agent" | "cluster" | "sector";
+  /** Counted over the mesh from 0. */
+  readonly index: number;
+  readonly reason: string;
+}
+
 /** What circuits need of their mesh. */
 export interface CircuitPorts {
   readonly dispatcher: Dispatcher;
@@ -59,6 +67,8 @@ export class MeshCircuits implements Circuits {
   readonly #byHand = new Set<string>();
   /** How the circuit of the mesh stands at the node that decides of it, where that is another one. */
   #followed: CircuitState = "CLOSED";
+  /** Hears of failures in sectors that do not run here: their breakers are where they do. */
+  onElsewhere: (sector: number, failure: CircuitFailure) => void = () => {};
 
   constructor(ports: CircuitPorts) {
     this.#ports = ports;
@@ -75,17 +85,39 @@ export class MeshCircuits implements Circuits {
 
   /** A failure of one agent; of spawned children nothing is counted. */
   fail(agent: number, reason: string): void {
-    this.#tree.fail(agent, this.#nowMs(), reason);
+    this.#found({ of: "agent", index: agent, reason });
   }
 
   /** A failure of a cluster as a whole; counted over the mesh from 0. */
   failCluster(cluster: number, reason: string): void {
-    this.#tree.failCluster(cluster, this.#nowMs(), reason);
+    this.#found({ of: "cluster", index: cluster, reason });
   }
 
   /** Opens the circuit of a sector, counted from 0. */
   isolate(sector: number, reason: string): void {
-    this.#tree.trip({ level: "sector", index: sector }, this.#nowMs(), reason);
+    this.#found({ of: "sector", index: sector, reason });
+  }
+
+  #found(failure: CircuitFailure): void {
+    if (!this.take(failure)) this.onElsewhere(this.#sectorOf(failure), failure);
+  }
+
+  /** Counts a failure, whichever node has found it; false when its sector does not run here. */
+  take(failure: CircuitFailure): boolean {
+    const { topology, placement } = this.#ports.dispatcher.view;
+    const sector = this.#sectorOf(failure);
+    if (sector >= 0 && placement[sector * topology.agentsPerSector] === 0) return false;
+    const { of, index, reason } = failure;
+    if (of === "agent") this.#tree.fail(index, this.#nowMs(), reason);
+    else if (of === "cluster") this.#tree.failCluster(index, this.#nowMs(), reason);
+    else this.#tree.trip({ level: "sector", index }, this.#nowMs(), reason);
+    return true;
+  }
+
+  #sectorOf({ of, index }: CircuitFailure): number {
+    const { topology } = this.#ports.dispatcher.view;
+    if (of === "agent") return sectorOf(topology, index);
+    return of === "cluster" ? Math.floor(index / topology.clustersPerSector) : index;
   }
 
   /**

@@ -170,7 +170,7 @@ export class FailureWatch implements FailureReport {
   /** Looks who spikes; called about once a second. */
   tick(): void {
     const { dispatcher, routes, log } = this.#ports;
-    const { registry, topology } = dispatcher.view;
+    const { registry, topology, placement } = dispatcher.view;
     const spiking: number[] = [];
     const { flags, state } = registry;
     for (let agent = 0, { agents } = topology; agent < agents; agent++)
@@ -178,6 +178,8 @@ export class FailureWatch implements FailureReport {
     const { around, back, clusters } = this.#spikes.look(spiking, this.#nowMs());
     for (const agent of around) {
       routes.setMark(agent, 1, RouteMark.SPIKE, true);
+      // Every node goes around it; its own one tells of it.
+      if (placement[agent] === 0) continue;
       this.#count("IMPEDANCE_SPIKE", false, this.#nowMs());
       this.#tell(
         "IMPEDANCE_SPIKE",
@@ -191,6 +193,7 @@ export class FailureWatch implements FailureReport {
       log.info({ agent: addressOf(topology, agent) }, "let in again after an impedance spike");
     }
     for (const cluster of clusters) {
+      if (placement[cluster * topology.agentsPerCluster] === 0) continue;
       this.#count("IMPEDANCE_SPIKE", true, this.#nowMs());
       this.#tell(
         "IMPEDANCE_SPIKE",
