@@ -1,8 +1,12 @@
 // An operator at one node looks into, and heals, what another one runs.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { NatsServer } from "../bench/nats-server.ts";
 import type { AgentImpedance } from "../coordination/index.ts";
-import type { HealResult, Inspection, MeshStatus, Why } from "../index.ts";
+import type { CircuitStatus, HealResult, Inspection, MeshStatus, Why } from "../index.ts";
+import type { Conflict as RecordedConflict } from "../runtime/api/conflict-log.ts";
 import { until } from "./mesh.ts";
 import { count, NodeProcess } from "./mesh-node.ts";
 
@@ -22,7 +26,12 @@ beforeAll(async () => {
   [a, b] = ["a", "b"].map((name) => {
     // So long a lease that a node which stands still is not given up.
     const nodes = { join: server.url, name, expected: 2, leaseMs: 60_000 };
-    return new NodeProcess(name, server.url, { nodes, workers: 1, topology });
+    return new NodeProcess(name, server.url, {
+      nodes,
+      workers: 1,
+      topology,
+      breakers: { clusterFailures: 1 },
+    });
   });
   await Promise.all([a.ready, b.ready]);
   for (let sector = 1; sector <= 4; sector++)
@@ -95,6 +104,42 @@ describe("at another node", () => {
     });
     expect((await count(a, agentOf("b", 3))).total).toBe(0);
     expect(await a.do("heal", "b/worker-1")).toMatchObject({ target: "b/worker-1", found: 0 });
+  });
+});
+
+describe("what one node finds of another's agents", () => {
+  test("opens their circuit where they run, and is closed for all by one reset", async () => {
+    const machines = await a.do<AgentImpedance[]>("agents", { class: "CLASS_C_PERSISTENT" });
+    const { clusterId } = machines.findLast(({ sectorId }) => sectorId === sectors.b) ?? {};
+    const silent = `${clusterId}/agent-5`;
+    await count(b, silent);
+    await b.do("tell", silent, { late: silent, lateMs: 60_000, add: 0 });
+    const openAt = async (node: NodeProcess): Promise<string[]> =>
+      (await node.do<CircuitStatus[]>("circuits")).map(({ target }) => target);
+    await until("it is open at its node", async () => {
+      // Longer than twice what its class is believed to need.
+      const ask = () => a.do("ask", silent, {}, { timeoutMs: 1_500 }).catch(() => {});
+      await Promise.all([ask(), ask()]);
+      return (await b.do<HealResult>("heal", clusterId, { dryRun: true })).found > 0;
+    });
+    await until("it is known at the other", async () => (await openAt(a)).length > 0);
+    await a.do("resetCircuit", clusterId);
+    await until("it is closed at both", async () => (await openAt(a)).length === 0);
+    expect(await openAt(b)).toEqual([]);
+  });
+
+  test("a value that came from there is traced to its origin", async () => {
+    await b.do("tell", agentOf("b"), { doubtAt: agentOf("a") });
+    const { resolution } = (await until("its strategy has run", async () =>
+      (await a.do<RecordedConflict[]>("conflicts")).find(({ resolution }) => resolution),
+    )) as RecordedConflict;
+    expect(resolution?.steps[0].found).toMatch(/received: outside, 2 messages away/);
+  });
+
+  test("a backup says whose logs of conflicts are not in it", async () => {
+    const to = mkdtempSync(join(tmpdir(), "mesh-operated-"));
+    expect(await a.do("command", "backup", { to })).toMatchObject({ logsElsewhere: ["b"] });
+    rmSync(to, { recursive: true });
   });
 });
 

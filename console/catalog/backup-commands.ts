@@ -35,7 +35,12 @@ const COLUMNS: readonly Column[] = [
 
 type Outcome =
   | { readonly backups: readonly Backup[] }
-  | { readonly backup: Backup; readonly stoodMs: number };
+  | {
+      readonly backup: Backup;
+      readonly stoodMs: number;
+      /** Other nodes that have a log of conflicts of their own, which is not in it. */
+      readonly logsElsewhere?: readonly string[];
+    };
 
 /** `backup [now|list]`. */
 export const backupCommand: MeshCommand = meshCommand({
@@ -69,7 +74,15 @@ export const backupCommand: MeshCommand = meshCommand({
     if (action === "list") return { backups: await listBackups(folder) };
     const { cut, stoodMs } = await mesh.liveCut();
     tell?.("the mesh goes on; its state is being written");
-    return { backup: await writeBackup(folder, { cut, dataDir: mesh.dataDir }), stoodMs };
+    const backup = await writeBackup(folder, { cut, dataDir: mesh.dataDir });
+    const { nodes, store } = mesh.status();
+    const others =
+      store?.kind === "postgres" ? [] : (nodes?.nodes.filter(({ here }) => !here) ?? []);
+    return {
+      backup,
+      stoodMs,
+      ...(others.length > 0 && { logsElsewhere: others.map(({ name }) => name) }),
+    };
   },
   withoutMesh: (dataDir, { action, to }) =>
     action === "list" ? listOf(folderOf(dataDir, to)) : undefined,
@@ -99,10 +112,13 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
     ]);
     return table(COLUMNS, rows, "there is no backup: make one with backup", paint);
   }
-  const { backup, stoodMs } = outcome;
+  const { backup, stoodMs, logsElsewhere = [] } = outcome;
   return [
     `${paint.green("Backed up")} to ${paint.bold(backup.path)}`,
     `${contentsOf(backup)}; ${formatBytes(sizeOf(backup))}, read again`,
+    ...logsElsewhere.map((node) =>
+      paint.yellow(`without the log of conflicts of node ${node}: backup there has it`),
+    ),
     `stood still for ${formatDuration(stoodMs)}`,
     `To restore: mesh-30k restore ${backup.path} --data DIR`,
   ].join("\n");

@@ -147,6 +147,13 @@ describe("what is not well has its grade, and the command to type", () => {
     ],
     ["a tripped sector", "breakers", "critical", "circuits show sector-3", circuits("sector-3")],
     ["a blocked worker", "workers", "critical", `why ${A}`, status({ workers: [blocked()] })],
+    [
+      "a blocked worker of another node",
+      "workers",
+      "critical",
+      `why ${A}`,
+      status({ nodes: nodeWith(blocked()) }),
+    ],
     ["a worker lost today", "workers", "attention", `why ${A}`, incident("replace-worker", A, 2)],
     [
       "a worker that ended today",
@@ -392,6 +399,17 @@ function blocked() {
     restarts: 0,
     current,
   };
+}
+function nodeWith(worker: ReturnType<typeof blocked>) {
+  const two = {
+    name: "two",
+    here: false,
+    state: "alive" as const,
+    sectors: 1,
+    orchestrator: false,
+  };
+  const nodes = [{ ...two, workers: [worker] }];
+  return { name: "one", connected: true, nodes, lost: [], unhosted: 0, held: 0 };
 }
 function circuits(target: string): Spoil {
   const level = target.includes("/") ? "cluster" : "sector";

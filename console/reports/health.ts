@@ -5,6 +5,7 @@
 import type { RecordedConflict } from "../../runtime/api/conflict-api.ts";
 import { BY_OPERATOR } from "../../runtime/api/incident-api.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import { workersOf } from "../command/blast-radius.ts";
 import type { CheckLine } from "../terminal/check-line.ts";
 import { formatBytes, formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
@@ -235,8 +236,8 @@ function churnLine(mesh: Mesh, nowMs: number): HealthLine {
 }
 
 function workerLine(mesh: Mesh, nowMs: number): HealthLine {
-  const { workers, restarts } = mesh.status();
-  const blocked = workers.filter(({ state }) => state === "blocked");
+  const { workers, restarts, nodes } = mesh.status();
+  const blocked = workersOf(workers, nodes).filter(({ state }) => state === "blocked");
   const lost = mesh
     .incidents()
     .filter(({ atMs, decision }) => decision === "replace-worker" && atMs > nowMs - DAY_MS);
