@@ -116,6 +116,34 @@ test("what a node has handed over is not lost when it is restarted and gets it b
   await until("it has done both", async () => (await count(a, agent)).total === 11);
 });
 
+test("what a node has handed over is not lost when it dies while the other one holds that for a third", async () => {
+  const topology = { sectors: 6, clustersPerSector: 1, agentsPerCluster: 1 };
+  const small = { topology, workers: 1 };
+  const [a, b] = [start("a", small), start("b", small)];
+  await Promise.all([a.ready, b.ready]);
+  const agents = Array.from({ length: 6 }, (_, i) => `sector-${i + 1}/cluster-1/agent-1`);
+  const hosts = await Promise.all(agents.map((agent) => a.do("hostOf", agent)));
+  // The one that b gives up when a third comes.
+  const agent = agents[hosts.lastIndexOf("b")];
+  const heldAt = async (node: NodeProcess): Promise<number | undefined> =>
+    (await node.do<MeshStatus>("status")).nodes?.held;
+  const late = { onceIn: join(folder, "begun"), lateMs: 60_000, add: 1 };
+  await a.do("tell", agent, late, { durable: true });
+  await until("b answers for it", async () => (await heldAt(a)) === 0);
+  await a.do("flushed");
+  const c = start("c", { ...small, nodes: { join: server.url, name: "c", leaseMs: 60_000 } });
+  await until("the third is there", async () => "c" in (await sectorsOf(b)));
+  c.signal("SIGSTOP");
+  await until("b holds it for whoever has the sector next", async () => (await heldAt(b)) === 1);
+  await a.kill();
+  await until("b has gone on from a", async () => {
+    return (await sectorsOf(b)).b === 3 && !("a" in (await sectorsOf(b)));
+  });
+  await pause(500);
+  c.signal("SIGCONT");
+  await until("it is done", async () => (await count(b, agent)).total === 1);
+});
+
 test.each(["stop", "kill"] as const)(
   "what an open turn has sent durably is sent once when its node ends by %s",
   async (end) => {

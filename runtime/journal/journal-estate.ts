@@ -37,14 +37,12 @@ export class JournalEstate {
       for (const sequence of messages.keys()) this.finished.delete(origin, sequence);
   }
 
-  /** Whether it had accepted a message lately, whatever became of it. */
+  /**
+   * Whether it answered for a message, or had finished it lately. Not one that it had handed over: whoever asks may be
+   * the node that has it from there, and the only one.
+   */
   had(origin: number, sequence: number): boolean {
-    const { handedOver } = this.#journal;
-    return (
-      this.finished.has(origin, sequence) ||
-      this.isOpen(origin, sequence) ||
-      handedOver.has(origin, sequence)
-    );
+    return this.finished.has(origin, sequence) || this.isOpen(origin, sequence);
   }
 
   /** Whether it had accepted a message and not finished it. */

@@ -97,7 +97,7 @@ test("a message that was handed over is not finished, and after it has come back
   desk.accept(0, 7);
   expect(standing()).toEqual({ had: true, isOpen: true, isFinished: false });
   desk.done(0, 256, 7, HANDED_OVER);
-  expect(standing()).toEqual({ had: true, isOpen: false, isFinished: false });
+  expect(standing()).toEqual({ had: false, isOpen: false, isFinished: false });
   desk.accept(0, 7);
   expect(standing()).toEqual({ had: true, isOpen: true, isFinished: false });
   desk.done(0, 256, 7);
