@@ -63,10 +63,12 @@ describe("between two nodes", () => {
 
   test("an operation that is too long for the server leaves the agents of the other in TRANSIT", async () => {
     const operation = { payload: { rows: rows(4_000) }, at: "now" };
-    const { addressed, ready } = await a.do<Record<string, number>>("scatter", operation, {
+    const { ready, transit } = await a.do<Record<string, number>>("scatter", operation, {
       timeoutMs: 2_000,
     });
-    expect(ready).toBe(addressed / 2);
+    expect(ready).toBe(20);
+    // The one that has just answered so much may be gone around as slow.
+    expect([19, 20]).toContain(transit);
     expect(await echo("still here")).toMatchObject({ state: 1 });
   });
 
