@@ -1,10 +1,8 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { TopologySize } from "../coordination/topology.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
+import type { JournalFolder } from "../runtime/journal/journal-files.ts";
 import type { Later } from "../runtime/machine/later.ts";
-import { replaceFile } from "../runtime/machine/replaced-file.ts";
 import type { StateChunk } from "../runtime/nodes/sector-moves.ts";
 
 /** What a node's disk has of a sector. */
@@ -25,7 +23,7 @@ const TOGETHER_MS = 10;
  * its data while no node ran.
  */
 export class DiskSectors {
-  readonly #path: string;
+  readonly #folder: JournalFolder;
   readonly #size: TopologySize;
   readonly #later: Later;
   readonly #codec = new PayloadCodec();
@@ -33,8 +31,8 @@ export class DiskSectors {
   #saving: Promise<void> | undefined;
 
   /** Of a mesh of another size nothing is there. Throws when the file cannot be read. */
-  constructor(folder: string, size: TopologySize, later: Later) {
-    this.#path = join(folder, NAME);
+  constructor(folder: JournalFolder, size: TopologySize, later: Later) {
+    this.#folder = folder;
     this.#size = size;
     this.#later = later;
     this.#sectors = new Map(this.#read());
@@ -69,7 +67,7 @@ export class DiskSectors {
         this.#saving = undefined;
         try {
           const length = this.#codec.encode([this.#size, this.all]);
-          replaceFile(this.#path, this.#codec.bytes.subarray(0, length));
+          this.#folder.replace(NAME, this.#codec.bytes.subarray(0, length));
           resolve();
         } catch (error) {
           reject(error);
@@ -80,13 +78,8 @@ export class DiskSectors {
   }
 
   #read(): readonly (readonly [number, DiskSector])[] {
-    let bytes: Uint8Array;
-    try {
-      bytes = readFileSync(this.#path);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
-      throw error;
-    }
+    if (!this.#folder.list().includes(NAME)) return [];
+    const bytes = this.#folder.read(NAME);
     const [size, sectors] = this.#codec.decodeBytes(bytes) as [
       TopologySize,
       [number, DiskSector][],

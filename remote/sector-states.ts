@@ -94,7 +94,7 @@ export class SectorStates {
     this.#self = tail === undefined ? NO_HEIR : leases.incarnation;
     this.#parcel = new StateParcel(bus, new PayloadCodec());
     this.#estates = new JournalEstates({ bus, clock, later, self: this.#self });
-    this.#disk = tail && new DiskSectors(tail.folder, topologySize(side.topology), later);
+    this.#disk = tail && new DiskSectors(tail.files, topologySize(side.topology), later);
     const had = tail?.wasAlone === true ? (this.#disk?.all ?? []) : [];
     this.#hadAlone = had.filter(([, { left }]) => left === undefined).map(([post]) => post);
     const renamed = (): Promise<void> => this.#renameAll();

@@ -31,7 +31,7 @@ import { DeadLetterOffice } from "./inspection/dead-letters.ts";
 import { Incidents } from "./inspection/incidents.ts";
 import { MessageTraces } from "./inspection/message-traces.ts";
 import { StatusReader } from "./inspection/status.ts";
-import type { MeshJournal } from "./journal/journal.ts";
+import type { RunningJournal } from "./journal/journal.ts";
 import { seededRandom } from "./machine/clock.ts";
 import type { Later } from "./machine/later.ts";
 import { MeshReader } from "./mesh-reader.ts";
@@ -96,7 +96,7 @@ export interface HeadquartersPorts {
   /** Where conflicts are kept; by default in the folder, or in memory where there is none. */
   readonly openConflictLog?: (() => Promise<ConflictLog>) | undefined;
   /** What of the mesh outlives the process, where something does. */
-  readonly journal?: MeshJournal | undefined;
+  readonly journal?: RunningJournal | undefined;
   /** By module, for what main has to know of agents that it does not run. */
   readonly behaviors?: readonly Behavior[];
   /** A frozen mesh to go on from. */

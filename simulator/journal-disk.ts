@@ -1,4 +1,4 @@
-import type { JournalFile, JournalFiles } from "../runtime/journal/journal-files.ts";
+import type { JournalFile, JournalFolder } from "../runtime/journal/journal-files.ts";
 
 /**
  * Ways of a journal's disk to go wrong: it is full; it takes the beginning of a write and fails; it says that it cannot
@@ -17,7 +17,7 @@ interface File {
 }
 
 /** The disk under a journal: a crash leaves what was written through, and of the rest a beginning, drawn. */
-export class JournalDisk implements JournalFiles {
+export class JournalDisk implements JournalFolder {
   readonly #files = new Map<string, File>();
   readonly #draw: () => number;
   fault: JournalFault | undefined;
@@ -36,6 +36,16 @@ export class JournalDisk implements JournalFiles {
 
   read(name: string): Uint8Array {
     return this.#file(name).bytes.slice();
+  }
+
+  part(name: string, offset: number, length: number): Uint8Array | undefined {
+    return this.#files.get(name)?.bytes.slice(offset, offset + length);
+  }
+
+  replace(name: string, bytes: Uint8Array): void {
+    const file = this.create(name);
+    file.append(bytes);
+    file.sync();
   }
 
   create(name: string): JournalFile {

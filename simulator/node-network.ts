@@ -180,12 +180,17 @@ export class NodeLine implements NodeBus {
   }
 
   last(log: string): Promise<LogEntry | undefined> {
-    return this.#ask(() => this.#server.logs.get(log)?.at(-1), undefined);
+    return this.#read(log, (entries) => entries.at(-1));
   }
 
   entries(log: string, from = 1): Promise<readonly LogEntry[]> {
-    const isWanted = ({ number }: LogEntry): boolean => number >= from;
-    return this.#ask(() => this.#server.logs.get(log)?.filter(isWanted) ?? [], []);
+    return this.#read(log, (entries) => entries.filter(({ number }) => number >= from));
+  }
+
+  async #read<T>(log: string, pick: (entries: readonly LogEntry[]) => T): Promise<T> {
+    const entries = await this.#ask(() => this.#server.logs.get(log) ?? [], undefined);
+    if (entries === undefined) throw new Error(`log ${log} cannot be had: no server answers`);
+    return pick(entries);
   }
 
   async forget(log: string, before: number): Promise<void> {

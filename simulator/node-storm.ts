@@ -1,9 +1,12 @@
 import { type Behavior, defineAgent } from "../actors/behavior.ts";
+import type { Log } from "../actors/ports.ts";
 import { ready } from "../actors/result.ts";
 import { createTopology, sectorOf } from "../coordination/topology.ts";
 import type { MeshNode } from "../remote/mesh-node.ts";
 import type { Headquarters } from "../runtime/headquarters.ts";
 import { Chance } from "./chance.ts";
+import { bookkeeper, DurableBooks, type Entry } from "./durable-books.ts";
+import { JournalDisk } from "./journal-disk.ts";
 import { NodeServer } from "./node-network.ts";
 import { type MeshWorld, meshWorld, passUntil } from "./simulated-mesh.ts";
 import { SimulatedNode } from "./simulated-node.ts";
@@ -19,13 +22,28 @@ const TELL_MS = 15;
 const FAULT_MS = 900;
 /** So long nodes are away, cut off or still, at most, ms. */
 const AWAY_MS = 2_500;
+/** A node that is killed in its first moment is so within this time after it has joined, ms. */
+const YOUNG_MS = 200;
+/** A turn that takes its time takes so long at most, ms: more than a sector gets to finish. */
+const TURN_MS = 150;
 /** What nodes get to come to rest, ms. */
 const REST_MS = 20_000;
+
+/** What goes wrong: a node dies, is cut off, stands still; one of its workers dies; the server loses its memory. */
+const NODE_FAULTS = ["kills", "cuts", "pauses", "workers", "resets"] as const;
+
+export type NodeFault = (typeof NODE_FAULTS)[number];
 
 export interface NodeStormOptions {
   readonly seed: number;
   /** Virtual time in which things go wrong, ms. */
   readonly forMs: number;
+  /** Nodes have journals, all messages are durable, and some disks die with their nodes. */
+  readonly isDurable?: boolean;
+  /** Default all. */
+  readonly faults?: readonly NodeFault[];
+  /** What a node that begins logs to; by default nothing. */
+  readonly log?: (name: string, time: VirtualTime) => Log;
   /** Puts something wrong into a node that begins: for tests of the invariants. */
   readonly sabotage?: (node: { headquarters: Headquarters; mesh: MeshNode }) => void;
 }
@@ -36,6 +54,8 @@ export interface NodeStormOutcome {
   readonly told: number;
   readonly takeovers: number;
   readonly kills: number;
+  /** Of these, how often the node's disk was gone as well. */
+  readonly disks: number;
   readonly cuts: number;
   readonly pauses: number;
   readonly workers: number;
@@ -73,7 +93,19 @@ class NodeStorm {
   readonly #handled = new Set<number>();
   /** By the number of a message, who had accepted it. */
   readonly #accepted = new Map<number, SimulatedNode>();
-  readonly #counts = { told: 0, takeovers: 0, kills: 0, cuts: 0, pauses: 0, workers: 0, resets: 0 };
+  readonly #counts = {
+    told: 0,
+    takeovers: 0,
+    kills: 0,
+    disks: 0,
+    cuts: 0,
+    pauses: 0,
+    workers: 0,
+    resets: 0,
+  };
+  readonly #books = new DurableBooks();
+  /** By name of the node, where they have journals. */
+  readonly #disks = new Map<string, JournalDisk>();
   #starts = 0;
   #isOver = false;
 
@@ -98,21 +130,24 @@ class NodeStorm {
     await this.#passUntil(this.#time.currentMs + forMs, () => false);
     this.#isOver = true;
     await this.#passUntil(this.#time.currentMs + REST_MS, () => this.#isAtRest);
+    if (this.#options.isDurable) {
+      // What is still to be found in journals nobody holds yet.
+      await this.#passUntil(this.#time.currentMs + AWAY_MS, () => false);
+      await this.#passUntil(this.#time.currentMs + REST_MS, () => this.#isAtRest);
+    }
     this.#audit();
     const { violation } = this.#witness;
     return { violation, ...this.#counts, digest: this.#world.trace.digest() };
   }
 
   #begin(name: string): void {
-    const { sabotage } = this.#options;
+    const { sabotage, isDurable, log } = this.#options;
     const start = ++this.#starts;
-    const agent = defineAgent({
-      init: () => null,
-      receive: (_: null, { id }: Note, { self }) => {
-        this.#turn(node, start, Number(self), id);
-        return ready();
-      },
-    }) as unknown as Behavior;
+    const turn = (agent: number, id: number): void => this.#turn(node, start, agent, id);
+    const wait = (agent: number, ms: number): Promise<void> => node.mesh.wait(agent, ms);
+    const agent = isDurable ? bookkeeper(turn, wait) : listener(turn);
+    if (isDurable && !this.#disks.has(name))
+      this.#disks.set(name, new JournalDisk(() => this.#faults.next()));
     const node = new SimulatedNode(this.#world, this.#server, {
       topology: TOPOLOGY,
       workers: WORKERS,
@@ -121,6 +156,8 @@ class NodeStorm {
       name,
       leaseMs: LEASE_MS,
       expected: EXPECTED,
+      disk: this.#disks.get(name),
+      log: log?.(name, this.#time),
     });
     const { headquarters } = node.mesh;
     headquarters.listeners.on("deadLetter", (letter) => {
@@ -129,8 +166,19 @@ class NodeStorm {
     });
     this.#nodes.push(node);
     sabotage?.({ headquarters, mesh: node.member });
-    node.join().catch((error) => {
-      if (node.isAlive) this.#witness.accuse("sound", `${name}: ${(error as Error).stack}`);
+    node.join().then(
+      () => this.#joined(node),
+      (error) => {
+        if (node.isAlive) this.#witness.accuse("sound", `${name}: ${(error as Error).stack}`);
+      },
+    );
+  }
+
+  /** Sectors are on their way to it then, and it has only just begun to promise. */
+  #joined(node: SimulatedNode): void {
+    if (!this.#options.isDurable || this.#starts <= EXPECTED || !this.#faults.happens(0.4)) return;
+    this.#time.later(this.#faults.between(0, YOUNG_MS), () => {
+      if (node.isAlive && !this.#isOver) this.#kill(node, this.#faults.between(50, AWAY_MS));
     });
   }
 
@@ -165,14 +213,30 @@ class NodeStorm {
       const node = this.#chance.pick(able);
       const id = ++this.#counts.told;
       const agent = this.#chance.below(this.#topology.agents);
-      node.mesh.inside(() => {
-        const receipt = node.mesh.headquarters.tell(agent, { id });
-        receipt.then((status) => {
-          if (status === "accepted") this.#accepted.set(id, node);
+      if (this.#options.isDurable) this.#promise(node, agent, id);
+      else
+        node.mesh.inside(() => {
+          const receipt = node.mesh.headquarters.tell(agent, { id });
+          receipt.then((status) => {
+            if (status === "accepted") this.#accepted.set(id, node);
+          });
         });
-      });
     }
     this.#time.later(this.#chance.wait(TELL_MS), () => this.#tell());
+  }
+
+  #promise({ mesh, name }: SimulatedNode, agent: number, id: number): void {
+    const chance = this.#chance;
+    const entry: Entry = {
+      id,
+      ...(chance.happens(0.3) && { to: chance.below(this.#topology.agents) }),
+      ...(chance.happens(0.2) && { takesMs: chance.between(0, TURN_MS) }),
+    };
+    mesh.inside(() => {
+      mesh.headquarters.tell(agent, entry, { durable: true }).then((status) => {
+        if (status === "accepted" && mesh.isAlive) this.#books.promised(agent, entry, name);
+      });
+    });
   }
 
   #fail(): void {
@@ -180,24 +244,24 @@ class NodeStorm {
     const node = this.#faults.pick(this.#alive);
     const { line, mesh } = node;
     const awayMs = this.#faults.between(50, AWAY_MS);
-    switch (this.#faults.below(5)) {
-      case 0:
-        if (this.#alive.length > 1) this.#kill(node, awayMs);
+    switch (this.#faults.pick(this.#options.faults ?? NODE_FAULTS)) {
+      case "kills":
+        this.#kill(node, awayMs);
         break;
-      case 1:
+      case "cuts":
         this.#counts.cuts++;
         line.cut();
         this.#time.later(awayMs, () => node.isAlive && line.mend());
         break;
-      case 2:
+      case "pauses":
         this.#counts.pauses++;
         for (let thread = 0; thread <= WORKERS; thread++) mesh.threads.stall(thread, awayMs);
         break;
-      case 3:
+      case "workers":
         this.#counts.workers++;
         mesh.threads.die(1 + this.#faults.below(WORKERS), "crashed");
         break;
-      default:
+      case "resets":
         if (!this.#faults.happens(0.3)) break;
         this.#counts.resets++;
         this.#server.forget();
@@ -206,7 +270,14 @@ class NodeStorm {
   }
 
   #kill(node: SimulatedNode, awayMs: number): void {
+    if (this.#alive.length === 1) return;
     this.#counts.kills++;
+    // What it has promised while the server was away is on its disk alone, as it says.
+    if (node.member.status().copied === true && this.#faults.happens(0.5)) {
+      this.#counts.disks++;
+      this.#disks.delete(node.name);
+    }
+    this.#disks.get(node.name)?.crash();
     node.die();
     this.#time.later(awayMs, () => this.#begin(node.name));
   }
@@ -242,9 +313,27 @@ class NodeStorm {
     for (const [id, node] of this.#accepted)
       if (node.isAlive && !this.#handled.has(id))
         this.#witness.accuse("lost", `message ${id}, which ${node.name} had accepted`);
+    if (this.#witness.violation !== undefined) return;
+    const runs = (agent: number) => (node: SimulatedNode) =>
+      node.runs(sectorOf(this.#topology, agent));
+    this.#books.audit(
+      (agent) => (this.#alive.find(runs(agent)) as SimulatedNode).mesh,
+      this.#witness,
+    );
   }
 
   #passUntil(untilMs: number, isDone: () => boolean): Promise<void> {
     return passUntil(this.#world, () => this.#alive.map(({ mesh }) => mesh), untilMs, isDone);
   }
+}
+
+/** An agent without a state. */
+function listener(turn: (agent: number, id: number) => void): Behavior {
+  return defineAgent({
+    init: () => null,
+    receive: (_: null, { id }: Note, { self }) => {
+      turn(Number(self), id);
+      return ready();
+    },
+  }) as unknown as Behavior;
 }

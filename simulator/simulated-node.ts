@@ -1,3 +1,4 @@
+import type { Log } from "../actors/ports.ts";
 import { MeshNode } from "../remote/mesh-node.ts";
 import type { NodeBus } from "../remote/node-bus.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
@@ -16,6 +17,7 @@ export interface SimulatedNodeOptions extends Omit<SimulatedMeshOptions, "hasNod
   readonly leaseMs: number;
   /** Nodes that are to share the sectors. */
   readonly expected: number;
+  readonly log?: Log | undefined;
   /** Puts something between the node and its line. */
   readonly guard?: (line: NodeBus) => NodeBus;
 }
@@ -30,7 +32,7 @@ export class SimulatedNode {
   isReady = false;
 
   constructor(world: MeshWorld, server: NodeServer, options: SimulatedNodeOptions) {
-    const { name, leaseMs, expected, number, guard } = options;
+    const { name, leaseMs, expected, number, guard, log = SILENT } = options;
     this.name = name;
     const mesh = new SimulatedMesh(world, { ...options, hasNodes: true });
     this.mesh = mesh;
@@ -47,11 +49,11 @@ export class SimulatedNode {
       side: headquarters.nodes as NodeSide,
       cut: undefined,
       isFresh: false,
-      tail: undefined,
+      tail: mesh.journal?.tail,
       clock: world.time,
       later: mesh.later,
       soon: (act) => void mesh.later(0, act),
-      log: SILENT,
+      log,
       onLoss() {},
       onOrders() {},
     });

@@ -38,7 +38,7 @@ beforeEach(async () => {
   line = server.line((act) => act());
   control = new Int32Array(new SharedArrayBuffer(JOURNAL_CONTROL_WORDS * 4));
   const files = openJournalFiles(folder);
-  tail = new JournalTail("j", folder, files, control, { segment: 0, offset: 0 });
+  tail = new JournalTail("j", files, control, { segment: 0, offset: 0 });
   batches = 0;
   events = [];
   copy = new JournalCopy({
@@ -148,7 +148,7 @@ describe("the copy of a journal", () => {
     await pass(10);
     const entries = server.logs.get("j")?.length;
     const files = openJournalFiles(folder);
-    const again = new JournalTail("j", folder, files, control, { segment: 1, offset: 4 });
+    const again = new JournalTail("j", files, control, { segment: 1, offset: 4 });
     const ports = { bus: line, tail: again, clock: time, later: time.later, log: LOG };
     const next = new JournalCopy({ ...ports, sealed: async () => {}, renamed: async () => {} });
     next.go();
@@ -226,7 +226,7 @@ test("what a lost node has left goes after ten minutes, but for the word that it
 
 test("a node that was cut off until its log had gone tells what it has done since, and nothing of before", async () => {
   const desk = new JournalDesk(undefined, 1 << 20);
-  const own = new JournalTail("own", folder, openJournalFiles(folder), control, {
+  const own = new JournalTail("own", openJournalFiles(folder), control, {
     segment: 1,
     offset: 0,
   });

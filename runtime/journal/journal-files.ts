@@ -7,10 +7,12 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  readSync,
   rmSync,
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { replaceFile } from "../machine/replaced-file.ts";
 
 /** Of a data folder. */
 export const JOURNAL_FOLDER = "journal";
@@ -43,8 +45,16 @@ export interface JournalFiles extends JournalReader {
   syncFolder(): void;
 }
 
+/** What a node among others asks of the same folder besides. */
+export interface JournalFolder extends JournalFiles {
+  /** At most `length` bytes of a file from `offset` on; undefined when it cannot be had. */
+  part(name: string, offset: number, length: number): Uint8Array | undefined;
+  /** Whatever happens, the name stands for the old bytes or the new. Returns when they are on disk. */
+  replace(name: string, bytes: Uint8Array): void;
+}
+
 /** The real files of a folder, which is made when it is missing. */
-export function openJournalFiles(folder: string): JournalFiles {
+export function openJournalFiles(folder: string): JournalFolder {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   // The folder itself must survive too, or what is synced in it is nowhere.
   syncPath(dirname(folder));
@@ -54,7 +64,24 @@ export function openJournalFiles(folder: string): JournalFiles {
     create: (name) => createFile(join(folder, name)),
     remove: (name) => rmSync(join(folder, name)),
     syncFolder: () => syncPath(folder),
+    part: (name, offset, length) => readPart(join(folder, name), offset, length),
+    replace: (name, bytes) => replaceFile(join(folder, name), bytes),
   };
+}
+
+function readPart(path: string, offset: number, length: number): Uint8Array | undefined {
+  let file: number;
+  try {
+    file = openSync(path, "r");
+  } catch {
+    return undefined;
+  }
+  try {
+    const bytes = new Uint8Array(length);
+    return bytes.subarray(0, readSync(file, bytes, 0, length, offset));
+  } finally {
+    closeSync(file);
+  }
 }
 
 function createFile(path: string): JournalFile {

@@ -1,8 +1,5 @@
-import { closeSync, existsSync, openSync, readSync, rmSync } from "node:fs";
-import { join } from "node:path";
-import { EVERYTHING, JOURNAL_COPIED } from "../../mailbox/layout.ts";
-import { replaceFile } from "../machine/replaced-file.ts";
-import type { JournalFiles, JournalReader } from "./journal-files.ts";
+import { EVERYTHING, JOURNAL_BATCHES, JOURNAL_COPIED } from "../../mailbox/layout.ts";
+import type { JournalFolder, JournalReader } from "./journal-files.ts";
 import { segmentName, segmentNumbers } from "./journal-segments.ts";
 import type { JournalWritten } from "./journal-worker.ts";
 import type { JournalPlace } from "./journal-writer.ts";
@@ -24,28 +21,21 @@ export class JournalTail {
   readonly name: string;
   /** Called when there is more. */
   grown: () => void = () => {};
-  readonly folder: string;
+  /** All of it, as it is on disk at this moment. */
+  readonly files: JournalFolder;
   /** Whether its node had promised what nobody else has, when it ended before this start. */
   readonly wasAlone: boolean;
-  readonly #files: JournalFiles;
   readonly #control: Int32Array;
   #end: JournalWritten;
   #isAwaited = false;
   #isMarked: boolean;
 
-  constructor(
-    name: string,
-    folder: string,
-    files: JournalFiles,
-    control: Int32Array,
-    end: JournalPlace,
-  ) {
+  constructor(name: string, files: JournalFolder, control: Int32Array, end: JournalPlace) {
     this.name = name;
-    this.folder = folder;
-    this.#files = files;
+    this.files = files;
     this.#control = control;
     this.#end = { ...end, batches: 0 };
-    this.wasAlone = existsSync(join(folder, ALONE));
+    this.wasAlone = files.list().includes(ALONE);
     this.#isMarked = this.wasAlone;
     Atomics.store(control, JOURNAL_COPIED, EVERYTHING);
   }
@@ -56,17 +46,12 @@ export class JournalTail {
     this.grown();
   }
 
-  /** All of it, as it is on disk at this moment. */
-  get files(): JournalReader {
-    return this.#files;
-  }
-
   /** As far as it is still there, as it was when it had come to `end`. */
   filesUpTo(end: JournalPlace): JournalReader {
     const last = segmentName(end.segment);
     return {
-      list: () => this.#files.list().filter((name) => name <= last),
-      read: (name) => this.#files.read(name).subarray(0, name === last ? end.offset : undefined),
+      list: () => this.files.list().filter((name) => name <= last),
+      read: (name) => this.files.read(name).subarray(0, name === last ? end.offset : undefined),
     };
   }
 
@@ -77,7 +62,7 @@ export class JournalTail {
 
   /** Where it begins by now: what lies before is not needed any more. */
   get begin(): JournalPlace {
-    const [oldest = this.#end.segment] = segmentNumbers(this.#files.list());
+    const [oldest = this.#end.segment] = segmentNumbers(this.files.list());
     return { segment: oldest, offset: 0 };
   }
 
@@ -87,21 +72,11 @@ export class JournalTail {
     const isLast = segment === this.#end.segment;
     const length = isLast ? Math.min(most, this.#end.offset - offset) : most;
     if (length <= 0) return undefined;
-    const bytes = new Uint8Array(length);
-    let file: number;
-    try {
-      file = openSync(join(this.folder, segmentName(segment)), "r");
-    } catch {
-      return undefined;
-    }
-    try {
-      const count = readSync(file, bytes, 0, length, offset);
-      // Behind the last byte of one the next one begins.
-      if (count === 0 && !isLast) return this.read({ segment: segment + 1, offset: 0 }, most);
-      return count === 0 ? undefined : { segment, offset, bytes: bytes.subarray(0, count) };
-    } finally {
-      closeSync(file);
-    }
+    const bytes = this.files.part(segmentName(segment), offset, length);
+    if (bytes === undefined) return undefined;
+    if (bytes.length > 0) return { segment, offset, bytes };
+    // Behind the last byte of one the next one begins.
+    return isLast ? undefined : this.read({ segment: segment + 1, offset: 0 }, most);
   }
 
   /** Everything up to `end` is copied; who waits for that is told. `isAwaited`: from now on all wait for it. */
@@ -114,10 +89,9 @@ export class JournalTail {
   }
 
   #mark(isAlone: boolean): void {
-    const path = join(this.folder, ALONE);
     try {
-      if (isAlone) replaceFile(path, new Uint8Array());
-      else rmSync(path, { force: true });
+      if (isAlone) this.files.replace(ALONE, new Uint8Array());
+      else this.files.remove(ALONE);
       this.#isMarked = isAlone;
     } catch {
       // A disk that does not take this takes no promises either, and its journal says so.
@@ -128,4 +102,10 @@ export class JournalTail {
   get isAwaited(): boolean {
     return this.#isAwaited;
   }
+}
+
+/** For the writer: whether its last batch is copied, or need not be. */
+export function isCopied(control: Int32Array): boolean {
+  const copied = Atomics.load(control, JOURNAL_COPIED);
+  return copied === EVERYTHING || ((copied - Atomics.load(control, JOURNAL_BATCHES)) | 0) >= 0;
 }

@@ -3,10 +3,8 @@ import { parentPort, workerData } from "node:worker_threads";
 import { lieDown, ringDoorbell, standUp } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {
-  CONTROL_EPOCH,
   CONTROL_PARKED,
   Command,
-  EVERYTHING,
   JOURNAL_BATCHES,
   JOURNAL_COMMAND,
   JOURNAL_COPIED,
@@ -17,7 +15,13 @@ import type { JournalPlan } from "../plan/memory.ts";
 import { openJournalFiles } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import type { JournalMesh } from "./journal-recovery.ts";
-import { type JournalPlace, type JournalStart, JournalWriter } from "./journal-writer.ts";
+import { isCopied } from "./journal-tail.ts";
+import {
+  highestEpoch,
+  type JournalPlace,
+  type JournalStart,
+  JournalWriter,
+} from "./journal-writer.ts";
 
 /** How long to wait before a disk that could not be written is tried again, ms. */
 const RETRY_MS = 250;
@@ -52,7 +56,11 @@ function serve(task: JournalTask): void {
       files: openJournalFiles(task.folder),
       rings: Array.from({ length: threads }, (_, thread) => journalRing(plan, thread)),
       control,
-      mesh: () => JSON.stringify({ ...task.mesh, epoch: highestEpoch(task) }),
+      mesh: () =>
+        JSON.stringify({
+          ...task.mesh,
+          epoch: highestEpoch(task.control, threads, task.mesh.epoch),
+        }),
       shapes: shapesOf(new ShapeTable(task.shapes, 0)),
       wake: (thread) => ringDoorbell(controlOf(task.control, thread)),
       segmentBytes: task.segmentBytes,
@@ -82,17 +90,9 @@ function waitForCopy(control: Int32Array, end: JournalPlace): void {
   parentPort?.postMessage({ ...end, batches } satisfies JournalWritten);
   for (;;) {
     const copied = Atomics.load(control, JOURNAL_COPIED);
-    if (copied === EVERYTHING || ((copied - batches) | 0) >= 0) return;
+    if (isCopied(control)) return;
     Atomics.wait(control, JOURNAL_COPIED, copied);
   }
-}
-
-/** Of the threads by now, and of the runs before. */
-function highestEpoch({ control, threads, mesh }: JournalTask): number {
-  let highest = mesh.epoch;
-  for (let thread = 0; thread < threads; thread++)
-    highest = Math.max(highest, Atomics.load(controlOf(control, thread), CONTROL_EPOCH));
-  return highest;
 }
 
 /** The table as a text, the same one while it has not changed. */

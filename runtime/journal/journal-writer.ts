@@ -1,7 +1,9 @@
 import { FRAME_TYPE } from "../../mailbox/frame.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
 import { EntryKind, entryMemory } from "../../mailbox/journal-entry.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
 import {
+  CONTROL_EPOCH,
   JOURNAL_BATCHES,
   JOURNAL_ERRNO,
   JOURNAL_KIB,
@@ -86,6 +88,8 @@ export class JournalWriter {
   #cleaning: SegmentCleaning | undefined;
   #limit = LEAST_SEGMENTS;
   #isFailing = false;
+  /** What the last batch had: something of the threads, the last of a segment that is cleaned. */
+  #written = { hasNews: false, isCleaned: false };
 
   constructor(ports: JournalWriterPorts, start: JournalStart) {
     this.#ports = ports;
@@ -116,24 +120,44 @@ export class JournalWriter {
     return this.#isFailing;
   }
 
-  /** Writes what there is; false when there was nothing to do, or it could not be done. */
+  /** Writes what there is, and tells who waits; false when there was nothing to do, or it could not be done. */
   pump(): boolean {
+    if (!this.write()) return false;
+    if (this.#draft.count > 0) this.#ports.written?.(this.end);
+    return this.release();
+  }
+
+  /** How far the journal is on disk. */
+  get end(): JournalPlace {
+    return { segment: this.#number, offset: this.#bytes };
+  }
+
+  /** The first half of {@link pump}, for whoever cannot wait in between: nobody hears of it yet. */
+  write(): boolean {
     this.#draft.clear();
     const hasNews = this.hasNews;
     if (!hasNews && this.#cleaning === undefined) return false;
     try {
       this.#openSegment();
       // Before what is new: that may end what is written again here.
-      const cleaned = this.#cleaning?.draft(this.#draft, this.#live) ?? false;
+      const isCleaned = this.#cleaning?.draft(this.#draft, this.#live) ?? false;
       // Before what may end it.
       for (const entry of this.#inherited) this.#draft.add(entryMemory(entry.buffer), 0);
       if (hasNews) this.#collect();
-      if (this.#draft.count > 0) {
-        this.#write();
-        this.#ports.written?.({ segment: this.#number, offset: this.#bytes });
-      }
-      if (hasNews) this.#giveBack();
-      if (cleaned) this.#dropCleaned();
+      if (this.#draft.count > 0) this.#write();
+      this.#written = { hasNews, isCleaned };
+      return true;
+    } catch (error) {
+      this.#fail(error);
+      return false;
+    }
+  }
+
+  /** The second half, after a {@link write} that has succeeded. */
+  release(): boolean {
+    try {
+      if (this.#written.hasNews) this.#giveBack();
+      if (this.#written.isCleaned) this.#dropCleaned();
       if (this.#bytes >= this.#ports.segmentBytes) this.#closeSegment();
       this.#beginCleaning();
     } catch (error) {
@@ -346,4 +370,12 @@ export class JournalWriter {
     for (const segment of this.#segments) bytes += segment.bytes;
     return bytes;
   }
+}
+
+/** Highest incarnation of the threads with these control blocks by now, and of the runs `before`. */
+export function highestEpoch(control: SharedArrayBuffer, threads: number, before: number): number {
+  let highest = before;
+  for (let thread = 0; thread < threads; thread++)
+    highest = Math.max(highest, Atomics.load(controlOf(control, thread), CONTROL_EPOCH));
+  return highest;
 }

@@ -62,6 +62,15 @@ const STOP_MS = 10_000;
 const RUNS = 2 ** 16;
 const JOURNALS = 2 ** 28;
 
+/** What main needs of a journal that runs; the simulator has one of its own. */
+export interface RunningJournal
+  extends Pick<
+    MeshJournal,
+    "cut" | "accepted" | "flushed" | "acts" | "takeUnfinished" | "resumed"
+  > {
+  readonly population?: PopulationFile;
+}
+
 /** The journal of a mesh, from main's side: what is found in it, its writer, its end. */
 export class MeshJournal implements Journal {
   /** What the threads are told. */
@@ -146,7 +155,7 @@ export class MeshJournal implements Journal {
     const last = this.#recovered.read.segments.at(-1);
     const end = { segment: last?.number ?? 0, offset: last?.bytes ?? 0 };
     const files = openJournalFiles(this.#folder);
-    return new JournalTail(id.toString(36), this.#folder, files, this.#control, end);
+    return new JournalTail(id.toString(36), files, this.#control, end);
   }
 
   /** Starts the writer. Resolves when what the mesh has from a cut of another one is on disk here too. */

@@ -5,7 +5,7 @@ import type { Cut } from "../api/cut.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { SavedState } from "../dispatch/requests.ts";
 import type { ShardRequests } from "../dispatch/shard-requests.ts";
-import type { MeshJournal } from "../journal/journal.ts";
+import type { RunningJournal } from "../journal/journal.ts";
 import type { JournalEstate, LeftMessage } from "../journal/journal-estate.ts";
 import type { Later } from "../machine/later.ts";
 import type { Gathers } from "../operations/gathers.ts";
@@ -35,7 +35,7 @@ export interface NodeSidePorts {
   /** Agents of other nodes have joined the mesh, or left it. */
   readonly onPopulation: () => void;
   /** Undefined without a data folder. */
-  readonly journal?: MeshJournal | undefined;
+  readonly journal?: RunningJournal | undefined;
   /** What its threads begin with; undefined when that is nothing. */
   readonly from?: Cut | undefined;
 }
@@ -61,7 +61,7 @@ export class NodeSide {
   readonly gateway: NodeGateway;
   readonly #moves: SectorMoves;
   readonly #divergences: Divergences;
-  readonly #journal: MeshJournal | undefined;
+  readonly #journal: RunningJournal | undefined;
   /** Sectors that were between two nodes when that was looked at last. */
   #leaving: ReadonlySet<number> = new Set();
 

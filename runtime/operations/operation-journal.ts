@@ -4,7 +4,7 @@ import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { CutClasses } from "../api/cut.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { ThreadJournal } from "../dispatch/thread-journal.ts";
-import type { MeshJournal } from "../journal/journal.ts";
+import type { RunningJournal } from "../journal/journal.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 
 /** An operation as the journal has it: what is needed to go on with it after the process has died. */
@@ -40,10 +40,10 @@ type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array }
  */
 export class OperationJournal {
   readonly #dispatcher: Dispatcher;
-  readonly #mesh: MeshJournal;
+  readonly #mesh: RunningJournal;
   readonly #codec = new PayloadCodec();
 
-  constructor(dispatcher: Dispatcher, mesh: MeshJournal) {
+  constructor(dispatcher: Dispatcher, mesh: RunningJournal) {
     this.#dispatcher = dispatcher;
     this.#mesh = mesh;
   }

@@ -1,0 +1,156 @@
+import { createTopology, topologySize } from "../coordination/topology.ts";
+import { ringDoorbell } from "../mailbox/doorbell.ts";
+import { controlOf } from "../mailbox/lanes.ts";
+import { JOURNAL_BATCHES } from "../mailbox/layout.ts";
+import type { Ring } from "../mailbox/ring.ts";
+import type { Cut } from "../runtime/api/cut.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { journalBytes, journalControl, journalRing } from "../runtime/dispatch/thread-journal.ts";
+import type { AcceptedMessages } from "../runtime/journal/accepted-messages.ts";
+import type { RunningJournal } from "../runtime/journal/journal.ts";
+import { LiveEntries } from "../runtime/journal/journal-live.ts";
+import {
+  cutOfJournal,
+  type RecoveredJournal,
+  recoverJournal,
+} from "../runtime/journal/journal-recovery.ts";
+import { isCopied, JournalTail } from "../runtime/journal/journal-tail.ts";
+import { highestEpoch, JournalWriter } from "../runtime/journal/journal-writer.ts";
+import type { JournalPlan } from "../runtime/plan/memory.ts";
+import { Chance } from "./chance.ts";
+import type { JournalDisk } from "./journal-disk.ts";
+import type { MeshWorld, SimulatedMeshOptions } from "./simulated-mesh.ts";
+import type { VirtualTime } from "./virtual-time.ts";
+
+const RING_BYTES = 1024 * 1024;
+/** Small, so that segments are closed and cleaned all the time. */
+const SEGMENT_BYTES = 16 * 1024;
+/** Runs of one journal before its numbers could be another's. */
+const RUNS = 2 ** 16;
+/** How long a disk takes for a batch, on average, ms; one in a hundred takes {@link SLOW_MS}. */
+const WRITE_MS = 2;
+const SLOW_MS = 150;
+
+/** The journal of a simulated node: the real writer, recovery and tail, on a disk that takes virtual time. */
+export class SimulatedJournal implements RunningJournal {
+  readonly plan: JournalPlan;
+  readonly tail: JournalTail;
+  readonly cut: Cut | undefined;
+  readonly accepted: AcceptedMessages;
+  readonly #time: VirtualTime;
+  readonly #chance: Chance;
+  readonly #disk: JournalDisk;
+  readonly #isAlive: () => boolean;
+  readonly #found: RecoveredJournal;
+  readonly #mesh: NonNullable<RecoveredJournal["mesh"]>;
+  readonly #rings: readonly Ring[];
+  readonly #control: Int32Array;
+  #writer: JournalWriter | undefined;
+  #inside = (act: () => void): void => act();
+  #waits: "for news" | "for the disk" | "for the copy" = "for news";
+
+  constructor(
+    { time, seed }: MeshWorld,
+    disk: JournalDisk,
+    { topology, workers, number }: SimulatedMeshOptions,
+    isAlive: () => boolean,
+  ) {
+    this.#time = time;
+    this.#chance = new Chance(seed, `journal ${number}`);
+    this.#disk = disk;
+    this.#isAlive = isAlive;
+    const found = recoverJournal(disk);
+    const { mesh, live, read, epoch } = found;
+    this.#found = found;
+    this.accepted = found.accepted;
+    this.cut = live.isEmpty ? undefined : cutOfJournal(found, "arrival", time.currentMs);
+    const [id, run] = [mesh?.id ?? number * RUNS, (mesh?.run ?? 0) + 1];
+    this.#mesh = {
+      id,
+      run,
+      epoch,
+      topology: topologySize(createTopology(topology)),
+      modules: [],
+      moduleOf: "",
+    };
+    const plan = {
+      run: id + run,
+      restored: this.cut !== undefined,
+      ringBytes: RING_BYTES,
+      checkpointMs: 50,
+      memory: new SharedArrayBuffer(journalBytes(workers + 1, RING_BYTES)),
+    };
+    this.plan = plan;
+    this.#rings = Array.from({ length: workers + 1 }, (_, thread) => journalRing(plan, thread));
+    this.#control = journalControl(plan);
+    const last = read.segments.at(-1);
+    const end = { segment: last?.number ?? 0, offset: last?.bytes ?? 0 };
+    this.tail = new JournalTail(id.toString(36), disk, this.#control, end);
+  }
+
+  /** Starts the writer; what it has to tell main is done `inside` that. */
+  begin({ plan, view }: Dispatcher, inside: (act: () => void) => void): void {
+    const { read, live } = this.#found;
+    const { run, epoch } = this.#mesh;
+    const { control } = plan.memory;
+    this.#inside = inside;
+    this.#writer = new JournalWriter(
+      {
+        files: this.#disk,
+        rings: Array.from(this.#rings.keys(), (thread) => journalRing(this.plan, thread)),
+        control: this.#control,
+        mesh: () =>
+          JSON.stringify({ ...this.#mesh, epoch: highestEpoch(control, plan.threads, epoch) }),
+        shapes: () => view.shapes.text(),
+        wake: (thread) => ringDoorbell(controlOf(control, thread)),
+        segmentBytes: SEGMENT_BYTES,
+      },
+      {
+        run,
+        segments: read.segments.map(({ number, bytes }) => ({ number, bytes })),
+        sequence: read.sequence,
+        ordinal: read.ordinal,
+        live: live.map(({ ordinal }) => ordinal),
+      },
+    );
+  }
+
+  /** Lets the writer go on if it can; true when it has. */
+  step(): boolean {
+    const writer = this.#writer;
+    if (writer === undefined || this.#waits === "for the disk") return false;
+    if (this.#waits === "for the copy") {
+      if (!isCopied(this.#control)) return false;
+      this.#waits = "for news";
+      return writer.release();
+    }
+    if (!writer.hasNews) return false;
+    this.#waits = "for the disk";
+    const takesMs = this.#chance.happens(0.01) ? SLOW_MS : this.#chance.wait(WRITE_MS);
+    this.#time.later(takesMs, () => this.#isAlive() && this.#write(writer));
+    return true;
+  }
+
+  #write(writer: JournalWriter): void {
+    this.#waits = writer.write() ? "for the copy" : "for news";
+    const end = { ...writer.end, batches: Atomics.load(this.#control, JOURNAL_BATCHES) };
+    this.#inside(() => this.tail.written(end));
+  }
+
+  async flushed(): Promise<void> {
+    const tails = this.#rings.map(({ tail }) => tail);
+    while (this.#rings.some(({ head }, i) => ((tails[i] - head) | 0) > 0))
+      await new Promise<void>((resolve) => this.#time.later(1, () => this.#inside(resolve)));
+  }
+
+  /** Simulated nodes run no operations that change something. */
+  takeUnfinished(): ReturnType<RunningJournal["takeUnfinished"]> {
+    return new LiveEntries();
+  }
+
+  acts(): boolean {
+    return false;
+  }
+
+  resumed(): void {}
+}
