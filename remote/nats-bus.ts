@@ -32,6 +32,8 @@ const LOOK_MS = 1_000;
 const CLUSTER = 3;
 /** A cluster that starts has its JetStream within this time, ms. */
 const ELECTION_MS = 30_000;
+/** Tries of a node that starts, at a server that does not answer. */
+const UNANSWERED = 3;
 
 /** What the client calls a login that does not hold, or no more. */
 const REFUSALS: ReadonlySet<string> = new Set([
@@ -148,7 +150,9 @@ class NatsBus implements NodeBus {
         await this.#openFrames();
         break;
       } catch (error) {
-        if (tries >= most) throw error;
+        // Seen of a busy server while another node made the bucket.
+        const isUnanswered = (error as Error).name === "TimeoutError" && tries < UNANSWERED;
+        if (tries >= most && !isUnanswered) throw error;
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
       }
     }
