@@ -4,7 +4,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 /** Those of more than twenty seconds, the longest first; all others as the runner has them, by their size. */
 const LONGEST: readonly string[] = [
   "test/worker-kills.test.ts",
-  "bench/smoke.test.ts",
+  "test/nodes-takeovers.test.ts",
   "simulator/simulation.test.ts",
   "test/docs.test.ts",
   "test/workers.test.ts",
@@ -23,7 +23,14 @@ const LONGEST: readonly string[] = [
   "test/mailbox-bounds.test.ts",
   "test/durable-kills.test.ts",
   "test/node-kills.test.ts",
-  "test/nodes-takeovers.test.ts",
+  "test/nodes-down.test.ts",
+  "bench/smoke.test.ts",
+  "test/dashboard.test.ts",
+  "test/delegations.test.ts",
+  "test/freeze.test.ts",
+  "test/nats-cluster.test.ts",
+  "test/examples.test.ts",
+  "simulator/durable-storm.test.ts",
 ];
 
 function rankOf({ moduleId }: TestSpecification): number {
