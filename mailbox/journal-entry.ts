@@ -8,6 +8,7 @@
  *        ├ length ┼ kind ┼ agent ┼ bytes ┼ snapshot …                STATE
  *        ├ length ┼ kind ┼ agent ┼ 0 ────┤                           ENDED
  *        ├ length ┼ kind ┼ count ┼ where ┼ (origin, sequence) … f64  DONE
+ *        ├ length ┼ kind ┼ count ┼ agent ┼ (origin, sequence) … f64  BROUGHT
  *        ├ length ┼ kind ┼ count ┼ 0 ────┼ (f64 operation, i32 agent, i32 outcome) …   OUTCOMES
  *        ├ length ┼ kind ┼ bytes ┼ 0 ────┼ f64 operation ┼ plan …    OPENED
  *        ├ length ┼ kind ┼ 0 ────┼ 0 ────┼ f64 operation ┤           CLOSED
@@ -58,6 +59,11 @@ export const EntryKind = {
   STOPPED: 40,
   /** What an open turn of a durable message has sent, so that it is not sent again when the turn is repeated. */
   SENT: 41,
+  /**
+   * Messages that the sector with this first agent had finished before it came here. One without any stands before
+   * them: what this journal has said of the sector's messages so far is void.
+   */
+  BROUGHT: 42,
 } as const;
 
 /** Threads of a mesh, at most; see origin. */
@@ -66,6 +72,11 @@ const THREADS = 256;
 /** The origin of the messages of `thread` in the run with this number. */
 export function originOf(run: number, thread: number): number {
   return run * THREADS + thread;
+}
+
+/** Whether the messages of an origin come from outside, not from a turn. */
+export function isOfMain(origin: number): boolean {
+  return origin % THREADS === 0;
 }
 
 /** Whose turn a SENT is of that was not of a message: of an operation, at an agent, its `act` or not. */
@@ -162,6 +173,7 @@ export function entryFault(words: Int32Array, word: number, room: number): strin
     case EntryKind.ENDED:
       return subject < 0 ? `the end of agent ${subject}` : undefined;
     case EntryKind.DONE:
+    case EntryKind.BROUGHT:
     case EntryKind.OUTCOMES:
       if (subject < 0 || subject > length) return `${subject} items in ${length} bytes`;
       return needed(ENTRY_BYTES + subject * ENTRY_ITEM_BYTES);

@@ -45,7 +45,7 @@ export async function beginFromCut(start: CutStart, ports: StartPorts): Promise<
     );
   }
   const { orders: said } = start;
-  const none = { frozen: null, passing: null, paused: [], seats: [], changes: [] };
+  const none = { frozen: null, passing: null, paused: [], seats: [], changes: [], journals: {} };
   await orders.begin(() => ({ ...none, ...said, cut: start.name, size }));
 }
 

@@ -3,14 +3,14 @@ import type { TopologySize } from "../coordination/topology.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
 import type { JournalFolder } from "../runtime/journal/journal-files.ts";
 import type { Later } from "../runtime/machine/later.ts";
-import type { StateChunk } from "../runtime/nodes/sector-moves.ts";
+import type { Parcel } from "./state-parcel.ts";
 
 /** What a node's disk has of a sector. */
 export interface DiskSector {
   /** Of the lease under which the node had it last. */
   readonly epoch: number;
   /** What its agents were when it was given up; undefined when their states are in the journal. */
-  readonly left?: readonly StateChunk[];
+  readonly left?: Parcel;
 }
 
 /** In the journal's folder: it goes wherever the journal goes, also when that is set aside. */
@@ -84,6 +84,13 @@ export class DiskSectors {
       TopologySize,
       [number, DiskSector][],
     ];
-    return isDeepStrictEqual(size, this.#size) ? sectors : [];
+    if (!isDeepStrictEqual(size, this.#size)) return [];
+    // Earlier versions left the states alone.
+    return sectors.map(([post, { epoch, left }]) => [
+      post,
+      Array.isArray(left)
+        ? { epoch, left: { chunks: left, finished: [] } }
+        : { epoch, ...(left && { left }) },
+    ]);
   }
 }

@@ -13,6 +13,7 @@ class Tail {
   end: JournalPlace = { segment: 0, offset: 0 };
   isAwaited = false;
   reads = 0;
+  readonly files = { list: (): string[] => [], replace(): void {} };
 
   read(): JournalPart | undefined {
     if (++this.reads > 100) throw new Error("it is read for ever");
@@ -47,7 +48,9 @@ beforeEach(() => {
     },
     log,
     sealed: async () => {},
+    vanished() {},
     renamed: async () => {},
+    register: { has: () => true, enter: async () => {} },
   });
 });
 

@@ -3,6 +3,7 @@ import { PayloadCodec } from "../mailbox/payload.ts";
 import type { JournalPart, JournalTail } from "../runtime/journal/journal-tail.ts";
 import type { JournalPlace } from "../runtime/journal/journal-writer.ts";
 import type { Later } from "../runtime/machine/later.ts";
+import type { JournalRegister } from "./journal-register.ts";
 import type { LogEntry, NodeBus } from "./node-bus.ts";
 
 /** An entry of a log, with the time at which it was made, by the clock of its maker. */
@@ -15,9 +16,17 @@ export type LogWord =
   | {
       readonly kind: "seal";
       readonly madeMs: number;
-      readonly by: string;
       readonly at?: JournalPlace | undefined;
     };
+
+/** In the journal's folder: which of its logs is the last. What those before had open may have come back since. */
+const NOTE = "log";
+
+interface Noted {
+  readonly generation: number;
+  /** In the register: otherwise it has no heir, whoever has sealed it. */
+  readonly isEntered: boolean;
+}
 
 /** Between two tries, ms. */
 const AGAIN_MS = 250;
@@ -33,8 +42,12 @@ export interface JournalCopyPorts {
   readonly log: Log;
   /** Somebody has sealed the log of this name. */
   readonly sealed: (log: string) => Promise<void>;
+  /** The server has nothing of the log: it had come so far in this start, and may have been sealed. */
+  readonly vanished: (at: JournalPlace | undefined) => void;
   /** After a seal the journal is in another log: resolves when the sectors that this node still has name that one. */
   readonly renamed: () => Promise<void>;
+  /** Where others find the log should this node be lost. */
+  readonly register: Pick<JournalRegister, "has" | "enter">;
 }
 
 /**
@@ -48,21 +61,33 @@ export class JournalCopy {
   readonly #ports: JournalCopyPorts;
   readonly #codec = new PayloadCodec();
   /** Each seal ends a log, and the next one begins. */
-  #generation = 0;
+  #generation: number;
+  #wasEntered: boolean;
   /** Up to where it is copied; undefined while that is not known. */
   #at: JournalPlace | undefined;
   #last = 0;
+  /** Up to where this log is known to have been copied; undefined when nothing of it is. */
+  #reached: JournalPlace | undefined;
   /** Number of the first entry of each segment. */
   readonly #firsts = new Map<number, number>();
   /** The log has ended, and the next one is to begin. */
   #isSealed = false;
   /** It has begun, and is not named yet. */
   #isNew = false;
+  #isDoubted = false;
   #isAtWork = false;
+  /** There may be more than the step that is under way has seen. */
+  #isWanted = false;
   #isClosed = false;
 
   constructor(ports: JournalCopyPorts) {
     this.#ports = ports;
+    const { files } = ports.tail;
+    const noted: Noted = files.list().includes(NOTE)
+      ? JSON.parse(new TextDecoder().decode(files.read(NOTE)))
+      : { generation: 0, isEntered: false };
+    this.#generation = noted.generation;
+    this.#wasEntered = noted.isEntered;
     ports.tail.grown = () => void this.go();
   }
 
@@ -70,6 +95,11 @@ export class JournalCopy {
   get name(): string {
     const { name } = this.#ports.tail;
     return this.#generation === 0 ? name : `${name}-${this.#generation}`;
+  }
+
+  /** Whether the log has been in the register. */
+  get wasEntered(): boolean {
+    return this.#wasEntered;
   }
 
   /** Whether a log is one of this journal's. */
@@ -83,13 +113,21 @@ export class JournalCopy {
     return this.#ports.tail.isAwaited;
   }
 
+  /** Resolves when it is known whether others have gone on from the journal, or that cannot be known now. */
+  async open(): Promise<void> {
+    void this.go();
+    while (this.#isAtWork && this.#at === undefined) await this.#wait(LOOK_MS);
+  }
+
   /** Finds the log after one that is sealed. */
   async #beginAnew(): Promise<void> {
     // Should it fail on the way, it is begun again.
     this.#at = undefined;
+    this.#reached = undefined;
     do {
       await this.#ports.sealed(this.name);
       this.#generation++;
+      this.#wasEntered = false;
     } while (!(await this.#resume()));
     this.#isSealed = false;
     this.#isNew = true;
@@ -101,17 +139,27 @@ export class JournalCopy {
     const entry = await bus.last(this.name);
     const word = entry && wordOf(this.#codec, entry);
     if (word?.kind === "seal") return false;
+    if (word === undefined) this.#ports.vanished(this.#reached);
+    this.#reached = word && behind(word.part);
     this.#last = entry?.number ?? 0;
     this.#at = word === undefined ? tail.begin : behind(word.part);
     return true;
   }
 
+  /** The server may have lost the log: also a journal that does not grow is copied anew then. */
+  doubt(): void {
+    this.#isDoubted = true;
+    void this.go();
+  }
+
   /** Copies what there is to copy; at once only one does. */
   async go(): Promise<void> {
+    this.#isWanted = true;
     if (this.#isAtWork || this.#isClosed) return;
     this.#isAtWork = true;
     try {
-      while (await this.#step());
+      do this.#isWanted = false;
+      while ((await this.#step()) || this.#isWanted);
     } catch (error) {
       this.#fail(String(error));
     }
@@ -120,24 +168,36 @@ export class JournalCopy {
 
   /** False when there is nothing to do, or it cannot be done now. */
   async #step(): Promise<boolean> {
-    const { bus, tail } = this.#ports;
+    const { bus, tail, register } = this.#ports;
     if (this.#isClosed) return false;
     if (!bus.connected) {
       tail.copied(false);
       return false;
     }
+    if (this.#isDoubted) this.#at = undefined;
+    this.#isDoubted = false;
     if (this.#isSealed || (this.#at === undefined && !(await this.#resume())))
       await this.#beginAnew();
     if (this.#isClosed) return false;
     const at = this.#at as JournalPlace;
     const part = tail.read(at, bus.maxBytes / 4);
-    if (part !== undefined) return this.#append(part);
+    if (part !== undefined) {
+      // A journal that grows all the time would always be a batch ahead.
+      if (!tail.isAwaited && part.segment === tail.end.segment) tail.holdBack();
+      return this.#append(part);
+    }
     if (this.#isAtEnd) {
       if (this.#isNew) {
-        this.#isNew = false;
         await this.#ports.renamed();
+        this.#note(false);
+        this.#isNew = false;
         return true;
       }
+      if (!register.has(this.name)) {
+        await register.enter(this.name);
+        return true;
+      }
+      if (!this.#wasEntered) this.#note(true);
       if (!tail.isAwaited) this.#ports.log.info({}, "the journal is copied to the server");
       tail.copied(true);
       return false;
@@ -146,6 +206,12 @@ export class JournalCopy {
     this.#at = tail.begin;
     // It may have been written, and cleaned, further than has been told here: that comes.
     return this.#at.segment <= tail.end.segment;
+  }
+
+  #note(isEntered: boolean): void {
+    const noted: Noted = { generation: this.#generation, isEntered };
+    this.#ports.tail.files.replace(NOTE, new TextEncoder().encode(JSON.stringify(noted)));
+    this.#wasEntered = isEntered;
   }
 
   async #append(part: JournalPart): Promise<boolean> {
@@ -160,9 +226,11 @@ export class JournalCopy {
     }
     this.#last = written.revision;
     this.#at = behind(part);
+    this.#reached = this.#at;
     if (part.offset === 0) {
       this.#firsts.set(part.segment, this.#last);
-      await this.#trim(tail.begin.segment);
+      // Of a journal that is ahead, what counts of the segments that are gone may not be here yet.
+      if (tail.isAwaited) await this.#trim(tail.begin.segment);
     }
     return true;
   }
@@ -176,25 +244,26 @@ export class JournalCopy {
 
   /** Ends this log, so that what this node does from now on is not in it, and begins the next. */
   async seal(): Promise<void> {
-    const { bus, later, clock } = this.#ports;
+    const { bus, clock } = this.#ports;
     const { name } = this;
-    const word = encodeWord(this.#codec, { kind: "seal", madeMs: clock.nowMs(), by: name });
+    const word = encodeWord(this.#codec, { kind: "seal", madeMs: clock.nowMs() });
     // It is the next one that counts, whether or not the seal is there.
     await bus.append(name, word, undefined);
     this.#isSealed = true;
     while (this.name === name && !this.#isClosed) {
       await this.go();
-      if (this.name === name) await new Promise<void>((resolve) => later(AGAIN_MS, resolve));
+      const ms = this.#isAtWork ? LOOK_MS : AGAIN_MS;
+      if (this.name === name) await this.#wait(ms);
     }
   }
 
   /** Gives up where the server does not answer. */
   async #finish(): Promise<void> {
-    const { bus, clock, later } = this.#ports;
+    const { bus, clock } = this.#ports;
     const endMs = clock.nowMs() + PATIENCE_MS;
     while (!this.#isAtEnd && bus.connected && clock.nowMs() < endMs) {
       await this.go();
-      await new Promise<void>((resolve) => later(LOOK_MS, resolve));
+      await this.#wait(LOOK_MS);
     }
   }
 
@@ -204,6 +273,10 @@ export class JournalCopy {
     if (tail.isAwaited) log.warn({ why }, "the journal is not copied: only this node has it");
     tail.copied(false);
     later(AGAIN_MS, () => void this.go());
+  }
+
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
   }
 
   get #isAtEnd(): boolean {
@@ -217,7 +290,18 @@ export class JournalCopy {
     this.#isClosed = true;
     const { bus, tail } = this.#ports;
     tail.copied(false);
-    if (forget) await bus.forget(this.name, this.#last + 1).catch(() => {});
+    if (forget && bus.connected) await this.#forget().catch(() => {});
+  }
+
+  /** All or nothing: the next start would go on behind an entry that was still on its way. */
+  async #forget(): Promise<void> {
+    const { bus, clock } = this.#ports;
+    const endMs = clock.nowMs() + PATIENCE_MS;
+    while (this.#isAtWork && clock.nowMs() < endMs) await this.#wait(LOOK_MS);
+    if (this.#isAtWork || this.#at === undefined || this.#isSealed) return;
+    const last = (await bus.entries(this.name, this.#last || undefined)).at(-1);
+    // Otherwise a seal stands behind it, and somebody reads it.
+    if (last?.number === this.#last) await bus.forget(this.name, this.#last + 1);
   }
 }
 

@@ -18,12 +18,12 @@ const LEFT_MS = 600_000;
 /** A journal that nobody writes any more. */
 export interface OpenedEstate {
   readonly estate: JournalEstate;
-  /** Who has sealed it: what its mesh had promised is theirs to finish. */
-  readonly heir: string;
   /** Its clock less that of whoever has sealed it, ms. */
   readonly offsetMs: number;
-  /** Where it ended, when nothing of it is left but that; only whose journal it is can still read it. */
-  readonly at?: JournalPlace | undefined;
+  /** Where it ended; undefined when it never had anything. */
+  readonly at: JournalPlace | undefined;
+  /** Nothing of it is left but that: only whose journal it is can still read it. */
+  readonly isGone: boolean;
 }
 
 /** A log as it was read before anybody sealed it. */
@@ -37,15 +37,16 @@ interface EstatesPorts {
   readonly bus: NodeBus;
   readonly clock: Clock;
   readonly later: Later;
-  /** Names this node in this start. */
-  readonly self: string;
+  /** Whether what a log has open is still to find an heir. */
+  readonly isOwed: (log: string) => boolean;
 }
 
 /** Reads what lost nodes have left in the logs of their journals. */
 export class JournalEstates {
   readonly #ports: EstatesPorts;
   readonly #codec = new PayloadCodec();
-  readonly #callOff: (() => void)[] = [];
+  readonly #callOff = new Set<() => void>();
+  #isClosed = false;
   readonly #opened = new Map<string, Promise<OpenedEstate>>();
   /** What was read of logs before they were opened. */
   readonly #foreseen = new Map<string, Promise<Foreseen>>();
@@ -61,7 +62,7 @@ export class JournalEstates {
     const estate = this.#read(log);
     this.#opened.set(log, estate);
     const forget = (): unknown => this.#opened.delete(log);
-    estate.then(() => this.#callOff.push(this.#ports.later(KEPT_MS, forget)), forget);
+    estate.then(() => this.#later(KEPT_MS, forget), forget);
     return estate;
   }
 
@@ -72,7 +73,7 @@ export class JournalEstates {
       log,
       this.#readAhead(log).catch(() => ({ entries: [] })),
     );
-    this.#callOff.push(this.#ports.later(KEPT_MS, () => this.#foreseen.delete(log)));
+    this.#later(KEPT_MS, () => this.#foreseen.delete(log));
   }
 
   async #readAhead(log: string): Promise<Foreseen> {
@@ -87,14 +88,38 @@ export class JournalEstates {
     return { entries: entries.slice(0, parts.length), estate };
   }
 
+  /** The server has lost its logs: one of the same name is another. */
+  forgetAll(): void {
+    this.#opened.clear();
+    this.#foreseen.clear();
+  }
+
   close(): void {
+    this.#isClosed = true;
     for (const callOff of this.#callOff) callOff();
   }
 
+  /** Not after the end: it would keep the process alive. */
+  #later(ms: number, act: () => void): void {
+    if (this.#isClosed) return;
+    const callOff = this.#ports.later(ms, () => {
+      this.#callOff.delete(callOff);
+      act();
+    });
+    this.#callOff.add(callOff);
+  }
+
+  #forgetLater(log: string, seal: LogWord): void {
+    this.#later(LEFT_MS, () => {
+      if (this.#ports.isOwed(log)) this.#forgetLater(log, seal);
+      else this.#forget(log, seal).catch(() => {});
+    });
+  }
+
   async #read(log: string): Promise<OpenedEstate> {
-    const { bus, clock, self } = this.#ports;
+    const { bus, clock } = this.#ports;
     // Whether or not it has one: to find that out would take as long as to read it.
-    const seal = { kind: "seal", madeMs: clock.nowMs(), by: self } as const;
+    const seal = { kind: "seal", madeMs: clock.nowMs() } as const;
     const sealed = await bus.append(log, encodeWord(this.#codec, seal), undefined);
     if (!sealed.ok) throw new Error(`log ${log} is not sealed: ${sealed.why}`);
     const parts: JournalPart[] = [];
@@ -108,12 +133,11 @@ export class JournalEstates {
         // Of several who seal it the first one has.
         const last = parts.at(-1);
         const at = last === undefined ? word.at : behind(last);
-        const forget = (): unknown => this.#forget(log, { ...word, at }).catch(() => {});
-        this.#callOff.push(this.#ports.later(LEFT_MS, forget));
+        this.#forgetLater(log, { ...word, at });
         const isForeseen = lastNumber === foreseen?.entries.at(-1)?.number;
         const estate = (isForeseen && foreseen?.estate) || new JournalEstate(filesOf(parts));
-        if (last === undefined) return { estate, heir: word.by, offsetMs: 0, at };
-        return { estate, heir: word.by, offsetMs: aheadMs - sinceMs };
+        if (last === undefined) return { estate, offsetMs: 0, at, isGone: true };
+        return { estate, offsetMs: aheadMs - sinceMs, at, isGone: false };
       }
       aheadMs = sinceMs;
       lastNumber = entry.number;

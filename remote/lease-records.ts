@@ -92,6 +92,11 @@ export function nodeKey(name: string): string {
   return NODE + name;
 }
 
+/** By which links know a node in one incarnation. */
+export function keyOf({ node, incarnation }: Pick<PostHost, "node" | "incarnation">): string {
+  return `${nodeKey(node)} ${incarnation}`;
+}
+
 /** The name of the node that a key is about; undefined for any other key. */
 export function nodeOf(key: string): string | undefined {
   return key.startsWith(NODE) ? key.slice(NODE.length) : undefined;

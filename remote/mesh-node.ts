@@ -5,18 +5,19 @@
 import type { Clock, Log } from "../actors/ports.ts";
 import { addressOf } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
-import type { MeshOrders, NodeOptions, NodeStatus, NodesStatus } from "../runtime/api/node-api.ts";
+import type { MeshOrders, NodeOptions, NodesStatus } from "../runtime/api/node-api.ts";
 import type { JournalTail } from "../runtime/journal/journal-tail.ts";
 import type { Later } from "../runtime/machine/later.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
 import type { CutStart } from "./cut-start.ts";
 import type { LeaseChange } from "./lease-change.ts";
-import type { LeaseWrite, NodeRecord, PostHost, PostRecord } from "./lease-records.ts";
-import { nodeKey, ORCHESTRATOR, ORDERS } from "./lease-records.ts";
+import type { LeaseWrite, NodeRecord, PostRecord } from "./lease-records.ts";
+import { keyOf, nodeKey, ORCHESTRATOR, ORDERS } from "./lease-records.ts";
 import { beginMesh, shapeOf } from "./mesh-start.ts";
 import type { NodeBus } from "./node-bus.ts";
 import { NodePeers, type Peer } from "./node-peers.ts";
 import { meetNodes, refuseStrangers } from "./nodes-met.ts";
+import { nodesStatus } from "./nodes-status.ts";
 import { OrderBook } from "./order-book.ts";
 import { SectorLeases } from "./sector-leases.ts";
 import { SectorStates } from "./sector-states.ts";
@@ -34,12 +35,10 @@ const NEWS_MS = 1_000;
 const FIRST_ROWS_MS = 100;
 /** How long a node waits for its first sectors, and for those of others to be run, ms. */
 const JOIN_MS = 60_000;
-/** A node that has said nothing for so long does not answer, ms; all say something every second. */
-const SILENT_MS = 2_500;
-/** Nodes that were given up are named for so long, ms. */
-const LOST_MS = 3_600_000;
 /** How often a node that has a sector to move looks whether the mesh goes again, ms. */
 const FROZEN_MS = 50;
+/** What a node that ends while its mesh stands still gets beyond its deadline to leave its states, ms. */
+const SAY_MS = 5_000;
 
 /** What a node needs. */
 export interface MeshNodePorts {
@@ -77,6 +76,8 @@ export class MeshNode {
   readonly #peers: NodePeers;
   /** By sector: what is done with it, one after the other. */
   readonly #moves = new Map<number, Promise<void>>();
+  /** By sector, how often it was lost. */
+  readonly #losses = new Map<number, number>();
   readonly #rows: ToldRows;
   /** Posts that are given up, and only have to be written off, with where the states of their agents are. */
   readonly #released = new Map<number, number | undefined>();
@@ -98,13 +99,14 @@ export class MeshNode {
     const { name, incarnation, side, options } = ports;
     const { sectors } = side.topology;
     this.#leases = new SectorLeases({ ...options, name, incarnation, sectors });
+    this.#orders = new OrderBook(ports.bus, (ms) => this.#wait(ms), ports.onOrders);
     this.#states = new SectorStates({
       ...ports,
+      orders: this.#orders,
       leases: this.#leases,
       patienceMs: options.patienceMs,
       write: (write) => this.#write(write),
     });
-    this.#orders = new OrderBook(ports.bus, (ms) => this.#wait(ms), ports.onOrders);
     this.#peers = new NodePeers({
       ...ports,
       frames: options.frames,
@@ -138,8 +140,11 @@ export class MeshNode {
         this.#buckets++;
         this.#leases.onBucket(madeMs, clock.nowMs());
         this.#orders.onBucket();
+        if (this.#hasBegun) this.#states.onBucket();
       },
       onConnection: (connected) => {
+        // Before, it would take its own first word for that of a namesake.
+        if (!this.#hasBegun) return;
         this.#states.connected(connected);
         if (connected) this.#look();
       },
@@ -155,9 +160,10 @@ export class MeshNode {
       write: (write) => this.#write(write),
     });
     await this.#states.giveBack();
+    // Before it sends anything: what others have taken over from its journal is not its own any more.
+    await this.#states.journal?.copy.open();
     this.#hasBegun = true;
     this.#changed();
-    await this.#states.open();
     this.#run();
     const endMs = clock.nowMs() + Math.max(JOIN_MS, options.patienceMs + options.leaseMs * 4);
     while (clock.nowMs() < endMs) {
@@ -177,7 +183,8 @@ export class MeshNode {
     const { side } = this.#ports;
     const { sectors } = side.topology;
     if (this.orders.frozen !== null) return true;
-    if (this.#moves.size > 0) return false;
+    // From its first promise on others find what it has promised.
+    if (this.#moves.size > 0 || this.#states.journal?.copy.isInStep === false) return false;
     for (let sector = 0; sector < sectors; sector++) {
       if (this.#leases.holds(sector)) continue;
       if (this.#leases.hostOf(sector) === undefined || !side.isKnown(sector)) return false;
@@ -202,7 +209,7 @@ export class MeshNode {
       else if (!this.#leases.holds(post)) this.#released.delete(post);
     }
     this.#changed();
-    this.#states.foresee();
+    this.#states.look();
     this.#meet();
     this.#peers.tick(nowMs);
     if (nowMs >= this.#rowsAtMs) {
@@ -234,7 +241,7 @@ export class MeshNode {
   }
 
   #onChange(change: LeaseChange): void {
-    const { side, log, options, onLoss, name } = this.#ports;
+    const { side, log, onLoss, name } = this.#ports;
     const { sectors } = side.topology;
     if (change.kind === "declared-dead") {
       log.warn({ node: name }, "this node was given up by the others, and begins anew");
@@ -247,9 +254,11 @@ export class MeshNode {
       if (change.kind === "to-give-up") this.#released.set(post, undefined);
       return;
     }
+    if (change.kind === "lost") this.#losses.set(post, (this.#losses.get(post) ?? 0) + 1);
+    const holds = this.#tenureOf(post);
     switch (change.kind) {
       case "gained":
-        this.#then(post, () => this.#takeOver(post, change.epoch));
+        this.#then(post, () => this.#takeOver(post, change.epoch, holds));
         // The others are to know soon how its agents are.
         this.#rows.repeat(post);
         this.#rowsAtMs = Math.min(this.#rowsAtMs, this.#ports.clock.nowMs() + FIRST_ROWS_MS);
@@ -261,23 +270,17 @@ export class MeshNode {
         });
         break;
       case "to-give-up":
-        this.#then(post, async () => {
-          let left: number | undefined;
-          await side.giveUp(post, options.drainMs, async (states) => {
-            left = await this.#states.leave(post, states);
-          });
-          this.#released.set(post, left);
-        });
+        this.#then(post, () => this.#giveUp(post, holds));
         break;
       case "lost": {
         const address = addressOf(side.topology, coordinatorOf(side.topology, post));
         onLoss(address, "its lease went to another node: what this one did since does not count");
+        this.#released.delete(post);
         this.#states.outdated.add(post);
         this.#then(post, async () => {
           // That its agents end here must not be what others find.
           await this.#givenUp;
           const chunks = await side.giveUp(post, 0);
-          this.#states.outdated.delete(post);
           this.#states.reconcile(post, chunks);
         });
         break;
@@ -291,18 +294,36 @@ export class MeshNode {
     }
   }
 
-  async #takeOver(post: number, epoch: number): Promise<void> {
-    const states = await this.#states.fetch(post);
-    const holds = (): boolean => !this.#stopped && this.#leases.holds(post);
+  /** Says whether a sector is still this node's as it is now: not once it was lost, even if it has come back. */
+  #tenureOf(post: number): () => boolean {
+    const losses = this.#losses.get(post);
+    return () => !this.#stopped && this.#leases.holds(post) && this.#losses.get(post) === losses;
+  }
+
+  async #giveUp(post: number, holds: () => boolean): Promise<void> {
+    const { side, options } = this.#ports;
     if (!holds()) return;
-    const settle = (): Promise<boolean> => this.#states.settle(post);
-    await this.#ports.side.takeOver(post, epoch, states, { holds, settle });
+    let left: number | undefined;
+    const chunks = await side.giveUp(post, options.drainMs, async (states) => {
+      left = await this.#states.leave(post, states, holds);
+    });
+    if (holds()) this.#released.set(post, left);
+    else if (!this.#stopped) this.#states.reconcile(post, chunks);
+  }
+
+  async #takeOver(post: number, epoch: number, holds: () => boolean): Promise<void> {
+    const { states, past } = await this.#states.fetch(post, holds);
+    if (!holds()) return;
+    const settle = (): Promise<boolean> => this.#states.settle(post, holds);
+    await this.#ports.side.takeOver(post, epoch, states, { holds, settle }, past);
   }
 
   /** As the leases have it by then: more may have changed since. */
   #moved(post: number): void {
     if (this.#leases.holds(post)) return;
     const host = this.#leases.hostOf(post);
+    // What waits for a node goes elsewhere when that is parted from, and only a peer ever is.
+    if (host !== undefined && this.#peers.get(keyOf(host)) === undefined) this.#meet();
     const epoch = this.#leases.epochOf(post);
     this.#ports.side.moved(post, { node: host === undefined ? undefined : keyOf(host), epoch });
   }
@@ -380,7 +401,9 @@ export class MeshNode {
     if (tail !== undefined) return;
     const posts = Array.from({ length: side.topology.sectors }, (_, post) => post);
     const leave = async (post: number): Promise<void> => {
-      this.#released.set(post, await this.#states.leave(post, await side.lastStates(post)));
+      const isInTime = (): boolean => this.#leases.holds(post) && clock.nowMs() < endMs + SAY_MS;
+      const states = await side.lastStates(post);
+      this.#released.set(post, await this.#states.leave(post, states, isInTime));
     };
     await Promise.all(posts.filter((post) => side.isHere(post)).map(leave));
     while (this.#released.size > 0 && clock.nowMs() < endMs) await this.#wait(10);
@@ -429,58 +452,11 @@ export class MeshNode {
   }
 
   status(): NodesStatus {
-    const { name, bus, side, clock } = this.#ports;
-    const { sectors } = side.topology;
-    let unhosted = 0;
-    for (let sector = 0; sector < sectors; sector++)
-      if (this.#leases.hostOf(sector) === undefined) unhosted++;
-    const orchestrator = this.#leases.hostOf(sectors)?.node;
-    const nodes = this.#leases.nodes.map((node) => this.#statusOf(node, orchestrator));
-    for (const [lostName, sinceMs] of this.#lost)
-      if (clock.nowMs() - sinceMs > LOST_MS) this.#lost.delete(lostName);
-    const lost = [...this.#lost].map(([lostName, sinceMs]) => ({ name: lostName, sinceMs }));
-    const copied = this.#states.isCopied;
-    return {
-      name,
-      connected: bus.connected,
-      nodes,
-      lost,
-      unhosted,
-      held: side.held,
-      ...(copied !== undefined && { copied }),
-    };
-  }
-
-  #statusOf(
-    { name, incarnation, state, posts }: NodeRecord & { name: string; posts: number },
-    orchestrator: string | undefined,
-  ): NodeStatus {
-    const key = keyOf({ node: name, incarnation });
-    const peer = this.#peers.get(key);
-    const clock = peer?.link.clock;
-    const silentMs = peer === undefined ? 0 : this.#ports.clock.nowMs() - peer.heardMs;
-    const workers = this.#ports.side.news?.countsOf(key)?.workers;
-    return {
-      name,
-      here: name === this.#ports.name,
-      state: state === "draining" ? "draining" : "alive",
-      sectors: posts,
-      orchestrator: name === orchestrator,
-      ...(silentMs > SILENT_MS && { silentMs }),
-      ...(workers !== undefined && { workers }),
-      ...(clock !== undefined && {
-        latencyMs: clock.boundMs,
-        clockOffsetMs: clock.offsetMs,
-        clockBoundMs: clock.boundMs,
-      }),
-    };
+    const parts = { leases: this.#leases, peers: this.#peers, lost: this.#lost };
+    return nodesStatus({ ...this.#ports, ...parts, copied: this.#states.journal?.isCopied });
   }
 
   #wait(ms: number): Promise<void> {
     return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
   }
-}
-
-function keyOf({ node, incarnation }: Pick<PostHost, "node" | "incarnation">): string {
-  return `${nodeKey(node)} ${incarnation}`;
 }

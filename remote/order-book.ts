@@ -23,8 +23,9 @@ export class OrderBook {
   readonly #obey: (orders: MeshOrders) => void;
   #orders: MeshOrders = NO_ORDERS;
   #revision = 0;
-  /** The bucket has older ones, or none. */
   #isLost = false;
+  /** That there have been. */
+  #buckets = 0;
 
   constructor(
     bus: NodeBus,
@@ -38,6 +39,11 @@ export class OrderBook {
 
   get orders(): MeshOrders {
     return this.#orders;
+  }
+
+  /** Whether the bucket has older ones, or none. */
+  get isLost(): boolean {
+    return this.#isLost;
   }
 
   /** The record as it is in the bucket. */
@@ -59,6 +65,7 @@ export class OrderBook {
 
   /** The records are those of another bucket from now on. */
   onBucket(): void {
+    this.#buckets++;
     this.#revision = 0;
     this.#isLost = this.#orders.number > 0;
   }
@@ -106,7 +113,10 @@ export class OrderBook {
 
   async #write(orders: MeshOrders): Promise<LeaseWritten> {
     const write = { key: ORDERS, value: orders, revision: this.#revision };
+    const bucket = this.#buckets;
     const written = await this.#bus.write(write);
+    // Its revision would hide all that is written into this one.
+    if (bucket !== this.#buckets) return { ok: false, why: "conflict" };
     if (written.ok) this.onEntry(orders, written.revision);
     return written;
   }

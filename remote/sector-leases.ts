@@ -165,7 +165,7 @@ export class SectorLeases {
   hostOf(post: number): PostHost | undefined {
     const { record } = this.#posts[post];
     if (record?.node === undefined || record.incarnation === undefined) return undefined;
-    if (!this.#isUp(record.node, record.incarnation)) return undefined;
+    if (!this.isUp(record.node, record.incarnation)) return undefined;
     return { node: record.node, incarnation: record.incarnation, epoch: record.epoch };
   }
 
@@ -403,10 +403,11 @@ export class SectorLeases {
     if (record?.node === undefined) return false;
     // Whose it is says so again at once where the bucket has lost it: nobody has, so it was given up meanwhile.
     if (!this.holds(post) && nowMs - foreignMs > 2 * this.#options.leaseMs) return false;
-    return this.#isUp(record.node, record.incarnation as string);
+    return this.isUp(record.node, record.incarnation as string);
   }
 
-  #isUp(name: string, incarnation: string): boolean {
+  /** Whether a node lives in this incarnation. */
+  isUp(name: string, incarnation: string): boolean {
     if (name === this.name) return incarnation === this.#incarnation;
     const seen = this.#nodes.get(name);
     // A holder that nothing is known of yet is believed until its own record is read.

@@ -7,7 +7,7 @@ import type { StartPorts } from "./cut-start.ts";
 import type { DiskSectors } from "./disk-sectors.ts";
 import { MARGIN } from "./lease-records.ts";
 import type { SectorLeases } from "./sector-leases.ts";
-import type { StateParcel } from "./state-parcel.ts";
+import { isEmpty, type Parcel, type StateParcel } from "./state-parcel.ts";
 
 /** Between two looks at a record, ms. */
 const LOOK_MS = 10;
@@ -39,12 +39,12 @@ export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlyS
   for (const [post, { epoch, left }] of disk.all) {
     if (!(await isLost(post, epoch, ports))) continue;
     estate ??= new JournalEstate(ports.tail.files);
-    const chunks = left ?? statesOf(estate, topology, post);
+    const goods = left ?? parcelOf(estate, topology, post);
     log.warn(
       { sector: post + 1 },
       "the server has lost its states: they come from this node's disk",
     );
-    await layOut(post, epoch, chunks, ports);
+    await layOut(post, epoch, goods, ports);
   }
   return new Set(posts.filter((post) => !leases.isKnown(post)));
 }
@@ -70,17 +70,24 @@ function isOlder(post: number, epoch: number, leases: SectorLeases): boolean {
 async function layOut(
   post: number,
   epoch: number,
-  chunks: readonly StateChunk[],
+  goods: Parcel,
   { parcel, leases, clock, wait, write }: SectorReturnPorts,
 ): Promise<void> {
-  const hasAny = chunks.some(({ states }) => states.length > 0);
-  if (hasAny) await parcel.leave(post, epoch, chunks);
+  const hasAny = !isEmpty(goods);
+  if (hasAny) await parcel.leave(post, epoch, goods);
   const endMs = clock.nowMs() + PATIENCE_MS;
   while (isOlder(post, epoch, leases) && clock.nowMs() < endMs) {
     const record = leases.layOut(post, hasAny ? epoch : undefined);
     if (record !== undefined) write(record);
     await wait(LOOK_MS);
   }
+}
+
+/** What a sector takes along from a journal. */
+export function parcelOf(estate: JournalEstate, topology: Topology, post: number): Parcel {
+  const from = post * topology.agentsPerSector;
+  const finished = estate.finishedOf(from, from + topology.agentsPerSector);
+  return { chunks: statesOf(estate, topology, post), finished };
 }
 
 /** What a journal has of a sector's agents, in parts that fit into a message each. */

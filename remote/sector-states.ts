@@ -1,22 +1,22 @@
-import { isDeepStrictEqual } from "node:util";
 import type { Clock, Log } from "../actors/ports.ts";
-import { topologySize } from "../coordination/topology.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
-import type { SavedState } from "../runtime/dispatch/requests.ts";
-import { JournalEstate, type LeftMessage } from "../runtime/journal/journal-estate.ts";
+import type { MessageNames } from "../runtime/journal/finished-messages.ts";
 import type { JournalTail } from "../runtime/journal/journal-tail.ts";
 import type { Later } from "../runtime/machine/later.ts";
+import { type DurablePast, NO_PAST } from "../runtime/nodes/durable-arrivals.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
 import type { SectorStart, StateChunk } from "../runtime/nodes/sector-moves.ts";
 import type { CutStart } from "./cut-start.ts";
-import { type DiskSector, DiskSectors } from "./disk-sectors.ts";
-import { JournalCopy } from "./journal-copy.ts";
-import { JournalEstates, type OpenedEstate } from "./journal-estates.ts";
-import { cutWord, isCutWord, type LeaseWrite } from "./lease-records.ts";
+import type { DiskSector, DiskSectors } from "./disk-sectors.ts";
+import type { JournalCopy } from "./journal-copy.ts";
+import { JournalEstates } from "./journal-estates.ts";
+import { cutWord, isCutWord, type LeaseWrite, type PostRecord } from "./lease-records.ts";
 import type { NodeBus } from "./node-bus.ts";
+import type { OrderBook } from "./order-book.ts";
+import { OwnJournal } from "./own-journal.ts";
 import type { SectorLeases } from "./sector-leases.ts";
-import { returnSectors, statesOf } from "./sector-return.ts";
-import { StateParcel } from "./state-parcel.ts";
+import { parcelOf, returnSectors } from "./sector-return.ts";
+import { isEmpty, StateParcel } from "./state-parcel.ts";
 
 /** Between two looks at a record that is to change, and two tries to read what a node has left, ms. */
 const LOOK_MS = 10;
@@ -31,13 +31,11 @@ const SILENT = 0.75;
 
 const ANEW = "the agents of a sector begin anew";
 
-/** Seals a log whose messages wait until their node is back. */
-const NO_HEIR = "";
-
 export interface SectorStatesPorts {
   readonly bus: NodeBus;
   readonly side: NodeSide;
   readonly leases: SectorLeases;
+  readonly orders: OrderBook;
   /** How long a node that starts waits for the others, ms. */
   readonly patienceMs: number;
   /** The journal of this node; undefined without a data folder. */
@@ -50,10 +48,10 @@ export interface SectorStatesPorts {
   readonly cut: CutStart | undefined;
 }
 
-/** What the agents of a sector were that another node had by then. */
-interface LostSector {
-  readonly chunks: readonly StateChunk[];
-  readonly lostMs: number;
+/** With what a sector begins here. */
+interface Found {
+  readonly states: SectorStart;
+  readonly past: DurablePast;
 }
 
 /**
@@ -63,25 +61,17 @@ interface LostSector {
  */
 export class SectorStates {
   readonly #ports: SectorStatesPorts;
-  readonly #self: string;
   readonly #parcel: StateParcel;
-  readonly #copy: JournalCopy | undefined;
   readonly #estates: JournalEstates;
-  /** Undefined without a journal. */
-  readonly #disk: DiskSectors | undefined;
+  /** Undefined without a data folder. */
+  readonly journal: OwnJournal | undefined;
   /** By sector, what this node has given up and nobody has begun from. */
   readonly #left = new Map<number, DiskSector>();
   /** Sectors of which the server has lost every word. */
   #unknown: ReadonlySet<number> = new Set();
-  /** This node's own log that was sealed last. */
-  #ended: string | undefined;
   /** Sectors that were lost, and whose agents still run here as if they were not. */
   readonly outdated: Set<number> = new Set();
-  /** By sector that is another's by now, what its agents were here. */
-  readonly #lost = new Map<number, LostSector>();
-  /** Sectors that this node had when it ended, cut off from the others. */
-  #hadAlone: readonly number[];
-  /** Logs of which this node knows what there is to finish. */
+  /** Logs of which this node knows the operations. */
   readonly #inherited = new Set<string>();
   /** Until then others may still come with what is missed. */
   #patientMs = 0;
@@ -89,26 +79,27 @@ export class SectorStates {
 
   constructor(ports: SectorStatesPorts) {
     this.#ports = ports;
-    const { bus, side, tail, clock, later, log, leases } = ports;
-    // Without a journal of its own a node can promise nothing, and finishes no other's promises.
-    this.#self = tail === undefined ? NO_HEIR : leases.incarnation;
+    const { bus, tail, orders } = ports;
+    const isOwed = (log: string): boolean => orders.orders.journals?.[log] !== undefined;
     this.#parcel = new StateParcel(bus, new PayloadCodec());
-    this.#estates = new JournalEstates({ bus, clock, later, self: this.#self });
-    this.#disk = tail && new DiskSectors(tail.files, topologySize(side.topology), later);
-    const had = tail?.wasAlone === true ? (this.#disk?.all ?? []) : [];
-    this.#hadAlone = had.filter(([, { left }]) => left === undefined).map(([post]) => post);
-    const renamed = (): Promise<void> => this.#renameAll();
-    const sealed = (name: string): Promise<void> => this.#disown(name);
-    this.#copy = tail && new JournalCopy({ bus, tail, clock, later, log, sealed, renamed });
+    this.#estates = new JournalEstates({ ...ports, isOwed });
+    this.journal =
+      tail &&
+      new OwnJournal({
+        ...ports,
+        tail,
+        estates: this.#estates,
+        renamed: () => this.#renameAll(),
+        madeGood: (post) => this.elsewhere(post),
+      });
   }
 
-  /** Undefined without a journal. */
-  get isCopied(): boolean | undefined {
-    return this.#copy?.isInStep;
+  get #copy(): JournalCopy | undefined {
+    return this.journal?.copy;
   }
 
-  async open(): Promise<void> {
-    await this.#copy?.go();
+  get #disk(): DiskSectors | undefined {
+    return this.journal?.disk;
   }
 
   /** Before this node takes anything: what its disk has, and the server has lost. */
@@ -116,6 +107,7 @@ export class SectorStates {
     const { side, tail, leases, cut, clock, patienceMs } = this.#ports;
     this.#patientMs = clock.nowMs() + patienceMs;
     if (this.#disk === undefined || tail === undefined || cut !== undefined) return;
+    this.journal?.cameBack();
     this.#unknown = await returnSectors({
       ...this.#ports,
       tail,
@@ -125,6 +117,15 @@ export class SectorStates {
       wait: (ms) => this.#wait(ms),
     });
     leases.isReturning = this.#unknown.size > 0;
+  }
+
+  /** The server has lost all that it had. */
+  onBucket(): void {
+    this.#estates.forgetAll();
+    this.#copy?.doubt();
+    // Whoever has such a sector by now waits for them.
+    for (const [post, { epoch, left }] of this.#left)
+      if (left !== undefined && !isEmpty(left)) void this.#parcel.leave(post, epoch, left);
   }
 
   /** The server answers, or no more. */
@@ -138,47 +139,49 @@ export class SectorStates {
    * The states with which the agents of a sector begin here; `own` when this node's journal has them, `cut` when they
    * begin as in that. When they cannot be had for long, none.
    */
-  async fetch(post: number): Promise<SectorStart> {
+  async fetch(post: number, holds: () => boolean): Promise<Found> {
     const { leases, clock, log } = this.#ports;
     // Those who have them may be starting, too.
-    const endMs = Math.max(clock.nowMs() + PATIENCE_MS, this.#patientMs);
-    while (leases.holds(post) && !this.#isClosed) {
+    let endMs = Math.max(clock.nowMs() + PATIENCE_MS, this.#patientMs);
+    while (holds() && !this.#isClosed) {
       const states = leases.statesOf(post);
       try {
         if (states === undefined) {
           if (this.#unknown.has(post))
             log.warn({ sector: post + 1 }, `${ANEW}: no node has its states`);
-          return [];
+          return found([]);
         }
-        if (typeof states === "number") return await this.#parcel.fetch(post, states);
-        if (states === this.#copy?.name) return "own";
-        if (this.#ports.cut !== undefined && states === cutWord(this.#ports.cut.name)) return "cut";
-        const inherited = await this.#inherit(post, states);
-        return (await this.#leftUnsaid(post)) ?? inherited;
+        if (typeof states === "number") {
+          const { chunks, finished } = await this.#parcel.fetch(post, states);
+          return found(chunks, finished);
+        }
+        if (states === this.#copy?.name) return found("own", await this.journal?.finishedOf(post));
+        if (this.#ports.cut !== undefined && states === cutWord(this.#ports.cut.name))
+          return found("cut");
+        return await this.#inherit(post, states);
       } catch (error) {
-        const found = { sector: post + 1, states, error: String(error) };
+        const said = { sector: post + 1, states, error: String(error) };
+        // Who is cut off knows nothing of what the server has.
+        if (!this.#ports.bus.connected) endMs = Math.max(endMs, clock.nowMs() + PATIENCE_MS);
         if (clock.nowMs() > endMs) {
-          log.error(found, `${ANEW}: its states cannot be had`);
-          return [];
+          log.error(said, `${ANEW}: its states cannot be had`);
+          return found([]);
         }
-        log.warn(found, "states cannot be had yet");
+        log.warn(said, "states cannot be had yet");
         await this.#wait(AGAIN_MS);
       }
     }
-    return [];
+    return found([]);
   }
 
-  /**
-   * What the last holder had left when it was lost, and could not say in the sector's record any more: its journal may
-   * have the end of the agents by then.
-   */
-  async #leftUnsaid(post: number): Promise<readonly StateChunk[] | undefined> {
-    const epoch = this.#ports.leases.epochOf(post) - 1;
-    return (await this.#parcel.has(post, epoch)) ? this.#parcel.fetch(post, epoch) : undefined;
+  /** Called several times in a lease. */
+  look(): void {
+    this.#foresee();
+    this.journal?.look(this.outdated.size === 0);
   }
 
   /** Reads ahead what those have left who may be lost. */
-  foresee(): void {
+  #foresee(): void {
     const { leases, clock } = this.#ports;
     const nowMs = clock.nowMs();
     const silent = leases.nodes.filter(({ name, changedMs, leaseMs }) => {
@@ -201,53 +204,45 @@ export class SectorStates {
     }
   }
 
-  /** From a node that is lost; what it had promised comes along, to the first who asks for anything of it. */
-  async #inherit(post: number, log: string): Promise<readonly StateChunk[]> {
+  /** From a node that is lost. */
+  async #inherit(post: number, log: string): Promise<Found> {
     const { side } = this.#ports;
-    const { estate, heir, offsetMs } = await this.#estates.open(log);
+    const { estate, offsetMs } = await this.#estates.open(log);
     if (!this.#inherited.has(log)) {
       this.#inherited.add(log);
-      if (this.#copy?.owns(log) !== true) side.inherit(estate, heir === this.#self, offsetMs);
+      if (this.#copy?.owns(log) !== true) side.learnOperations(estate);
     }
-    return statesOf(estate, side.topology, post);
-  }
-
-  /** What this node's own log had open when another one sealed it is that one's to finish. */
-  async #disown(log: string): Promise<void> {
-    const { estate, heir } = await this.#openOwn(log);
-    this.#ended = log;
-    if (heir !== NO_HEIR && this.#copy?.owns(heir) !== true) this.#ports.side.disown(estate);
-  }
-
-  /** A log of this node's journal, which has what the server has let go of. */
-  async #openOwn(log: string): Promise<OpenedEstate> {
-    const opened = await this.#estates.open(log);
-    const { tail } = this.#ports;
-    if (opened.at === undefined || tail === undefined) return opened;
-    return { ...opened, estate: new JournalEstate(tail.filesUpTo(opened.at)) };
+    const { topology } = side;
+    const { chunks, finished } = parcelOf(estate, topology, post);
+    const from = post * topology.agentsPerSector;
+    const open = estate.messagesFor(from, from + topology.agentsPerSector);
+    return { states: chunks, past: { finished, open, offsetMs } };
   }
 
   /** The states are in this node's journal: from now on they are where that is. False when the sector is another's. */
-  async settle(post: number): Promise<boolean> {
-    const { side, leases, clock, log } = this.#ports;
+  async settle(post: number, holds: () => boolean): Promise<boolean> {
+    const { side, leases, log } = this.#ports;
     await side.flushed().catch((error) => {
       // The sector begins all the same: should this node be lost too, it begins anew.
       log.error({ sector: post + 1, error: String(error) }, "states are not in the journal");
     });
-    const endMs = clock.nowMs() + PATIENCE_MS;
-    while (this.#copy?.isInStep === false && clock.nowMs() < endMs) await this.#wait(LOOK_MS);
+    await this.journal?.beforePromises();
+    if (!holds()) return false;
     this.#left.delete(post);
-    this.#hadAlone = [];
     await this.#noted(this.#disk?.set(post, { epoch: leases.epochOf(post) }));
-    return this.#rename(post, () => leases.holds(post));
+    return this.#say(post, () => this.#copy?.name, holds);
   }
 
-  async #rename(post: number, isWanted: () => boolean): Promise<boolean> {
+  /** Resolves when the record of a sector says where its states are; with false when that is not wanted any more. */
+  async #say(
+    post: number,
+    where: () => PostRecord["states"],
+    isWanted: () => boolean,
+  ): Promise<boolean> {
     const { leases, write } = this.#ports;
     while (isWanted() && !this.#isClosed) {
-      const name = this.#copy?.name;
-      if (leases.statesOf(post) === name) return true;
-      const change = leases.moveStates(post, name);
+      if (leases.statesOf(post) === where()) return true;
+      const change = leases.moveStates(post, where());
       if (change !== undefined) write(change);
       await this.#wait(LOOK_MS);
     }
@@ -261,108 +256,57 @@ export class SectorStates {
     // One that has come again meanwhile begins with what the other node made of it, not with what is here.
     const isOurs = (post: number): boolean =>
       leases.holds(post) && side.isHere(post) && !this.outdated.has(post);
-    await Promise.all(posts.map((post) => this.#rename(post, () => isOurs(post))));
-    this.#reconcileFound();
-  }
-
-  /** What this node did alone before it ended, and others have not gone on from. */
-  #reconcileFound(): void {
-    const { side, tail, clock } = this.#ports;
-    const had = this.#hadAlone;
-    this.#hadAlone = [];
-    if (had.length === 0 || tail === undefined) return;
-    const estate = new JournalEstate(tail.files);
-    const lostMs = clock.nowMs();
-    this.#reconcileAll(
-      had.map((post) => [post, { chunks: statesOf(estate, side.topology, post), lostMs }]),
-    );
+    const name = (): string | undefined => this.#copy?.name;
+    await Promise.all(posts.map((post) => this.#say(post, name, () => isOurs(post))));
   }
 
   /** This node was given up: what its journal says from now on is not what its sectors go on from. */
   async givenUp(): Promise<void> {
     await this.#copy?.seal();
+    for (const post of this.outdated) this.#ports.side.gateway.durable?.forget(post);
   }
 
-  /**
-   * What this node has done with a sector that was another's by then, and `chunks` is what its agents had become: those
-   * that are not as their journal had them when the other one went on from it are told to it, and durable messages that
-   * were handled since are handled there once more.
-   */
+  /** A sector has ended here that was another's by then, and `chunks` is what its agents had become. */
   reconcile(post: number, chunks: readonly StateChunk[]): void {
-    if (this.#ended === undefined) return;
-    // All that are lost at one time together: the journal is read once.
-    if (this.#lost.size === 0)
-      this.#ports.later(AGAIN_MS, () => {
-        const lost = [...this.#lost];
-        this.#lost.clear();
-        this.#reconcileAll(lost);
-      });
-    this.#lost.set(post, { chunks, lostMs: this.#ports.clock.nowMs() });
-  }
-
-  #reconcileAll(lost: readonly (readonly [post: number, sector: LostSector])[]): void {
-    this.#tellAll(lost).catch((error) =>
-      this.#ports.log.error({ error: String(error) }, "what was done meanwhile is not told"),
-    );
-  }
-
-  async #tellAll(lost: readonly (readonly [post: number, sector: LostSector])[]): Promise<void> {
-    const { side, tail } = this.#ports;
-    const { estate } = await this.#openOwn(this.#ended as string);
-    const handled = tail === undefined ? [] : estate.handledSince(tail.files);
-    const { agentsPerSector } = side.topology;
-    const tell = async ([post, { chunks, lostMs }]: (typeof lost)[number]): Promise<void> => {
-      const from = post * agentsPerSector;
-      const to = from + agentsPerSector;
-      const before = new Map(estate.statesOf(from, to));
-      const changed = chunks
-        .flatMap(({ states }) => states)
-        .filter(([agent, state]) => !isDeepStrictEqual(before.get(agent), state));
-      // What is younger was handled by right: the sector has come back meanwhile.
-      const repeated = handled.filter(
-        ({ target, createdMs }) => target >= from && target < to && createdMs < lostMs,
-      );
-      if (changed.length + repeated.length > 0) await this.#tell(post, changed, repeated);
-    };
-    await Promise.all(lost.map(tell));
-  }
-
-  /** As soon as it is known who has the sector. */
-  async #tell(
-    post: number,
-    changed: readonly SavedState[],
-    handled: readonly LeftMessage[],
-  ): Promise<void> {
-    const { side, clock } = this.#ports;
-    const endMs = clock.nowMs() + PATIENCE_MS;
-    while (!side.reconcile(post, changed, handled)) {
-      if (clock.nowMs() > endMs) throw new Error(`nobody has sector ${post + 1}`);
-      await this.#wait(AGAIN_MS);
-    }
+    this.outdated.delete(post);
+    this.journal?.apart.lost(post, chunks);
   }
 
   /** Leaves the states of a sector that is given up for whoever has it next; where they are then. */
-  async leave(post: number, chunks: readonly StateChunk[]): Promise<number | undefined> {
-    const epoch = this.#ports.leases.epochOf(post);
+  async leave(
+    post: number,
+    chunks: readonly StateChunk[],
+    holds: () => boolean,
+  ): Promise<number | undefined> {
+    const { leases, clock, bus } = this.#ports;
+    const epoch = leases.epochOf(post);
+    const left = { chunks, finished: (await this.journal?.finishedOf(post)) ?? [] };
     // A server that does not take them does not hold the sector up: then they are missed, and not forgotten. One that
     // is away does, for nobody can have the sector yet.
-    const isLeft = async (): Promise<boolean> =>
-      chunks.length === 0 || (await this.#parcel.leave(post, epoch, chunks));
-    for (let tries = 0; tries < TRIES && !(await isLeft()); ) {
+    for (let tries = 0; tries < TRIES && !isEmpty(left); ) {
       // Others find what the journal has.
-      if (this.#isClosed) return undefined;
-      if (this.#ports.bus.connected) tries++;
+      if (this.#isClosed || !holds()) return undefined;
+      // Who may have been given up would put them in the place of those that count.
+      const isLeased = clock.nowMs() < leases.validUntilMs;
+      if (isLeased && (await this.#parcel.leave(post, epoch, left))) break;
+      if (isLeased && bus.connected) tries++;
       await this.#wait(AGAIN_MS);
     }
-    // From now on the journal has them no more.
-    this.#noted(this.#disk?.delete(post));
-    this.#left.set(post, { epoch, left: chunks });
-    return chunks.length === 0 ? undefined : epoch;
+    const where = isEmpty(left) ? undefined : epoch;
+    // First, should the server lose them at once.
+    this.#left.set(post, { epoch, left });
+    // Before the journal has the end of the agents: whoever went on from there would find nothing.
+    if (await this.#say(post, () => where, holds)) this.#noted(this.#disk?.delete(post));
+    else this.#left.delete(post);
+    return where;
   }
 
   /** A sector is another's, or nobody's: what is here of it counts as long as nobody has gone on from there. */
   elsewhere(post: number): void {
     const { leases } = this.#ports;
+    // Should this node end before that is made good, its disk must say that it had the sector.
+    if (leases.holds(post) || this.outdated.has(post) || this.journal?.apart.owes(post) === true)
+      return;
     const { epoch } = this.#left.get(post) ?? this.#disk?.get(post) ?? {};
     const states = leases.statesOf(post);
     const isOwn = typeof states === "string" && this.#copy?.owns(states) === true;
@@ -378,17 +322,20 @@ export class SectorStates {
     );
   }
 
-  /** After `leave` of all sectors nobody needs the log any more. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#estates.close();
     // What nobody has taken over the server alone would have.
     for (const [post, sector] of this.#left) this.#noted(this.#disk?.set(post, sector));
     await this.#noted(this.#disk?.saved());
-    await this.#copy?.close(this.#ports.leases.held === 0);
+    await this.journal?.close();
   }
 
   #wait(ms: number): Promise<void> {
     return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
   }
+}
+
+function found(states: SectorStart, finished: MessageNames = []): Found {
+  return { states, past: { ...NO_PAST, finished } };
 }

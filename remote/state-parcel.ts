@@ -1,6 +1,24 @@
 import type { PayloadCodec } from "../mailbox/payload.ts";
+import type { MessageNames } from "../runtime/journal/finished-messages.ts";
 import type { StateChunk } from "../runtime/nodes/sector-moves.ts";
 import type { NodeBus } from "./node-bus.ts";
+
+/** Numbers of names in one part: far less than a server takes at once. */
+const NAMES_A_PART = 16_384;
+
+/** What a sector takes along. */
+export interface Parcel {
+  readonly chunks: readonly StateChunk[];
+  /** The durable messages that are in these states, as far as is known. */
+  readonly finished: MessageNames;
+}
+
+/** Whether a sector that begins with it is as one that nobody ever had. */
+export function isEmpty({ chunks, finished }: Parcel): boolean {
+  return finished.length === 0 && chunks.every(({ states }) => states.length === 0);
+}
+
+type Part = StateChunk | MessageNames;
 
 /**
  * The states of a sector's agents between its last holder and its next: kept under the epoch of the lease that ended,
@@ -16,23 +34,28 @@ export class StateParcel {
   }
 
   /** Keeps them for whoever holds the sector after `epoch`; false when they are lost. */
-  async leave(sector: number, epoch: number, chunks: readonly StateChunk[]): Promise<boolean> {
+  async leave(sector: number, epoch: number, { chunks, finished }: Parcel): Promise<boolean> {
+    const parts: Part[] = [...chunks];
+    for (let at = 0; at < finished.length; at += NAMES_A_PART)
+      parts.push(finished.slice(at, at + NAMES_A_PART));
     const kept = await Promise.all(
-      chunks.map((chunk, i) => this.#bus.keep(nameOf(sector, i), this.#encode([epoch, chunk]))),
+      parts.map((part, i) => this.#bus.keep(nameOf(sector, i), this.#encode([epoch, part]))),
     );
     // Last, and only when all is there: without it nothing of it counts.
     if (kept.includes(false)) return false;
-    return this.#bus.keep(`${sector + 1}`, this.#encode([epoch, chunks.length]));
+    return this.#bus.keep(`${sector + 1}`, this.#encode([epoch, parts.length]));
   }
 
   /** What was left under `epoch`. Rejects when it is not all there. */
-  async fetch(sector: number, epoch: number): Promise<readonly StateChunk[]> {
+  async fetch(sector: number, epoch: number): Promise<Parcel> {
     const manifest = await this.#read<number>(`${sector + 1}`, epoch);
     const names = Array.from({ length: manifest ?? 0 }, (_, i) => nameOf(sector, i));
-    const read = await Promise.all(names.map((name) => this.#read<StateChunk>(name, epoch)));
-    const chunks = read.filter((chunk) => chunk !== undefined);
-    if (chunks.length === manifest) return chunks;
-    throw new Error(`of what was left under epoch ${epoch} the server has ${chunks.length} parts`);
+    const read = await Promise.all(names.map((name) => this.#read<Part>(name, epoch)));
+    const parts = read.filter((part) => part !== undefined);
+    if (parts.length !== manifest)
+      throw new Error(`of what was left under epoch ${epoch} the server has ${parts.length} parts`);
+    const chunks = parts.filter((part) => "states" in part);
+    return { chunks, finished: parts.flatMap((part) => ("states" in part ? [] : part)) };
   }
 
   /** Whether something is there that was left under `epoch`. */
@@ -53,6 +76,6 @@ export class StateParcel {
   }
 }
 
-function nameOf(sector: number, chunk: number): string {
-  return `${sector + 1}.${chunk}`;
+function nameOf(sector: number, part: number): string {
+  return `${sector + 1}.${part}`;
 }

@@ -45,8 +45,11 @@ export class DurableBooks {
     return this.#promised.length;
   }
 
-  /** At rest; `hostOf` is the mesh that runs an agent. */
-  audit(hostOf: (agent: number) => SimulatedMesh, witness: Witness): void {
+  /**
+   * At rest; `hostOf` is the mesh that runs an agent. `mayRepeat`: a node may have gone on with sectors that were
+   * another's by then. Such turns do not count and are repeated, but what they have sent is sent.
+   */
+  audit(hostOf: (agent: number) => SimulatedMesh, witness: Witness, mayRepeat: boolean): void {
     const look = (agent: number, id: number, by: string): void => {
       const { threads, headquarters } = hostOf(agent);
       const thread = threads.dispatcherOf(headquarters.dispatcher.view.placement[agent]);
@@ -54,7 +57,8 @@ export class DurableBooks {
       const times = ids.filter((other) => other === id).length;
       const message = `message ${id} to agent ${agent}, which ${by} had accepted`;
       if (times === 0) witness.accuse("lost", message);
-      if (times > 1) witness.accuse("once", `${message}, is ${times} times in its state`);
+      if (times > 1 && !(id < 0 && mayRepeat))
+        witness.accuse("once", `${message}, is ${times} times in its state`);
     };
     for (const { agent, entry, by } of this.#promised) {
       look(agent, entry.id, by);

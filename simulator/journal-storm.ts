@@ -6,7 +6,7 @@ import { createTopology } from "../coordination/topology.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../mailbox/overflow.ts";
 import { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { journalBytes, journalControl, journalRing } from "../runtime/dispatch/thread-journal.ts";
+import { journalBytes, journalControl, journalRing } from "../runtime/dispatch/journal-memory.ts";
 import { restoreCut } from "../runtime/freeze/cut-restorer.ts";
 import { cutOfJournal, recoverJournal } from "../runtime/journal/journal-recovery.ts";
 import { JournalWriter } from "../runtime/journal/journal-writer.ts";

@@ -1,5 +1,4 @@
 import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import type { Log } from "../actors/ports.ts";
 import { ready } from "../actors/result.ts";
 import { createTopology, sectorOf } from "../coordination/topology.ts";
 import type { MeshNode } from "../remote/mesh-node.ts";
@@ -29,10 +28,14 @@ const TURN_MS = 150;
 /** What nodes get to come to rest, ms. */
 const REST_MS = 20_000;
 
-/** What goes wrong: a node dies, is cut off, stands still; one of its workers dies; the server loses its memory. */
-const NODE_FAULTS = ["kills", "cuts", "pauses", "workers", "resets"] as const;
+/**
+ * What goes wrong: a node dies, is cut off, stands still; one of its workers dies; the server loses its memory; a node
+ * is stopped in good order.
+ */
+export type NodeFault = "kills" | "cuts" | "pauses" | "workers" | "resets" | "stops";
 
-export type NodeFault = (typeof NODE_FAULTS)[number];
+const NODE_FAULTS: readonly NodeFault[] = ["kills", "cuts", "pauses", "workers", "resets"];
+const DURABLE_FAULTS: readonly NodeFault[] = [...NODE_FAULTS, "stops"];
 
 export interface NodeStormOptions {
   readonly seed: number;
@@ -40,10 +43,8 @@ export interface NodeStormOptions {
   readonly forMs: number;
   /** Nodes have journals, all messages are durable, and some disks die with their nodes. */
   readonly isDurable?: boolean;
-  /** Default all. */
+  /** Default all; without journals all but stops. */
   readonly faults?: readonly NodeFault[];
-  /** What a node that begins logs to; by default nothing. */
-  readonly log?: (name: string, time: VirtualTime) => Log;
   /** Puts something wrong into a node that begins: for tests of the invariants. */
   readonly sabotage?: (node: { headquarters: Headquarters; mesh: MeshNode }) => void;
 }
@@ -52,10 +53,13 @@ export interface NodeStormOptions {
 export interface NodeStormOutcome {
   readonly violation: Violation | undefined;
   readonly told: number;
+  /** Of these, durable ones that a node has said to have accepted. */
+  readonly promised: number;
   readonly takeovers: number;
   readonly kills: number;
   /** Of these, how often the node's disk was gone as well. */
   readonly disks: number;
+  readonly stops: number;
   readonly cuts: number;
   readonly pauses: number;
   readonly workers: number;
@@ -98,6 +102,7 @@ class NodeStorm {
     takeovers: 0,
     kills: 0,
     disks: 0,
+    stops: 0,
     cuts: 0,
     pauses: 0,
     workers: 0,
@@ -107,6 +112,8 @@ class NodeStorm {
   /** By name of the node, where they have journals. */
   readonly #disks = new Map<string, JournalDisk>();
   #starts = 0;
+  /** Until then nothing else goes wrong: the server has lost its memory, and is given it again. */
+  #calmMs = 0;
   #isOver = false;
 
   constructor(options: NodeStormOptions) {
@@ -137,11 +144,16 @@ class NodeStorm {
     }
     this.#audit();
     const { violation } = this.#witness;
-    return { violation, ...this.#counts, digest: this.#world.trace.digest() };
+    return {
+      violation,
+      ...this.#counts,
+      promised: this.#books.count,
+      digest: this.#world.trace.digest(),
+    };
   }
 
   #begin(name: string): void {
-    const { sabotage, isDurable, log } = this.#options;
+    const { sabotage, isDurable } = this.#options;
     const start = ++this.#starts;
     const turn = (agent: number, id: number): void => this.#turn(node, start, agent, id);
     const wait = (agent: number, ms: number): Promise<void> => node.mesh.wait(agent, ms);
@@ -157,7 +169,6 @@ class NodeStorm {
       leaseMs: LEASE_MS,
       expected: EXPECTED,
       disk: this.#disks.get(name),
-      log: log?.(name, this.#time),
     });
     const { headquarters } = node.mesh;
     headquarters.listeners.on("deadLetter", (letter) => {
@@ -241,12 +252,21 @@ class NodeStorm {
 
   #fail(): void {
     if (this.#isOver) return;
+    if (this.#time.currentMs < this.#calmMs)
+      return void this.#time.at(this.#calmMs, () => this.#fail());
+    if (this.#alive.length === 0) return void this.#time.later(FAULT_MS, () => this.#fail());
     const node = this.#faults.pick(this.#alive);
     const { line, mesh } = node;
     const awayMs = this.#faults.between(50, AWAY_MS);
-    switch (this.#faults.pick(this.#options.faults ?? NODE_FAULTS)) {
+    const { isDurable, faults = isDurable ? DURABLE_FAULTS : NODE_FAULTS } = this.#options;
+    switch (this.#faults.pick(faults)) {
       case "kills":
         this.#kill(node, awayMs);
+        break;
+      case "stops":
+        if (!node.isReady || this.#alive.length === 1) break;
+        this.#counts.stops++;
+        mesh.inside(() => void node.stop().then(() => this.#return(node.name, awayMs)));
         break;
       case "cuts":
         this.#counts.cuts++;
@@ -262,15 +282,30 @@ class NodeStorm {
         mesh.threads.die(1 + this.#faults.below(WORKERS), "crashed");
         break;
       case "resets":
-        if (!this.#faults.happens(0.3)) break;
+        if (isDurable ? !this.#isOnDisks : !this.#faults.happens(0.3)) break;
+        if (isDurable) this.#calmMs = this.#time.currentMs + LEASE_MS;
         this.#counts.resets++;
         this.#server.forget();
     }
     this.#time.later(this.#faults.wait(FAULT_MS), () => this.#fail());
   }
 
+  /** Whether all that the server has is also with nodes that can give it back at once. */
+  get #isOnDisks(): boolean {
+    const able = this.#alive.filter(
+      ({ line, mesh }) => line.connected && !mesh.threads.isStalled(0),
+    );
+    const keepers = Object.values(able[0]?.member.orders.journals ?? {});
+    const isAble = (key: string): boolean =>
+      able.some(({ member }) => member.key.endsWith(` ${key}`));
+    if (!keepers.every(({ incarnation, isHeir }) => !isHeir && isAble(incarnation))) return false;
+    for (let sector = 0; sector < TOPOLOGY.sectors; sector++)
+      if (!able.some((node) => node.runs(sector))) return false;
+    return true;
+  }
+
   #kill(node: SimulatedNode, awayMs: number): void {
-    if (this.#alive.length === 1) return;
+    if (this.#alive.length === 1 || this.#time.currentMs < this.#calmMs) return;
     this.#counts.kills++;
     // What it has promised while the server was away is on its disk alone, as it says.
     if (node.member.status().copied === true && this.#faults.happens(0.5)) {
@@ -279,7 +314,13 @@ class NodeStorm {
     }
     this.#disks.get(node.name)?.crash();
     node.die();
-    this.#time.later(awayMs, () => this.#begin(node.name));
+    this.#return(node.name, awayMs);
+  }
+
+  #return(name: string, awayMs: number): void {
+    this.#time.later(awayMs, () => {
+      if (!this.#alive.some((node) => node.name === name)) this.#begin(name);
+    });
   }
 
   /** Everybody is there, agrees on who has what, and has nothing left that it promised to others. */
@@ -302,7 +343,13 @@ class NodeStorm {
   #audit(): void {
     if (this.#witness.violation !== undefined) return;
     if (!this.#isAtRest) {
-      const standing = this.#alive.map(({ member }) => member.status());
+      const standing = this.#alive.map((node) => {
+        const { name, connected, unhosted, held, copied, nodes } = node.member.status();
+        const { sent, accepted, inFlight } = node.mesh.headquarters.status().messages;
+        const runs = Array.from({ length: TOPOLOGY.sectors }, (_, sector) => node.runs(sector));
+        const sees = nodes.map((other) => other.name);
+        return { name, connected, sees, runs, unhosted, held, copied, sent, accepted, inFlight };
+      });
       this.#witness.accuse("settles", `no rest: ${JSON.stringify(standing)}`);
     }
     for (let sector = 0; sector < TOPOLOGY.sectors; sector++) {
@@ -319,6 +366,7 @@ class NodeStorm {
     this.#books.audit(
       (agent) => (this.#alive.find(runs(agent)) as SimulatedNode).mesh,
       this.#witness,
+      this.#counts.cuts + this.#counts.pauses > 0,
     );
   }
 

@@ -5,8 +5,7 @@ import { JOURNAL_BATCHES } from "../mailbox/layout.ts";
 import type { Ring } from "../mailbox/ring.ts";
 import type { Cut } from "../runtime/api/cut.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { journalBytes, journalControl, journalRing } from "../runtime/dispatch/thread-journal.ts";
-import type { AcceptedMessages } from "../runtime/journal/accepted-messages.ts";
+import { journalBytes, journalControl, journalRing } from "../runtime/dispatch/journal-memory.ts";
 import type { RunningJournal } from "../runtime/journal/journal.ts";
 import { LiveEntries } from "../runtime/journal/journal-live.ts";
 import {
@@ -36,7 +35,6 @@ export class SimulatedJournal implements RunningJournal {
   readonly plan: JournalPlan;
   readonly tail: JournalTail;
   readonly cut: Cut | undefined;
-  readonly accepted: AcceptedMessages;
   readonly #time: VirtualTime;
   readonly #chance: Chance;
   readonly #disk: JournalDisk;
@@ -62,7 +60,6 @@ export class SimulatedJournal implements RunningJournal {
     const found = recoverJournal(disk);
     const { mesh, live, read, epoch } = found;
     this.#found = found;
-    this.accepted = found.accepted;
     this.cut = live.isEmpty ? undefined : cutOfJournal(found, "arrival", time.currentMs);
     const [id, run] = [mesh?.id ?? number * RUNS, (mesh?.run ?? 0) + 1];
     this.#mesh = {

@@ -96,7 +96,8 @@ export class SimulatedMesh {
 
   /** Does something in the event loop of its main, when that moves. */
   inside(act: () => void): void {
-    if (this.isAlive) this.threads.inside(0, act);
+    // It may stand still, and die before it goes on.
+    if (this.isAlive) this.threads.inside(0, () => this.isAlive && act());
   }
 
   /** Timers of its main. */

@@ -1,4 +1,3 @@
-import type { Log } from "../actors/ports.ts";
 import { MeshNode } from "../remote/mesh-node.ts";
 import type { NodeBus } from "../remote/node-bus.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
@@ -10,6 +9,7 @@ import { SILENT } from "./simulation.ts";
 
 const PATIENCE_MS = 2_000;
 const DRAIN_MS = 100;
+const STOP_MS = 600;
 
 /** What a simulated node is made of. */
 export interface SimulatedNodeOptions extends Omit<SimulatedMeshOptions, "hasNodes"> {
@@ -17,7 +17,6 @@ export interface SimulatedNodeOptions extends Omit<SimulatedMeshOptions, "hasNod
   readonly leaseMs: number;
   /** Nodes that are to share the sectors. */
   readonly expected: number;
-  readonly log?: Log | undefined;
   /** Puts something between the node and its line. */
   readonly guard?: (line: NodeBus) => NodeBus;
 }
@@ -32,7 +31,7 @@ export class SimulatedNode {
   isReady = false;
 
   constructor(world: MeshWorld, server: NodeServer, options: SimulatedNodeOptions) {
-    const { name, leaseMs, expected, number, guard, log = SILENT } = options;
+    const { name, leaseMs, expected, number, guard } = options;
     this.name = name;
     const mesh = new SimulatedMesh(world, { ...options, hasNodes: true });
     this.mesh = mesh;
@@ -53,7 +52,7 @@ export class SimulatedNode {
       clock: world.time,
       later: mesh.later,
       soon: (act) => void mesh.later(0, act),
-      log,
+      log: SILENT,
       onLoss() {},
       onOrders() {},
     });
@@ -74,6 +73,18 @@ export class SimulatedNode {
     await this.member.join();
     this.isReady = true;
     this.mesh.keepHouse();
+  }
+
+  /** Gives its sectors to others and says farewell; without that where it could not. Its process is gone then. */
+  async stop(): Promise<void> {
+    this.isReady = false;
+    await this.member.leave(STOP_MS);
+    // Nobody stops the workers of a simulated node: they would go on behind its journal's end.
+    const { nodes } = this.member.status();
+    const isFree =
+      nodes.find(({ here }) => here)?.sectors === 0 && this.mesh.headquarters.nodes?.owed === 0;
+    if (isFree) await this.member.close();
+    this.die();
   }
 
   /** Its process is gone. */

@@ -226,6 +226,10 @@ export class Threads implements WorkerHost {
     });
   }
 
+  isStalled(index: number): boolean {
+    return this.#threads[index].stalledUntilMs > this.#ports.time.currentMs;
+  }
+
   /** How long a thread was told to {@link stall} in all, hangs without an end apart, ms. */
   stalledMsOf(index: number): number {
     return this.#threads[index].stalledMs;

@@ -3,15 +3,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { createTopology } from "../coordination/topology.ts";
-import { JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../mailbox/layout.ts";
+import { JOURNAL_BATCHES, JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../mailbox/layout.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
 import { encodeWord, JournalCopy, wordOf } from "../remote/journal-copy.ts";
 import { JournalEstates } from "../remote/journal-estates.ts";
+import { OrderBook } from "../remote/order-book.ts";
 import type { SectorLeases } from "../remote/sector-leases.ts";
 import { SectorStates } from "../remote/sector-states.ts";
 import { openJournalFiles } from "../runtime/journal/journal-files.ts";
 import { segmentName } from "../runtime/journal/journal-segments.ts";
-import { JournalTail } from "../runtime/journal/journal-tail.ts";
+import { isCopied, JournalTail } from "../runtime/journal/journal-tail.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
 import { Chance } from "../simulator/chance.ts";
 import { type NodeLine, NodeServer } from "../simulator/node-network.ts";
@@ -19,6 +20,12 @@ import { VirtualTime } from "../simulator/virtual-time.ts";
 import { JournalDesk } from "./journal-desk.ts";
 
 const LOG = { debug() {}, info() {}, warn() {}, error() {} };
+const DEAF = {
+  sealed: async () => {},
+  vanished() {},
+  renamed: async () => {},
+  register: { has: () => true, enter: async () => {} },
+};
 const codec = new PayloadCodec();
 
 let folder: string;
@@ -30,6 +37,7 @@ let tail: JournalTail;
 let copy: JournalCopy;
 let batches: number;
 let events: string[];
+let registered: Set<string>;
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), "journal-copy-"));
@@ -41,6 +49,7 @@ beforeEach(async () => {
   tail = new JournalTail("j", files, control, { segment: 0, offset: 0 });
   batches = 0;
   events = [];
+  registered = new Set();
   copy = new JournalCopy({
     bus: line,
     tail,
@@ -49,12 +58,18 @@ beforeEach(async () => {
     log: LOG,
     sealed: async (log) => void events.push(`sealed ${log}`),
     renamed: async () => void events.push(`renamed ${copy.name}`),
+    vanished: (at) => void (at && events.push(`vanished at ${at.offset}`)),
+    register: { has: (log) => registered.has(log), enter: async (log) => void registered.add(log) },
   });
   copy.go();
   await pass(10);
 });
 
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+function estatesOf(isOwed = (): boolean => false): JournalEstates {
+  return new JournalEstates({ bus: line, clock: time, later: time.later, isOwed });
+}
 
 /** Lets virtual time pass. */
 async function pass(ms: number): Promise<void> {
@@ -75,6 +90,7 @@ function write(segment: number, text: string): void {
   appendFileSync(join(folder, segmentName(segment)), text);
   const before = segment === 1 && batches === 0 ? "" : (written.get(segment) ?? "");
   written.set(segment, before + text);
+  Atomics.store(control, JOURNAL_BATCHES, batches + 1);
   tail.written({ segment, offset: (before + text).length, batches: ++batches });
 }
 
@@ -117,6 +133,37 @@ describe("the copy of a journal", () => {
     assert.deepEqual([textOf("j"), copied()], ["one two", 2]);
   });
 
+  test("also of a journal that does not grow, and says how far it had come", async () => {
+    write(1, "one ");
+    await pass(10);
+    server.forget();
+    copy.doubt();
+    await pass(20);
+    assert.deepEqual([textOf("j"), events], ["one ", ["vanished at 4"]]);
+  });
+
+  test("catches up with a journal that grows all the time", async () => {
+    line.cut();
+    write(1, "one ");
+    await pass(10);
+    line.mend();
+    for (let i = 0; i < 100 && !copy.isInStep; i++) {
+      if (isCopied(control)) write(1, "more ");
+      await pass(0.5);
+    }
+    assert.isTrue(copy.isInStep);
+  });
+
+  test("is forgotten whole at the end, also while an entry is on its way", async () => {
+    write(1, "one ");
+    await pass(10);
+    write(1, "two");
+    const closed = copy.close(true);
+    await pass(100);
+    await closed;
+    assert.equal(textOf("j"), "");
+  });
+
   test("holds nobody up while the server is away, and catches up", async () => {
     write(1, "one ");
     await pass(10);
@@ -133,7 +180,7 @@ describe("the copy of a journal", () => {
   test("takes nothing more once it is sealed: what is promised then waits for the next log", async () => {
     write(1, "one ");
     await pass(10);
-    const seal = encodeWord(codec, { kind: "seal", madeMs: 0, by: "heir" });
+    const seal = encodeWord(codec, { kind: "seal", madeMs: 0 });
     server.append("j", seal, undefined);
     write(1, "two");
     await pass(600);
@@ -141,6 +188,9 @@ describe("the copy of a journal", () => {
     assert.equal(textOf("j-1"), "one two");
     assert.deepEqual(events, ["sealed j", "renamed j-1"]);
     assert.equal(copied(), 2);
+    assert.deepEqual([...registered], ["j", "j-1"]);
+    const ports = { bus: line, tail, clock: time, later: time.later, log: LOG };
+    assert.equal(new JournalCopy({ ...ports, ...DEAF }).name, "j-1", "also for the next start");
   });
 
   test("goes on behind what an earlier start has copied", async () => {
@@ -150,7 +200,7 @@ describe("the copy of a journal", () => {
     const files = openJournalFiles(folder);
     const again = new JournalTail("j", files, control, { segment: 1, offset: 4 });
     const ports = { bus: line, tail: again, clock: time, later: time.later, log: LOG };
-    const next = new JournalCopy({ ...ports, sealed: async () => {}, renamed: async () => {} });
+    const next = new JournalCopy({ ...ports, ...DEAF });
     next.go();
     await pass(10);
     assert.equal(server.logs.get("j")?.length, entries);
@@ -178,7 +228,7 @@ test("the log of who may be lost is read ahead: then only what has come since", 
     return found;
   };
   for (const sequence of [1, 2, 3]) grow(sequence);
-  const estates = new JournalEstates({ bus: line, clock: time, later: time.later, self: "heir" });
+  const estates = estatesOf();
   estates.foresee("ill");
   estates.foresee("ill");
   await pass(20);
@@ -199,7 +249,7 @@ test("the log of who is dead is gone through before it is sealed, and not again"
   desk.pump();
   const part = { segment: 1, offset: 0, bytes: desk.files.read(segmentName(1)) };
   server.append("dead", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
-  const estates = new JournalEstates({ bus: line, clock: time, later: time.later, self: "heir" });
+  const estates = estatesOf();
   estates.foresee("dead");
   await pass(20);
   // Whoever went through it again would find nothing.
@@ -214,14 +264,36 @@ test("the log of who is dead is gone through before it is sealed, and not again"
 test("what a lost node has left goes after ten minutes, but for the word that it was given up", async () => {
   const part = { segment: 1, offset: 0, bytes: Uint8Array.of(1, 2, 3) };
   server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
-  const estates = new JournalEstates({ bus: line, clock: time, later: time.later, self: "heir" });
+  const estates = estatesOf();
   const opened = estates.open("lost");
   await pass(20);
-  assert.equal((await opened).heir, "heir");
+  await opened;
   assert.lengthOf(server.logs.get("lost") ?? [], 2);
   time.jumpTo(time.currentMs + 600_000);
   await pass(20);
   assert.equal(textOf("lost"), "|");
+});
+
+test("but not before it has an heir", async () => {
+  const part = { segment: 1, offset: 0, bytes: Buffer.from("open") };
+  server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+  let isOwed = true;
+  estatesOf(() => isOwed).open("lost");
+  for (const left of ["open|", "|"]) {
+    await pass(20);
+    time.jumpTo(time.currentMs + 600_000);
+    await pass(20);
+    assert.equal(textOf("lost"), left);
+    isOwed = false;
+  }
+});
+
+test("a log that is read to its end after the node has ended leaves no timer behind", async () => {
+  const estates = estatesOf();
+  estates.open("lost");
+  estates.close();
+  await pass(20);
+  assert.equal(time.nextMs, Number.POSITIVE_INFINITY);
 });
 
 test("a node that was cut off until its log had gone tells what it has done since, and nothing of before", async () => {
@@ -240,16 +312,33 @@ test("a node that was cut off until its log had gone tells what it has done sinc
     own.written({ segment: 1, offset: bytes.length, batches: ++batches });
   };
   const told: number[] = [];
+  // The line learns which bucket it writes to.
+  line.compare();
+  await pass(10);
   const states = new SectorStates({
     bus: line,
     side: {
       topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
       isHere: () => false,
+      gateway: {},
       disown() {},
-      reconcile: (...[, , handled]: Parameters<NodeSide["reconcile"]>) =>
+      flushed: async () => {},
+      inherit: async (...[handled]: Parameters<NodeSide["inherit"]>) =>
         told.push(...handled.map(({ sequence }) => sequence)) > 0,
     } as unknown as NodeSide,
-    leases: { incarnation: "own" } as SectorLeases,
+    leases: {
+      name: "own",
+      incarnation: "own",
+      nodes: [],
+      validUntilMs: Number.POSITIVE_INFINITY,
+      holds: () => false,
+      statesOf: () => 1,
+    } as unknown as SectorLeases,
+    orders: new OrderBook(
+      line,
+      async () => {},
+      () => {},
+    ),
     patienceMs: 0,
     cut: undefined,
     tail: own,
@@ -258,16 +347,18 @@ test("a node that was cut off until its log had gone tells what it has done sinc
     later: time.later,
     log: LOG,
   });
-  states.open();
+  states.journal?.copy.open();
   handle(1);
-  await pass(20);
-  new JournalEstates({ bus: line, clock: time, later: time.later, self: "heir" }).open("own");
+  await pass(40);
+  states.look();
+  estatesOf().open("own");
   await pass(20);
   time.jumpTo(time.currentMs + 600_000);
   await pass(20);
   handle(2);
   await pass(600);
   states.reconcile(0, []);
+  states.look();
   await pass(600);
   assert.deepEqual(told, [2]);
 });

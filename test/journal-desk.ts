@@ -102,6 +102,13 @@ export class JournalDesk {
     words[word] = ENTRY_BYTES + 16;
   }
 
+  /** By main, for the sector that begins with this agent. */
+  brought(agent: number, names: readonly number[]): void {
+    const length = ENTRY_BYTES + names.length * 8;
+    const word = this.#entry(0, length, EntryKind.BROUGHT, names.length / 2, agent);
+    this.#rings[0].doubles.set(names, (word + ENTRY_DATA) >>> 1);
+  }
+
   state(thread: number, agent: number, first: number, length: number): void {
     const word = this.#entry(thread, ENTRY_BYTES + length, EntryKind.STATE, agent, length);
     this.#rings[thread].bytes.fill(

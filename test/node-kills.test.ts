@@ -5,7 +5,7 @@ import { killNodes } from "./node-kills.ts";
 
 const KILLS = Number(process.env.NODE_KILLS ?? 2);
 
-const ENDINGS = ["lost", "missed", "stopped"] as const;
+const ENDINGS = ["lost", "missed", "stopped", "young"] as const;
 
 test.each(ENDINGS)(
   `of what ${KILLS} nodes promised that are %s nothing is lost or done twice`,

@@ -22,9 +22,10 @@ interface Options {
   readonly kills: number;
   /**
    * How a node ends: `lost` until others have its sectors, `missed` by nobody because it is back at once, or `stopped`,
-   * when it hands over what it has. Default lost.
+   * when it hands over what it has. `young` is the node that came last, lost while sectors are on their way to it.
+   * Default lost.
    */
-  readonly ending?: "lost" | "missed" | "stopped";
+  readonly ending?: "lost" | "missed" | "stopped" | "young";
   readonly nodes: number;
   readonly leaseMs: number;
   /** 30,000 agents, not 40. */
@@ -54,19 +55,21 @@ export async function killNodes(options: Options): Promise<NodeKills> {
   try {
     const names = Array.from({ length: nodes }, (_, i) => `n${i}`);
     await Promise.all(names.map((name) => fleet.start(name)));
+    const isYoung = ending === "young";
+    const isLost = isYoung || ending === "lost";
     for (let kill = 0; kill < kills; kill++) {
       await fleet.whole();
-      await pause(500 + random() * 500);
+      await pause(isYoung ? random() * 900 : 500 + random() * 500);
       const hosts = await fleet.hosts(fleet.witnesses);
-      const name = hosts[Math.floor(random() * hosts.length)];
+      const name = isYoung ? names[0] : hosts[Math.floor(random() * hosts.length)];
       const away = fleet.witnesses.filter((_, i) => hosts[i] === name);
-      const withDisk = ending === "lost" && random() < 0.5;
+      const withDisk = isYoung ? kill % 2 === 1 : isLost && random() < 0.5;
       if (withDisk) disks++;
       const killedMs = performance.now();
       await (ending === "stopped" ? fleet.stop(name) : fleet.kill(name, withDisk));
       if (ending !== "missed") await fleet.answered(away);
       awayMs.push(performance.now() - killedMs);
-      if (ending === "lost") await fleet.answered(away);
+      if (isLost) await fleet.answered(away);
       behindMs.push(performance.now() - killedMs);
       tell?.(`${name}${withDisk ? " and its disk" : ""}: ${Math.round(awayMs[kill])} ms`);
       await fleet.start(name);

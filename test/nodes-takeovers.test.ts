@@ -99,6 +99,23 @@ test("a node that dies while it takes a cut does not leave the others standing",
   for (const sector of SECTORS) await count(b, `${sector}/cluster-1/agent-2`);
 });
 
+test("what a node has promised that has no sector is finished when it is lost with its disk", async () => {
+  const one = { topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, workers: 1 };
+  const agent = "sector-1/cluster-1/agent-1";
+  const a = start("a", { ...one, nodes: { join: server.url, name: "a", leaseMs: 60_000 } });
+  await a.ready;
+  const b = start("b", one);
+  await b.ready;
+  // Nothing of it gets there: the link of a node that stands still is full after 64 frames.
+  a.signal("SIGSTOP");
+  for (let i = 0; i < 100; i++)
+    assert.equal(await b.do("tell", agent, { add: 1 }, { durable: true }), "accepted");
+  await b.kill();
+  rmSync(join(folder, "b"), { recursive: true });
+  a.signal("SIGCONT");
+  await until("all is done", async () => (await count(a, agent)).total === 100);
+});
+
 test("what a node has handed over is not lost when it is restarted and gets it back", async () => {
   let a = start("a");
   const b = start("b");

@@ -195,16 +195,17 @@ const nodeKills: Proof = {
     const [kills, nodes] = full ? [50, 3] : [2, 2];
     const options = { kills, nodes, leaseMs: DEFAULT_LEASE_MS, random: randomOf(seed), tell };
     const rows = [];
-    for (const [isFullSize, frames] of [
-      [false, "core"],
-      [true, "core"],
-      [true, "jetstream"],
+    for (const [isFullSize, frames, ending] of [
+      [false, "core", "lost"],
+      [true, "core", "lost"],
+      [true, "jetstream", "lost"],
+      [true, "core", "young"],
     ] as const) {
-      const counted = await killNodes({ ...options, isFullSize, frames });
+      const counted = await killNodes({ ...options, isFullSize, frames, ending });
       const { disks, promised, lost, twice, awayMs, behindMs, faults } = counted;
       const mesh = `${nodes} nodes of ${isFullSize ? "30,000" : "40"} agents, frames by ${frames},`;
       rows.push({
-        fault: `kill -9 of one of ${mesh} under durable load, ${disks} times with its disk`,
+        fault: `kill -9 of ${ending === "young" ? "the one that has just come" : "one"} of ${mesh} under durable load, ${disks} times with its disk`,
         count: `${count(kills, "kills")}, ${count(promised, "messages promised")}`,
         outcome: [
           `${lost} lost, ${twice} twice`,
@@ -257,38 +258,44 @@ const revocations: Proof = {
   },
 };
 
+async function stormsOverNodes(seed: number, seeds: number, isDurable: boolean): Promise<Row> {
+  const sums = { told: 0, promised: 0, takeovers: 0, kills: 0, disks: 0, stops: 0 };
+  const more = { cuts: 0, pauses: 0, workers: 0, resets: 0 };
+  let violation: string | undefined;
+  let run = 0;
+  for (; run < seeds && violation === undefined; run++) {
+    const outcome = await nodeStorm({ seed: seed + run, forMs: 5_000, isDurable });
+    const { detail, invariant } = outcome.violation ?? {};
+    if (detail !== undefined) violation = `seed ${seed + run}: ${invariant}: ${detail}`;
+    for (const name of Object.keys(sums) as (keyof typeof sums)[]) sums[name] += outcome[name];
+    for (const name of Object.keys(more) as (keyof typeof more)[]) more[name] += outcome[name];
+  }
+  const faults = [
+    count(sums.kills, "nodes killed"),
+    ...(isDurable ? [count(sums.disks, "with their disks"), count(sums.stops, "stopped")] : []),
+    count(more.cuts, "cut off"),
+    count(more.pauses, "standing still"),
+    count(more.workers, "workers dead"),
+    `the server's memory lost ${more.resets} times`,
+  ];
+  const messages = isDurable ? count(sums.promised, "acknowledged") : count(sums.told, "messages");
+  const twice = isDurable ? ", 0 twice in a state" : "";
+  return {
+    fault: `a simulated storm over three nodes${isDurable ? " with journals" : ""}: ${faults.join(", ")}`,
+    count: `${count(run, "seeds")} from ${seed}, ${messages}, ${count(sums.takeovers, "takeovers")}`,
+    outcome:
+      violation ?? `0 sectors with two holders in one epoch, 0 messages lost${twice}, all at rest`,
+    holds: violation === undefined && run === seeds,
+  };
+}
+
 const nodeStorms: Proof = {
   name: "node-storms",
   question: "Do several simulated nodes stay one mesh, whatever dies, stands still or is cut off?",
-  run: async ({ full, seed, seeds = full ? 1_000 : 50 }) => {
-    const sums = { told: 0, takeovers: 0, kills: 0, cuts: 0, pauses: 0, workers: 0, resets: 0 };
-    let violation: string | undefined;
-    let run = 0;
-    for (; run < seeds && violation === undefined; run++) {
-      const outcome = await nodeStorm({ seed: seed + run, forMs: 5_000 });
-      const { detail, invariant } = outcome.violation ?? {};
-      if (detail !== undefined) violation = `seed ${seed + run}: ${invariant}: ${detail}`;
-      for (const name of Object.keys(sums) as (keyof typeof sums)[]) sums[name] += outcome[name];
-    }
-    const { told, takeovers } = sums;
-    const tried = `${count(run, "seeds")} from ${seed}`;
-    const faults = [
-      count(sums.kills, "nodes killed"),
-      count(sums.cuts, "cut off"),
-      count(sums.pauses, "standing still"),
-      count(sums.workers, "workers dead"),
-      `the server's memory lost ${sums.resets} times`,
-    ];
-    return [
-      {
-        fault: `a simulated storm over three nodes: ${faults.join(", ")}`,
-        count: `${tried}, ${count(told, "messages")}, ${count(takeovers, "takeovers")}`,
-        outcome:
-          violation ?? "0 sectors with two holders in one epoch, 0 messages lost, all at rest",
-        holds: violation === undefined && run === seeds,
-      },
-    ];
-  },
+  run: async ({ full, seed, seeds = full ? 1_000 : 50 }) => [
+    await stormsOverNodes(seed, seeds, false),
+    await stormsOverNodes(seed, seeds, true),
+  ],
 };
 
 const simulatedSeeds: Proof = {

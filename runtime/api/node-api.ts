@@ -170,6 +170,16 @@ export interface MeshOrders {
   readonly keyOrders?: readonly KeyOrder[];
   /** By name: see {@link Nodes.rewriteBudgets}. */
   readonly budgets?: Readonly<Record<string, unknown>>;
+  /** By the name of the copy of a journal at the server; absent before the first. */
+  readonly journals?: Readonly<Record<string, JournalKeeper>>;
+}
+
+/** Who answers for the durable messages that are open in the copy of a journal. */
+export interface JournalKeeper {
+  readonly node: string;
+  readonly incarnation: string;
+  /** The node whose journal it is was lost. */
+  readonly isHeir: boolean;
 }
 
 export const NO_ORDERS: MeshOrders = Object.freeze({
@@ -185,6 +195,7 @@ export const NO_ORDERS: MeshOrders = Object.freeze({
   changes: [],
   cut: null,
   size: null,
+  journals: {},
 });
 
 /** What a node counts by itself, and the others add up. */

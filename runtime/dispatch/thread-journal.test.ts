@@ -11,8 +11,9 @@ import { JournalWriter } from "../journal/journal-writer.ts";
 import { type JournalPlan, viewMemory } from "../plan/memory.ts";
 import { openAsk } from "./cell.ts";
 import { Dispatcher } from "./dispatcher.ts";
+import { journalBytes, journalControl, journalRing } from "./journal-memory.ts";
 import { succeed } from "./succession.ts";
-import { journalBytes, journalControl, journalRing, type ThreadJournal } from "./thread-journal.ts";
+import type { ThreadJournal } from "./thread-journal.ts";
 
 const RING_BYTES = 1024 * 1024;
 const ORIGIN = 256;

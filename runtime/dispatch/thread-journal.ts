@@ -26,7 +26,6 @@ import {
   writeSent,
 } from "../../mailbox/journal-entry.ts";
 import {
-  JOURNAL_CONTROL_WORDS,
   JOURNAL_ERRNO,
   JOURNAL_STATE,
   JournalState,
@@ -34,28 +33,13 @@ import {
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
 import type { PayloadCodec } from "../../mailbox/payload.ts";
-import { FULL, Ring, ringBytes } from "../../mailbox/ring.ts";
+import { FULL, type Ring } from "../../mailbox/ring.ts";
 import type { JournalPlan } from "../plan/memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { type Header, writeHeader } from "./header.ts";
 import { diskError } from "./journal-error.ts";
+import { journalControl, journalRing } from "./journal-memory.ts";
 import type { TimerTarget } from "./wheel.ts";
-
-/** Bytes of shared memory between the threads and the journal's writer. */
-export function journalBytes(threads: number, capacityBytes: number): number {
-  return JOURNAL_CONTROL_WORDS * 4 + threads * ringBytes(capacityBytes);
-}
-
-/** What the writer shares with all threads. */
-export function journalControl(plan: JournalPlan): Int32Array {
-  return new Int32Array(plan.memory, 0, JOURNAL_CONTROL_WORDS);
-}
-
-/** The ring of a thread; each side makes its own view. */
-export function journalRing(plan: JournalPlan, thread: number): Ring {
-  const offset = JOURNAL_CONTROL_WORDS * 4 + thread * ringBytes(plan.ringBytes);
-  return new Ring(plan.memory, offset, plan.ringBytes);
-}
 
 /** Something that happens when what was handed over up to a place is on disk. */
 interface Waiting {
@@ -161,6 +145,8 @@ export class ThreadJournal implements TimerTarget {
   /** Writes down the prepared message; false when there is no room, and then nothing was written. */
   accept(header: Header, codec: PayloadCodec, length: number): boolean {
     const bytes = FRAME_BYTES + length;
+    // It may be one of them that has come back.
+    this.#writeHandedOver();
     if (this.#freeCells() < this.#spareCells + 2 * cellsOf(bytes) + SENT_CELLS) return false;
     const word = this.#ring.tryClaim(bytes);
     if (word === FULL) return false;
@@ -238,6 +224,21 @@ export class ThreadJournal implements TimerTarget {
     list.push(doubles[(at >>> 1) + FRAME_OPERATION_F64], doubles[(at >>> 1) + FRAME_SEQUENCE_F64]);
   }
 
+  /** What was finished here for the sector that begins with `agent` is void; false when there is no room. */
+  voided(agent: number): boolean {
+    const word = this.hasRoomFor([0]) ? this.#ring.tryClaim(ENTRY_BYTES) : FULL;
+    if (word === FULL) return false;
+    writeEntry(this.#ring.words, word, ENTRY_BYTES, EntryKind.BROUGHT, 0, agent);
+    this.#dispatcher.touch();
+    return true;
+  }
+
+  /** Messages that it had finished elsewhere (origin, sequence, …): takes those off the list that have room. */
+  brought(agent: number, names: number[]): void {
+    this.#writeItems(EntryKind.BROUGHT, names, 2, true, agent);
+    this.#dispatcher.touch();
+  }
+
   /** How a journaled operation ended at an agent. */
   outcome(operation: number, agent: number, outcome: number): void {
     this.#outcomes.push(operation, agent, outcome);
@@ -290,7 +291,7 @@ export class ThreadJournal implements TimerTarget {
   prepare(cycle: number): void {
     this.#expected = 0;
     this.#writeItems(EntryKind.DONE, this.#handled, 2, false);
-    this.#writeItems(EntryKind.DONE, this.#handedOver, 2, false, HANDED_OVER);
+    this.#writeHandedOver();
     this.#writeItems(EntryKind.OUTCOMES, this.#outcomes, 3, false);
     this.#writeItems(EntryKind.DONE, this.#buried, 2, true);
     for (const agent of this.#ended) {
@@ -301,6 +302,10 @@ export class ThreadJournal implements TimerTarget {
       this.#ended.delete(agent);
     }
     if (this.#ring.dirty) this.#ring.prepare(cycle);
+  }
+
+  #writeHandedOver(): void {
+    this.#writeItems(EntryKind.DONE, this.#handedOver, 2, false, HANDED_OVER);
   }
 
   /** After the commit, before the lanes. */

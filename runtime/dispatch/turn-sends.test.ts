@@ -16,7 +16,7 @@ import { seededRandom } from "../machine/clock.ts";
 import { type JournalPlan, viewMemory } from "../plan/memory.ts";
 import { bootShard } from "../workers/shard-boot.ts";
 import { Dispatcher } from "./dispatcher.ts";
-import { journalBytes, journalControl, journalRing } from "./thread-journal.ts";
+import { journalBytes, journalControl, journalRing } from "./journal-memory.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 2, agentsPerCluster: 2, spawnCapacity: 0 };
 const RING_BYTES = 1024 * 1024;

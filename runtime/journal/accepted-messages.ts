@@ -1,15 +1,20 @@
+import { NameMap } from "./name-map.ts";
+
 /** So many are remembered. */
 export const ACCEPTED_KEPT = 65_536;
 
+/** Numbers for each: origin, sequence, sector. */
+const STRIDE = 3;
+
 /**
- * The durable messages that were accepted last, by origin and sequence, which name each for ever: what comes again,
- * because its sender could not hear that it had come, is known.
+ * The durable messages that the sectors of a node were given last, by origin and sequence, which name each for ever:
+ * what comes again, because its sender could not hear that it had come, is known.
  */
 export class AcceptedMessages {
   readonly #kept: number;
-  readonly #sequences = new Map<number, Set<number>>();
-  /** In their order, as a ring: origin, sequence, … */
-  #order = new Float64Array(64);
+  readonly #places = new NameMap<number>();
+  /** In their order, as a ring. */
+  #order = new Float64Array(32 * STRIDE);
   #next = 0;
   #count = 0;
 
@@ -18,41 +23,37 @@ export class AcceptedMessages {
   }
 
   has(origin: number, sequence: number): boolean {
-    return this.#sequences.get(origin)?.has(sequence) === true;
+    return this.#places.get(origin, sequence) !== undefined;
   }
 
-  add(origin: number, sequence: number): void {
+  add(origin: number, sequence: number, sector: number): void {
     if (this.has(origin, sequence)) return;
-    if (this.#count === this.#kept) this.#forget();
-    else if (++this.#count * 2 > this.#order.length) this.#grow();
-    this.#order[this.#next * 2] = origin;
-    this.#order[this.#next * 2 + 1] = sequence;
-    this.#next = (this.#next + 1) % this.#kept;
-    const sequences = this.#sequences.get(origin);
-    if (sequences === undefined) this.#sequences.set(origin, new Set([sequence]));
-    else sequences.add(sequence);
+    const place = this.#next;
+    if (this.#count === this.#kept) this.#empty(place);
+    else if (++this.#count * STRIDE > this.#order.length) this.#grow();
+    this.#order[place * STRIDE] = origin;
+    this.#order[place * STRIDE + 1] = sequence;
+    this.#order[place * STRIDE + 2] = sector;
+    this.#places.set(origin, sequence, place);
+    this.#next = (place + 1) % this.#kept;
   }
 
-  /** Forgets one: should it come, it is new. */
-  delete(origin: number, sequence: number): void {
-    this.#sequences.get(origin)?.delete(sequence);
+  /** Forgets one: should it come, it is new. False when it was not known. */
+  delete(origin: number, sequence: number): boolean {
+    return this.#places.take(origin, sequence) !== undefined;
   }
 
-  /** Remembers what another one does. */
-  adopt(other: AcceptedMessages): void {
-    for (let i = 0; i < other.#count; i++) {
-      const at = ((other.#next - other.#count + i + other.#kept) % other.#kept) * 2;
-      const [origin, sequence] = [other.#order[at], other.#order[at + 1]];
-      if (other.has(origin, sequence)) this.add(origin, sequence);
-    }
+  /** Forgets all of a sector. */
+  forget(sector: number): void {
+    for (let place = 0; place < this.#count; place++)
+      if (this.#order[place * STRIDE + 2] === sector) this.#empty(place);
   }
 
-  /** The oldest, whose place is the next one's. */
-  #forget(): void {
-    const origin = this.#order[this.#next * 2];
-    const sequences = this.#sequences.get(origin);
-    sequences?.delete(this.#order[this.#next * 2 + 1]);
-    if (sequences?.size === 0) this.#sequences.delete(origin);
+  #empty(place: number): void {
+    const origin = this.#order[place * STRIDE];
+    const sequence = this.#order[place * STRIDE + 1];
+    // Not one that was forgotten, and has come again.
+    if (this.#places.get(origin, sequence) === place) this.#places.take(origin, sequence);
   }
 
   #grow(): void {

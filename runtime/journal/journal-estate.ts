@@ -1,9 +1,15 @@
 import { FRAME_TYPE } from "../../mailbox/frame.ts";
-import { EntryKind } from "../../mailbox/journal-entry.ts";
+import {
+  ENTRY_DATA,
+  ENTRY_DETAIL,
+  ENTRY_SUBJECT,
+  EntryKind,
+  HANDED_OVER,
+} from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { CutMessage } from "../api/cut.ts";
 import type { SavedState } from "../dispatch/requests.ts";
-import type { AcceptedMessages } from "./accepted-messages.ts";
+import type { MessageNames } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import {
   messageAt,
@@ -12,6 +18,7 @@ import {
   recoverJournal,
 } from "./journal-recovery.ts";
 import { readJournal } from "./journal-segments.ts";
+import { NameMap } from "./name-map.ts";
 
 /** A durable message that a lost mesh had accepted and not finished. */
 export interface LeftMessage extends CutMessage {
@@ -24,25 +31,18 @@ export interface LeftMessage extends CutMessage {
 export class JournalEstate {
   readonly #journal: RecoveredJournal;
   readonly #codec: PayloadCodec;
-  /** What it had accepted lately, and finished: not what it had handed over to another node. */
-  readonly finished: AcceptedMessages;
+  #open: readonly CutMessage[] | undefined;
 
   /** Throws JournalCorruptError when the files are not what was written. */
   constructor(files: JournalReader) {
     this.#journal = recoverJournal(files);
     const { shapes } = this.#journal;
     this.#codec = new PayloadCodec({ read: () => [...shapes], replace: () => false });
-    this.finished = this.#journal.accepted;
-    for (const [origin, messages] of this.#journal.live.messages)
-      for (const sequence of messages.keys()) this.finished.delete(origin, sequence);
   }
 
-  /**
-   * Whether it answered for a message, or had finished it lately. Not one that it had handed over: whoever asks may be
-   * the node that has it from there, and the only one.
-   */
-  had(origin: number, sequence: number): boolean {
-    return this.finished.has(origin, sequence) || this.isOpen(origin, sequence);
+  /** See {@link FinishedMessages.between}. */
+  finishedOf(from: number, to: number): MessageNames {
+    return this.#journal.finished.between(from, to);
   }
 
   /** Whether it had accepted a message and not finished it. */
@@ -73,7 +73,15 @@ export class JournalEstate {
 
   /** Those of each sender in the order in which it sent them; `leftMs` is the deadline by the clock of that mesh. */
   get messages(): LeftMessage[] {
-    return messagesOf(this.#journal.live).map((message) => this.#withValue(message));
+    return this.messagesFor(0, Number.POSITIVE_INFINITY);
+  }
+
+  /** The same of those for the agents from `from` up to `to`. */
+  messagesFor(from: number, to: number): LeftMessage[] {
+    this.#open ??= messagesOf(this.#journal.live);
+    return this.#open
+      .filter(({ target }) => target >= from && target < to)
+      .map((message) => this.#withValue(message));
   }
 
   /**
@@ -83,17 +91,23 @@ export class JournalEstate {
   handledSince(files: JournalReader): LeftMessage[] {
     const { read } = this.#journal;
     const since = new JournalEstate(files);
-    const accepted: CutMessage[] = [];
+    const accepted = new NameMap<CutMessage>();
+    const handled: CutMessage[] = [];
     readJournal(files, (memory, word, ordinal) => {
-      const kind = memory.words[word + FRAME_TYPE] & 0xff;
-      if (kind === EntryKind.ACCEPT && ordinal >= read.ordinal)
-        accepted.push(messageAt(memory, word));
+      const { words, doubles } = memory;
+      const kind = words[word + FRAME_TYPE] & 0xff;
+      if (kind === EntryKind.ACCEPT && ordinal >= read.ordinal) {
+        const message = messageAt(memory, word);
+        accepted.set(message.origin as number, message.sequence, message);
+      }
+      if (kind !== EntryKind.DONE || words[word + ENTRY_DETAIL] === HANDED_OVER) return;
+      const at = (word + ENTRY_DATA) >>> 1;
+      for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) {
+        const message = accepted.take(doubles[at + i * 2], doubles[at + i * 2 + 1]);
+        if (message !== undefined) handled.push(message);
+      }
     });
-    const { handedOver } = since.#journal;
-    return accepted
-      .filter(({ origin, sequence }) => !since.isOpen(origin as number, sequence))
-      .filter(({ origin, sequence }) => !handedOver.has(origin as number, sequence))
-      .map((message) => since.#withValue(message));
+    return handled.map((message) => since.#withValue(message));
   }
 
   #withValue(message: CutMessage): LeftMessage {

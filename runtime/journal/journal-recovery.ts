@@ -24,14 +24,13 @@ import {
   ENTRY_SUBJECT,
   EntryKind,
   type EntryMemory,
-  HANDED_OVER,
   OPENED_DATA,
   operationTurnOf,
 } from "../../mailbox/journal-entry.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
 import { CUT_VERSION, type Cut, type CutMessage } from "../api/cut.ts";
 import { SEQUENCES_AN_EPOCH } from "../dispatch/send-options.ts";
-import { AcceptedMessages } from "./accepted-messages.ts";
+import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import { type ReadJournal, readJournal } from "./journal-segments.ts";
@@ -67,23 +66,18 @@ export interface RecoveredJournal {
   readonly epoch: number;
   /** The last run stopped in good order. */
   readonly stopped: boolean;
-  /** Messages that are open or over, but for those that were handed over to another node. */
-  readonly accepted: AcceptedMessages;
-  readonly handedOver: AcceptedMessages;
+  readonly finished: FinishedMessages;
 }
 
 /** Reads a journal; throws JournalCorruptError when it is not what was written. */
 export function recoverJournal(files: JournalReader): RecoveredJournal {
   const live = new LiveEntries<Kept>();
-  const accepted = new AcceptedMessages();
-  const handedOver = new AcceptedMessages();
+  const finished = new FinishedMessages();
   let mesh: JournalMesh | undefined;
   let shapes: readonly Shape[] = [];
   let epoch = 0;
   let stopped = false;
-  const sees = (origin: number, sequence: number, isElsewhere: boolean): void => {
-    (isElsewhere ? accepted : handedOver).delete(origin, sequence);
-    (isElsewhere ? handedOver : accepted).add(origin, sequence);
+  const sees = (sequence: number): void => {
     epoch = Math.max(epoch, Math.floor(sequence / SEQUENCES_AN_EPOCH));
   };
   const read = readJournal(files, (memory, word, ordinal) => {
@@ -92,20 +86,16 @@ export function recoverJournal(files: JournalReader): RecoveredJournal {
     stopped = kind === EntryKind.STOPPED;
     if (kind === EntryKind.RUN) mesh = JSON.parse(textOf(memory, word)) as JournalMesh;
     else if (kind === EntryKind.SHAPES) shapes = JSON.parse(textOf(memory, word)) as Shape[];
-    else if (kind === EntryKind.ACCEPT) {
-      const at = word >>> 1;
-      sees(doubles[at + FRAME_OPERATION_F64], doubles[at + FRAME_SEQUENCE_F64], false);
-    } else if (kind === EntryKind.DONE) {
-      // Another thread may be written before the one that has accepted it, which then never was.
+    else if (kind === EntryKind.ACCEPT) sees(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+    else if (kind === EntryKind.DONE) {
       const at = (word + ENTRY_DATA) >>> 1;
-      const isElsewhere = words[word + ENTRY_DETAIL] === HANDED_OVER;
-      for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++)
-        sees(doubles[at + i * 2], doubles[at + i * 2 + 1], isElsewhere);
+      for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) sees(doubles[at + i * 2 + 1]);
     }
+    finished.apply(memory, word);
     live.apply(memory, word, () => ({ ordinal, value: keptOf(memory, word, kind) }));
   });
   epoch = Math.max(epoch, mesh?.epoch ?? 0);
-  return { read, live, mesh, shapes, epoch, stopped, accepted, handedOver };
+  return { read, live, mesh, shapes, epoch, stopped, finished };
 }
 
 function textOf({ words, bytes }: EntryMemory, word: number): string {

@@ -82,10 +82,15 @@ export class JournalTail {
   /** Everything up to `end` is copied; who waits for that is told. `isAwaited`: from now on all wait for it. */
   copied(isAwaited: boolean): void {
     // Before anything is promised that only this disk has.
-    if (isAwaited === this.#isMarked && isAwaited !== this.#isAwaited) this.#mark(!isAwaited);
+    if (isAwaited === this.#isMarked) this.#mark(!isAwaited);
     this.#isAwaited = isAwaited;
     Atomics.store(this.#control, JOURNAL_COPIED, isAwaited ? this.#end.batches : EVERYTHING);
     Atomics.notify(this.#control, JOURNAL_COPIED);
+  }
+
+  /** The writer waits behind its next batch, until {@link copied} is called. */
+  holdBack(): void {
+    Atomics.compareExchange(this.#control, JOURNAL_COPIED, EVERYTHING, this.#end.batches);
   }
 
   #mark(isAlone: boolean): void {

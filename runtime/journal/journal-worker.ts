@@ -10,7 +10,7 @@ import {
   JOURNAL_COPIED,
 } from "../../mailbox/layout.ts";
 import { ShapeTable } from "../../mailbox/shapes.ts";
-import { journalControl, journalRing } from "../dispatch/thread-journal.ts";
+import { journalControl, journalRing } from "../dispatch/journal-memory.ts";
 import type { JournalPlan } from "../plan/memory.ts";
 import { openJournalFiles } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";

@@ -75,33 +75,44 @@ describe("a journal that was cut off", () => {
   });
 });
 
-test("a journal that ends between a thread's end of a message and its taking by another knows the message", () => {
-  const desk = new JournalDesk(undefined, 1 << 20);
-  desk.done(1, 256, 7);
-  desk.state(1, 3, 1, 2);
-  desk.publish(1);
-  desk.pump();
-  expect(new JournalEstate(desk.files).had(256, 7)).toBe(true);
-  expect(foundIn(desk.files).messages).toEqual([]);
-});
-
-test("a message that was handed over is not finished, and after it has come back it is", () => {
-  const desk = new JournalDesk(undefined, 1 << 20);
-  const standing = (): object => {
+describe("a message among nodes", () => {
+  const standing = (desk: JournalDesk): object => {
     desk.publish(0);
+    desk.publish(1);
     desk.pump();
     const estate = new JournalEstate(desk.files);
-    const [had, isOpen] = [estate.had(256, 7), estate.isOpen(256, 7)];
-    return { had, isOpen, isFinished: estate.finished.has(256, 7) };
+    return { isOpen: estate.isOpen(256, 7), finished: estate.finishedOf(0, 4) };
   };
-  desk.accept(0, 7);
-  expect(standing()).toEqual({ had: true, isOpen: true, isFinished: false });
-  desk.done(0, 256, 7, HANDED_OVER);
-  expect(standing()).toEqual({ had: false, isOpen: false, isFinished: false });
-  desk.accept(0, 7);
-  expect(standing()).toEqual({ had: true, isOpen: true, isFinished: false });
-  desk.done(0, 256, 7);
-  expect(standing()).toEqual({ had: true, isOpen: false, isFinished: true });
+
+  test("that was handed over is not finished, and after it has come back it is", () => {
+    const desk = new JournalDesk(undefined, 1 << 20);
+    desk.accept(0, 7);
+    expect(standing(desk)).toEqual({ isOpen: true, finished: [] });
+    desk.done(0, 256, 7, HANDED_OVER);
+    expect(standing(desk)).toEqual({ isOpen: false, finished: [] });
+    desk.accept(0, 7);
+    expect(standing(desk)).toEqual({ isOpen: true, finished: [] });
+    desk.done(1, 256, 7);
+    expect(standing(desk)).toEqual({ isOpen: false, finished: [256, 7] });
+    expect(new JournalEstate(desk.files).finishedOf(4, 8)).toEqual([]);
+  });
+
+  test("that comes back in the batch in which it was handed over is open", () => {
+    const desk = new JournalDesk(undefined, 1 << 20);
+    desk.accept(0, 7);
+    desk.done(0, 256, 7, HANDED_OVER);
+    desk.accept(0, 7);
+    expect(standing(desk)).toEqual({ isOpen: true, finished: [] });
+  });
+
+  test("is finished by what its sector has brought, not by what was done before that came", () => {
+    const desk = new JournalDesk(undefined, 1 << 20);
+    desk.accept(0, 7);
+    desk.done(1, 256, 7);
+    desk.brought(0, []);
+    desk.brought(0, [256, 8]);
+    expect(standing(desk)).toEqual({ isOpen: false, finished: [256, 8] });
+  });
 });
 
 describe("a journal that was changed", () => {

@@ -20,6 +20,9 @@ import { segmentName } from "./journal-segments.ts";
 /** Segments that are kept before the oldest is looked through, at least. */
 const LEAST_SEGMENTS = 4;
 
+/** Times that the rings are gone through for a batch; the last is main's alone. */
+const TURNS = 3;
+
 /** Where a journal goes on. */
 export interface JournalStart {
   readonly run: number;
@@ -205,13 +208,11 @@ export class JournalWriter {
       this.#shapes = shapes;
       this.#draft.addText(EntryKind.SHAPES, shapes);
     }
-    // What ends messages last: one thread may have ended what another, whose ring comes later, had sent.
-    for (const ends of [false, true]) {
-      for (let i = 0; i < rings.length; i++) {
+    for (let turn = 0; turn < TURNS; turn++) {
+      for (let i = 0; i < (turn === TURNS - 1 ? 1 : rings.length); i++) {
         const ring = rings[i];
         ring.visit(tails[i], (word) => {
-          const kind = ring.words[word + FRAME_TYPE] & 0xff;
-          if ((kind === EntryKind.DONE) === ends) this.#draft.add(ring, word);
+          if (turnOf(ring.words[word + FRAME_TYPE] & 0xff, i) === turn) this.#draft.add(ring, word);
         });
       }
     }
@@ -370,6 +371,17 @@ export class JournalWriter {
     for (const segment of this.#segments) bytes += segment.bytes;
     return bytes;
   }
+}
+
+/**
+ * When in its batch an entry of a thread is written. What ends messages comes after what begins them: one thread may
+ * have ended what another, whose ring comes later, had sent. But main's stay in their order, for it may have got back
+ * what it had handed to another node. What a sector has brought voids all before it.
+ */
+function turnOf(kind: number, thread: number): number {
+  if (kind === EntryKind.BROUGHT) return 2;
+  const isOfMessage = kind === EntryKind.ACCEPT || kind === EntryKind.SENT;
+  return kind === EntryKind.DONE || (thread === 0 && isOfMessage) ? 1 : 0;
 }
 
 /** Highest incarnation of the threads with these control blocks by now, and of the runs `before`. */

@@ -21,19 +21,14 @@ import type { Cut } from "../api/cut.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../api/journal-api.ts";
 import type { MeshOptions } from "../api/mesh-api.ts";
 import { diskError } from "../dispatch/journal-error.ts";
-import {
-  journalBytes,
-  journalControl,
-  journalRing,
-  type ThreadJournal,
-} from "../dispatch/thread-journal.ts";
+import { journalBytes, journalControl, journalRing } from "../dispatch/journal-memory.ts";
+import type { ThreadJournal } from "../dispatch/thread-journal.ts";
 import { systemClock } from "../machine/clock.ts";
 import { type FolderLock, lockFolder } from "../machine/folder-lock.ts";
 import { sourceLoader } from "../machine/source-loader.ts";
 import type { JournalPlan, MeshPlan } from "../plan/memory.ts";
 import { topologyFrom } from "../plan/mesh-plan.ts";
 import type { Settings } from "../plan/options.ts";
-import type { AcceptedMessages } from "./accepted-messages.ts";
 import { inheritedEntries } from "./inherited-entries.ts";
 import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
@@ -64,10 +59,7 @@ const JOURNALS = 2 ** 28;
 
 /** What main needs of a journal that runs; the simulator has one of its own. */
 export interface RunningJournal
-  extends Pick<
-    MeshJournal,
-    "cut" | "accepted" | "flushed" | "acts" | "takeUnfinished" | "resumed"
-  > {
+  extends Pick<MeshJournal, "cut" | "flushed" | "acts" | "takeUnfinished" | "resumed"> {
   readonly population?: PopulationFile;
 }
 
@@ -144,11 +136,6 @@ export class MeshJournal implements Journal {
     this.plan = planJournal(settings, id + run, this.#threads, isWhole);
     this.#control = journalControl(this.plan);
     if (options.nodes !== undefined) this.tail = this.#openTail(id);
-  }
-
-  /** Durable messages that were accepted before this start and not handed over, as far as the journal goes back. */
-  get accepted(): AcceptedMessages {
-    return this.#recovered.accepted;
   }
 
   #openTail(id: number): JournalTail {

@@ -86,10 +86,8 @@ export class MessageArrivals {
     const isOurs =
       sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
     const name = durableNameAt(block, word);
-    // Also where its agent has left since: what this node has taken over it answers for.
-    const isKnown = name !== null && durable?.accepted.has(...name) === true;
     const id = block.idAt(word);
-    if ((!isOurs && !isKnown) || (name !== null && durable?.isFailing === true)) back(node, id);
+    if (!isOurs || (name !== null && durable?.isFailing === true)) back(node, id);
     else if (name !== null && durable !== undefined)
       this.#promise(durable, owed.add(node, id, false), block, word, offsetMs);
     else if (!lanes.isEmpty || !this.#place(node, block, word, offsetMs))

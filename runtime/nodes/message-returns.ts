@@ -26,8 +26,8 @@ export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
 /** What a message keeps that comes back to an agent of this node. */
 const BROUGHT = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED | PROMISED;
 
-/** What became of one: it is on its way to its agent, there is no room for it yet, or nobody can read it. */
-export type Returned = "home" | "full" | "unreadable";
+/** What became of one: it is on its way to its agent, who has had it, there is no room yet, or nobody can read it. */
+export type Returned = "home" | "known" | "full" | "unreadable";
 
 /** Messages in main's custody for agents that were another node's, and are this one's by now. */
 export class MessageReturns {
@@ -49,6 +49,8 @@ export class MessageReturns {
     const { inbox, view } = this.#dispatcher;
     const { custody } = view;
     const at = slot + SLOT_FRAME;
+    const name = durableNameAt(custody, at);
+    if (name !== null && this.#durable?.isKnown(name) === true) return "known";
     const header = this.#headerAt(custody, at);
     let length: number;
     try {
@@ -61,9 +63,7 @@ export class MessageReturns {
     const sent = broughtSendsAt(custody, at);
     length = this.#frames.name(header, length, firstNameAt(custody, at), sent);
     if (!this.#frames.place(header, length)) return "full";
-    // A node that is lost may have it on its disk, and sends it when it is back.
-    const name = durableNameAt(custody, at);
-    if (name !== null) this.#durable?.accepted.add(...name);
+    if (name !== null) this.#durable?.given(name, header.target);
     // It is the agent's thread that ends it: here it is only passed on.
     custody.words[at + FRAME_TYPE] = type & ~(PROMISED << 16);
     return "home";

@@ -1,4 +1,5 @@
 import { sectorOf } from "../../coordination/topology.ts";
+import { broughtSendsAt } from "../../mailbox/brought-sends.ts";
 import {
   FRAME_DEADLINE_F64,
   FRAME_LENGTH,
@@ -10,27 +11,30 @@ import {
   FrameKind,
   frameFlags,
   frameKind,
-  frameTrinary,
 } from "../../mailbox/frame.ts";
+import { isOfMain } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
-import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
 import { DeadLetterCode } from "../dispatch/dead-letter-code.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
-import { GATEWAY_IDS, type Gateway } from "../dispatch/gateway.ts";
+import type { Gateway } from "../dispatch/gateway.ts";
+import type { LeftMessage } from "../journal/journal-estate.ts";
+import { NameMap } from "../journal/name-map.ts";
 import type { AwayRows } from "./away-rows.ts";
 import { Departures } from "./departures.ts";
-import { DurableArrivals, durableNameAt } from "./durable-arrivals.ts";
+import { DurableArrivals, type DurableName, durableNameAt } from "./durable-arrivals.ts";
 import { IdQueue } from "./id-queue.ts";
 import { LaneQueue } from "./lane-queue.ts";
 import { MessageArrivals } from "./message-arrivals.ts";
 import { MessageBlock } from "./message-block.ts";
 import { MessageReturns, PROMISED } from "./message-returns.ts";
 import { MessageWriter } from "./message-writer.ts";
-import { MOST_BYTES, NodeKind, type NodeMessage, sizeOf } from "./node-message.ts";
+import { NodeAnswers } from "./node-answers.ts";
+import { NodeKind, type NodeMessage, sizeOf } from "./node-message.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
 import { OwedEnds } from "./owed-ends.ts";
 import type { SectorMap } from "./sector-map.ts";
+import { UnwrittenSends } from "./unwritten-sends.ts";
 
 /** Runs of ends that are said at once. */
 const MAX_RUNS = 2_048;
@@ -46,6 +50,12 @@ interface Held {
   unsentTo: string | undefined;
   /** Counted in its agent's row. */
   counted: boolean;
+  /** Of a durable one. */
+  name: DurableName | null;
+  /** Durable, and it has been with its agent here: another node may have let go of it for that. */
+  isTaken: boolean;
+  /** It waits for the journal: see {@link UnwrittenSends}. */
+  isUnwritten: boolean;
 }
 
 /** What the gateway needs besides the dispatcher. */
@@ -69,9 +79,12 @@ export class NodeGateway implements Gateway {
   readonly #returns: MessageReturns;
   readonly #writer: MessageWriter;
   readonly #block = new MessageBlock();
-  readonly #wire = new PayloadCodec();
+  readonly #answers: NodeAnswers;
+  readonly #unwritten: UnwrittenSends | undefined;
   /** By id, in the order in which they came. */
   readonly #held = new NumberedEntries<Held>();
+  /** The durable ones of them: never two of one name, or the end of one would close the other in the journal. */
+  readonly #named = new NameMap<Held>();
   /** By node, what it has not been sent. */
   readonly #unsent = new Map<string, IdQueue>();
   /** Used again, for each would outlive the garbage collector's first look. */
@@ -97,7 +110,13 @@ export class NodeGateway implements Gateway {
     this.departures = new Departures(dispatcher, rows);
     const { journal } = dispatcher;
     const lanes = this.#lanes;
-    this.durable = journal && new DurableArrivals(dispatcher, journal, lanes);
+    const superseded = (name: DurableName): void => {
+      const held = this.#named.get(...name);
+      if (held !== undefined) this.#drop(held.id, held.slot);
+    };
+    this.#answers = new NodeAnswers(dispatcher, map, this.#owed, (...words) => this.say(...words));
+    this.durable = journal && new DurableArrivals(dispatcher, journal, lanes, superseded);
+    this.#unwritten = journal && new UnwrittenSends(dispatcher, journal, (id) => this.#written(id));
     const { durable } = this;
     this.#returns = new MessageReturns(dispatcher, durable);
     const back = (node: string, id: number): void => this.say(node, [NodeKind.BACK, [id]]);
@@ -133,19 +152,40 @@ export class NodeGateway implements Gateway {
     const target = words[slot + SLOT_FRAME + FRAME_TARGET];
     const sector = sectorOf(view.topology, target);
     if (sector < 0) return false;
-    const name = durableNameAt(view.custody, slot + SLOT_FRAME);
-    if (name !== null && this.durable?.isDisowned(...name) === true) {
-      this.#end(0, slot);
-      return true;
-    }
     if (this.#handBack(slot)) return true;
-    // Its agent has left before its turn: should both come back, it is new.
-    if (name !== null) this.durable?.accepted.delete(...name);
+    const name = durableNameAt(view.custody, slot + SLOT_FRAME);
+    const isTaken =
+      name !== null &&
+      (this.durable?.left(name) === true || this.#named.get(...name)?.isTaken === true);
+    if (name !== null && !this.#makesWay(name, slot, isTaken)) return true;
     const held = this.#hold(slot, sector);
+    held.name = name;
+    held.isTaken = isTaken;
+    if (name !== null) this.#named.set(...name, held);
     held.counted = this.#rows.count(target, words[slot + SLOT_FRAME + FRAME_LENGTH], 1);
+    const isOfTurn = name !== null && !isTaken && !isOfMain(name[0]);
+    const sender = words[slot + SLOT_FRAME + FRAME_SOURCE];
+    held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
     this.#route(held);
     this.departures.begun(this.#held.size);
     return true;
+  }
+
+  /** Whether a durable message is to be held. Of two copies the one is that knows more of what its turn has sent. */
+  #makesWay(name: DurableName, slot: number, isTaken: boolean): boolean {
+    const other = this.#named.get(...name);
+    if (other === undefined) {
+      const isDisowned = !isTaken && this.durable?.isDisowned(name) === true;
+      if (isDisowned) this.#end(0, slot);
+      return !isDisowned;
+    }
+    const { custody } = this.#dispatcher.view;
+    const sends = (at: number): number => broughtSendsAt(custody, at + SLOT_FRAME).length;
+    const isBetter = sends(slot) > sends(other.slot);
+    other.isTaken = isTaken;
+    if (isBetter) this.#drop(other.id, other.slot);
+    else this.#drop(0, slot);
+    return isBetter;
   }
 
   #hold(slot: number, sector: number): Held {
@@ -157,6 +197,9 @@ export class NodeGateway implements Gateway {
       node: undefined,
       unsentTo: undefined,
       counted: false,
+      name: null,
+      isTaken: false,
+      isUnwritten: false,
     };
     held.id = id;
     held.slot = slot;
@@ -185,8 +228,11 @@ export class NodeGateway implements Gateway {
 
   /** Sends it where its sector is: to a node, to a thread of this one, or nowhere yet. */
   #route(held: Held): void {
+    if (held.isUnwritten) return;
     if (this.#map.isHere(held.sector)) {
-      this.#returnHome(held.id);
+      held.node = undefined;
+      const { id } = held;
+      this.#lanes.place(() => this.#bringHome(id));
       return;
     }
     const { node } = this.#map.hostOf(held.sector);
@@ -210,8 +256,11 @@ export class NodeGateway implements Gateway {
     this.#ports.wanted(node);
   }
 
-  #returnHome(id: number): void {
-    this.#lanes.place(() => this.#bringHome(id));
+  #written(id: number): void {
+    const held = this.#held.get(id);
+    if (held === undefined) return;
+    held.isUnwritten = false;
+    this.#route(held);
   }
 
   /** Answers for the durable messages of a sector that begins here as the file has it; false while there is no room. */
@@ -243,10 +292,15 @@ export class NodeGateway implements Gateway {
     const held = this.#held.get(id);
     if (held === undefined) return true;
     const { slot } = held;
+    // It has left again while this waited for room.
+    if (!this.#map.isHere(held.sector)) {
+      if (held.node === undefined) this.#route(held);
+      return true;
+    }
     const placed = this.#returns.place(slot);
     if (placed === "full") return false;
-    if (placed === "home") this.#end(id, slot);
-    else this.#bury(id, slot, DeadLetterCode.UNDECODABLE);
+    if (placed === "unreadable") this.#bury(id, slot, DeadLetterCode.UNDECODABLE);
+    else this.#end(id, slot);
     return true;
   }
 
@@ -318,11 +372,11 @@ export class NodeGateway implements Gateway {
     return true;
   }
 
-  /** Lets go of those durable messages that somebody else has, or has finished. */
-  release(isTheirs: (origin: number, sequence: number) => boolean): void {
-    for (const [id, { slot }] of [...this.#held]) {
-      const name = durableNameAt(this.#dispatcher.view.custody, slot + SLOT_FRAME);
-      if (name !== null && isTheirs(...name)) this.#end(id, slot);
+  /** See {@link DurableArrivals.disown}. */
+  disown(messages: readonly LeftMessage[]): void {
+    this.durable?.disown(messages);
+    for (const [id, { slot, name, isTaken }] of [...this.#held]) {
+      if (name !== null && !isTaken && this.durable?.isDisowned(name) === true) this.#end(id, slot);
     }
   }
 
@@ -379,75 +433,12 @@ export class NodeGateway implements Gateway {
   onAnswer(node: string, id: number, trinary: number, flags: number, bytes: Uint8Array): void {
     const held = this.#held.get(id);
     if (held === undefined || held.node !== node) return;
-    const value = this.#wire.decodeBytes(bytes);
-    const { words } = this.#dispatcher.view.custody;
-    const at = held.slot + SLOT_FRAME;
-    if (frameKind(words[at + FRAME_TYPE]) === FrameKind.ASK)
-      this.#relay(held.slot, trinary, flags, value);
-    else this.#replyControl(held.slot, value);
+    this.#answers.take(held.slot, trinary, flags, bytes);
     this.#end(id, held.slot);
   }
 
-  #relay(slot: number, trinary: number, flags: number, value: unknown): void {
-    const { answers } = this.#dispatcher;
-    try {
-      answers.relay(slot, trinary, flags, value);
-    } catch (error) {
-      // Too long here, where the table of shapes is full of others: what comes behind it must not be lost for that.
-      answers.refuse(slot, FrameFlag.FAILED, String(error));
-    }
-  }
-
-  #replyControl(slot: number, value: unknown): void {
-    const { view, outbox, asks } = this.#dispatcher;
-    const { words, doubles } = view.custody;
-    const at = slot + SLOT_FRAME;
-    const asker = words[at + FRAME_SOURCE];
-    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
-    if (id === 0) return;
-    if (asker === view.topology.orchestrator) asks.resolve(id, { state: 1, value });
-    else outbox.replyControl(words[at + FRAME_TARGET], asker, id, value);
-  }
-
   answered(ring: FrameMemory, word: number): boolean {
-    const { words, doubles } = ring;
-    const number = doubles[(word >>> 1) + FRAME_OPERATION_F64];
-    if (number < GATEWAY_IDS) return this.#passOn(ring, word);
-    const owed = this.#owed.answered(number);
-    if (owed !== undefined) {
-      const type = words[word + FRAME_TYPE];
-      let length: number;
-      let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
-      try {
-        length = this.#wire.encode(this.#dispatcher.inbox.decodeAt(words, ring.bytes, word));
-        if (length > MOST_BYTES)
-          throw new RangeError(`an answer of ${length} bytes is too long for another node`);
-      } catch (error) {
-        length = this.#wire.encode(String(error));
-        flags = FrameFlag.FAILED;
-      }
-      const value = this.#wire.bytes.slice(0, length);
-      this.say(owed.node, [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value]);
-    }
-    return true;
-  }
-
-  /** An answer to an agent whose sector is about to leave: to main it is elsewhere, and it still waits here. */
-  #passOn(ring: FrameMemory, word: number): boolean {
-    const { view } = this.#dispatcher;
-    const target = ring.words[word + FRAME_TARGET];
-    const sector = sectorOf(view.topology, target);
-    if (sector < 0) return false;
-    const { lanes } = view;
-    const lane = lanes.bulkTo[this.#map.homeOf(sector)];
-    const length = ring.words[word + FRAME_LENGTH];
-    const to = lane?.tryClaim(length) ?? FULL;
-    // Without room it is lost, as an answer may be.
-    if (lane === undefined || to === FULL) return true;
-    const from = word * 4;
-    lane.draft.bytes.set(ring.bytes.subarray(from, from + length), to * 4);
-    this.#dispatcher.outbox.dirty = true;
-    return true;
+    return this.#answers.give(ring, word);
   }
 
   finished(receipt: number): void {
@@ -478,9 +469,17 @@ export class NodeGateway implements Gateway {
     this.#dispatcher.finish(slot, true);
   }
 
+  /** This node has another copy of it, which stays open in the journal. */
+  #drop(id: number, slot: number): void {
+    this.#forget(id, slot);
+    this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE] &= ~(PROMISED << 16);
+    this.#end(0, slot);
+  }
+
   #forget(id: number, slot: number): void {
     const held = this.#held.take(id);
     if (held === undefined) return;
+    if (held.name !== null) this.#named.take(...held.name);
     this.#spare.push(held);
     if (held.counted) this.#uncount(slot);
     this.departures.ended(this.#held.size);

@@ -18,13 +18,7 @@ import { NodeKind, type NodeMessage } from "./node-message.ts";
 import { NodeQuestions } from "./node-questions.ts";
 import { RelayedOperations } from "./relayed-operations.ts";
 import { type SectorHost, SectorMap } from "./sector-map.ts";
-import {
-  type SectorListener,
-  SectorMoves,
-  type SectorStart,
-  type StateChunk,
-  type Tenure,
-} from "./sector-moves.ts";
+import { type SectorListener, SectorMoves, type StateChunk } from "./sector-moves.ts";
 
 /** What the side of a mesh that faces other nodes needs. */
 export interface NodeSidePorts {
@@ -92,7 +86,6 @@ export class NodeSide {
     this.gateway = gateway;
     const say = (node: string, message: NodeMessage): void => gateway.say(node, message);
     this.questions = new NodeQuestions({ later: ports.later, say });
-    if (journal !== undefined) gateway.durable?.accepted.adopt(journal.accepted);
     this.operations = new RelayedOperations(dispatcher, gathers, gateway, map);
     this.#divergences = new Divergences(dispatcher, ports.requests);
     this.#moves = new SectorMoves({ ...ports, map, rows, gateway, listener: () => this.listener });
@@ -150,14 +143,10 @@ export class NodeSide {
   }
 
   /** See {@link SectorMoves.takeOver}. */
-  async takeOver(
-    sector: number,
-    epoch: number,
-    states: SectorStart,
-    tenure: Tenure,
-  ): Promise<void> {
+  async takeOver(...words: Parameters<SectorMoves["takeOver"]>): Promise<void> {
+    const [sector] = words;
     this.#now();
-    await this.#moves.takeOver(sector, epoch, states, tenure);
+    await this.#moves.takeOver(...words);
     this.operations.moved(sector);
   }
 
@@ -166,38 +155,32 @@ export class NodeSide {
     await this.#journal?.flushed();
   }
 
-  /**
-   * Learns from the journal of a lost node, whose clock was `offsetMs` ahead, which messages it had accepted, so that
-   * none is taken twice. With `finishes` those that are not over become this node's.
-   */
-  inherit(estate: JournalEstate, finishes: boolean, offsetMs: number): void {
+  /** Learns from the journal of a lost node how its operations stood. */
+  learnOperations(estate: JournalEstate): void {
     for (const { opened, outcomes } of estate.operations) {
       const { messageId } = new PayloadCodec().decodeBytes(opened) as JournaledOperation;
       this.operations.taken.records.learn(messageId, outcomes);
     }
-    const { durable } = this.gateway;
-    if (durable === undefined) return;
-    this.#now();
-    this.gateway.release((origin, sequence) => estate.had(origin, sequence));
-    durable.accepted.adopt(estate.finished);
-    if (finishes) for (const message of estate.messages) durable.adopt(message, offsetMs);
-    this.#dispatcher.nudge();
   }
 
   /**
-   * Says to whoever has a sector by now what this node made of its agents meanwhile, and has it finish the durable
-   * messages that those had handled. False while nobody is known to have it.
+   * Finishes the durable messages that a lost node had open, whose clock was `offsetMs` ahead. Resolves when they are
+   * in this node's journal; with false when they cannot be.
    */
-  reconcile(
-    sector: number,
-    states: readonly SavedState[],
-    handled: readonly LeftMessage[],
-  ): boolean {
+  async inherit(messages: readonly LeftMessage[], offsetMs: number): Promise<boolean> {
+    const { durable } = this.gateway;
+    if (durable === undefined || durable.isFailing) return false;
+    this.#now();
+    for (const message of messages) durable.adopt(message, offsetMs);
+    return durable.written();
+  }
+
+  /** Says to whoever has a sector what this node made of its agents meanwhile. False while nobody is known to. */
+  reconcile(sector: number, states: readonly SavedState[]): boolean {
     const { node } = this.#map.hostOf(sector);
     const isHere = this.#map.isHere(sector);
     if (node === undefined && !isHere) return false;
     this.#now();
-    for (const message of handled) this.gateway.durable?.repeat(message);
     for (const [agent, state] of states) {
       const word = this.#divergences.word(agent, state);
       if (isHere) this.receive("", [word], 0);
@@ -207,13 +190,10 @@ export class NodeSide {
     return true;
   }
 
-  /** Another node has inherited what this one's journal had open. */
-  disown(estate: JournalEstate): void {
-    const { durable } = this.gateway;
-    if (durable === undefined) return;
+  /** A log of this node has ended, and these messages of it are not this node's to finish. */
+  disown(messages: readonly LeftMessage[]): void {
     this.#now();
-    durable.disown(estate);
-    this.gateway.release((origin, sequence) => durable.isDisowned(origin, sequence));
+    this.gateway.disown(messages);
     this.#dispatcher.nudge();
   }
 

@@ -8,6 +8,7 @@ import type { SavedState } from "../dispatch/requests.ts";
 import { REQUEST_MS, type ShardRequests } from "../dispatch/shard-requests.ts";
 import type { Later } from "../machine/later.ts";
 import type { AwayRows } from "./away-rows.ts";
+import { type DurablePast, NO_PAST } from "./durable-arrivals.ts";
 import type { NodeGateway } from "./node-gateway.ts";
 import type { SectorHost, SectorMap } from "./sector-map.ts";
 
@@ -78,13 +79,16 @@ export class SectorMoves {
     epoch: number,
     states: SectorStart,
     tenure: Tenure,
+    past: DurablePast = NO_PAST,
   ): Promise<void> {
     const { map, rows, gateway, dispatcher } = this.#ports;
     map.setHost(sector, { node: undefined, epoch });
     map.placeLeads(sector, true);
+    const learned = gateway.durable?.learn(sector, past.finished);
     if (states === "cut") await this.#promise(sector, tenure);
     else if (states !== "own" && !rows.isHeardOf(sector)) this.#ports.listener?.()?.coming(sector);
     const isTaken = typeof states === "string" || (await this.#adopt(states, tenure));
+    await learned;
     if (!isTaken || !(await tenure.settle())) {
       map.placeLeads(sector, false);
       return;
@@ -95,6 +99,8 @@ export class SectorMoves {
     // Before the messages: the urgent lane, by which orders go, is read first.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
     const started = this.#orderAll(sector, "move-in", kind);
+    // Before the copies that others have, which do not know what their turns have sent; and they are the oldest.
+    for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
     gateway.moved(sector);
     dispatcher.nudge();
     await started;
@@ -107,9 +113,7 @@ export class SectorMoves {
       dispatcher.nudge();
       await this.#wait(LOOK_MS);
     }
-    const written = gateway.durable?.written();
-    dispatcher.nudge();
-    await written;
+    await gateway.durable?.written();
   }
 
   /** Another node has a sector by now, or nobody: what is held for it goes there. */

@@ -1,0 +1,136 @@
+import type { Clock, Log } from "../actors/ports.ts";
+import type { JournalKeeper, MeshOrders } from "../runtime/api/node-api.ts";
+import type { Later } from "../runtime/machine/later.ts";
+import type { OrderBook } from "./order-book.ts";
+import type { SectorLeases } from "./sector-leases.ts";
+
+/** After something could not be done, and at most when that goes on, ms. */
+const AGAIN_MS = 500;
+const LONGEST_MS = 60_000;
+/** Between two looks at the lease, ms. */
+const LOOK_MS = 10;
+
+type Journals = NonNullable<MeshOrders["journals"]>;
+
+export interface JournalRegisterPorts {
+  readonly orders: OrderBook;
+  readonly leases: SectorLeases;
+  readonly clock: Clock;
+  readonly later: Later;
+  readonly log: Log;
+  /** Whether a log is of this node's journal. */
+  readonly owns: (log: string) => boolean;
+  /** Seals a log; resolves when this node's own has all that was open there, with false when it cannot have. */
+  readonly inherit: (log: string) => Promise<boolean>;
+}
+
+/**
+ * Who answers for the durable messages in each log at the server, whether or not its node had a sector: that node while
+ * it lives, then one heir, and the next should that be lost too. A log is struck out when its messages are in another.
+ */
+export class JournalRegister {
+  readonly #ports: JournalRegisterPorts;
+  /** Logs that this node is about to inherit. */
+  readonly #claimed = new Set<string>();
+  #againMs = 0;
+  #pauseMs = AGAIN_MS;
+
+  constructor(ports: JournalRegisterPorts) {
+    this.#ports = ports;
+  }
+
+  get #journals(): Journals {
+    return this.#ports.orders.orders.journals ?? {};
+  }
+
+  get #self(): Omit<JournalKeeper, "isHeir"> {
+    const { name: node, incarnation } = this.#ports.leases;
+    return { node, incarnation };
+  }
+
+  /** Whether others finish what a log of this node has open that it had entered, or have. */
+  isInherited(log: string): boolean {
+    return this.#journals[log]?.isHeir !== false;
+  }
+
+  /** Whether all can see that this node answers for a log of its own. */
+  has(log: string): boolean {
+    return (
+      !this.#ports.orders.isLost && this.#journals[log]?.incarnation === this.#self.incarnation
+    );
+  }
+
+  /** Enters a log in the place of those that the journal had before. Rejects when that cannot be done now. */
+  async enter(log: string): Promise<void> {
+    const { leases, clock, later } = this.#ports;
+    const endMs = clock.nowMs() + leases.longestMs;
+    // Others would take it for that of a dead node.
+    while (clock.nowMs() >= leases.validUntilMs) {
+      if (clock.nowMs() > endMs) throw new Error("this node has no lease");
+      await new Promise<void>((resolve) => later(LOOK_MS, resolve));
+    }
+    const keeper = { ...this.#self, isHeir: false };
+    await this.#change((journals) =>
+      this.has(log) ? undefined : { ...this.#withoutOwn(journals), [log]: keeper },
+    );
+  }
+
+  /** Nothing is open in this log of this node's journal. */
+  async leave(log: string): Promise<void> {
+    await this.#change((journals) => (this.has(log) ? this.#withoutOwn(journals) : undefined));
+  }
+
+  #withoutOwn(journals: Journals): Journals {
+    const { owns } = this.#ports;
+    const kept = Object.entries(journals).filter(([log, { isHeir }]) => isHeir || !owns(log));
+    return Object.fromEntries(kept);
+  }
+
+  /** Inherits the logs that nobody answers for. */
+  look(): void {
+    const { clock, log, orders } = this.#ports;
+    if (orders.orders.frozen !== null || clock.nowMs() < this.#againMs) return;
+    for (const name of Object.keys(this.#journals)) {
+      if (this.#claimed.has(name) || !this.#isToInherit(name)) continue;
+      this.#claimed.add(name);
+      this.#inherit(name)
+        .catch((error) => {
+          this.#againMs = clock.nowMs() + this.#pauseMs;
+          this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_MS);
+          log.warn({ log: name, error: String(error) }, "what a lost node has left waits");
+        })
+        .finally(() => this.#claimed.delete(name));
+    }
+  }
+
+  #isToInherit(log: string): boolean {
+    const keeper = this.#journals[log];
+    if (keeper === undefined) return false;
+    return this.has(log)
+      ? keeper.isHeir
+      : !this.#ports.leases.isUp(keeper.node, keeper.incarnation);
+  }
+
+  async #inherit(log: string): Promise<void> {
+    const keeper = { ...this.#self, isHeir: true };
+    await this.#change((journals) =>
+      this.#isToInherit(log) && !this.has(log) ? { ...journals, [log]: keeper } : undefined,
+    );
+    if (!this.has(log)) return;
+    const isTaken = await this.#ports.inherit(log);
+    // Otherwise it is nobody's again.
+    const left = isTaken ? {} : { [log]: { ...keeper, incarnation: "" } };
+    await this.#change(({ [log]: _, ...others }) =>
+      this.has(log) ? { ...others, ...left } : undefined,
+    );
+    if (!isTaken) throw new Error("this node's journal cannot be written");
+    this.#pauseMs = AGAIN_MS;
+  }
+
+  async #change(change: (journals: Journals) => Journals | undefined): Promise<void> {
+    await this.#ports.orders.change(({ journals: before = {} }) => {
+      const journals = change(before);
+      return journals && { journals };
+    });
+  }
+}

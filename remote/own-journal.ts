@@ -1,0 +1,186 @@
+import type { Clock, Log } from "../actors/ports.ts";
+import { topologySize } from "../coordination/topology.ts";
+import type { MessageNames } from "../runtime/journal/finished-messages.ts";
+import { JournalEstate } from "../runtime/journal/journal-estate.ts";
+import type { JournalTail } from "../runtime/journal/journal-tail.ts";
+import type { JournalPlace } from "../runtime/journal/journal-writer.ts";
+import type { Later } from "../runtime/machine/later.ts";
+import type { NodeSide } from "../runtime/nodes/node-side.ts";
+import { DiskSectors } from "./disk-sectors.ts";
+import { JournalCopy } from "./journal-copy.ts";
+import type { JournalEstates } from "./journal-estates.ts";
+import { JournalRegister } from "./journal-register.ts";
+import type { NodeBus } from "./node-bus.ts";
+import type { OrderBook } from "./order-book.ts";
+import { OwnFinished } from "./own-finished.ts";
+import type { SectorLeases } from "./sector-leases.ts";
+import { TimeApart } from "./time-apart.ts";
+
+/** Between two looks at the copy, and how long a sector waits for it, ms. */
+const LOOK_MS = 10;
+const PATIENCE_MS = 10_000;
+
+export interface OwnJournalPorts {
+  readonly bus: NodeBus;
+  readonly side: NodeSide;
+  readonly leases: SectorLeases;
+  readonly orders: OrderBook;
+  readonly tail: JournalTail;
+  readonly estates: JournalEstates;
+  readonly clock: Clock;
+  readonly later: Later;
+  readonly log: Log;
+  /** It is in another log: resolves when the sectors that this node still has name that one. */
+  readonly renamed: () => Promise<void>;
+  /** Nothing is owed for a sector that was lost any more. */
+  readonly madeGood: (post: number) => void;
+}
+
+/**
+ * The journal of a node among others: it is copied to the server and entered in the register, takes in what lost nodes
+ * had promised, and finds out what is still its own when others have gone on from it.
+ */
+export class OwnJournal {
+  readonly copy: JournalCopy;
+  readonly disk: DiskSectors;
+  readonly apart: TimeApart;
+  readonly #ports: OwnJournalPorts;
+  readonly #register: JournalRegister;
+  readonly #finished: OwnFinished;
+  /** Until it may have, all that the journal has is of an earlier start. */
+  #hasPromised = false;
+  /** Sectors that this node had when it ended, cut off from the others. */
+  #hadAlone: readonly number[];
+  /** Those of them that others had gone on with when it came back. */
+  #overtaken: readonly number[] = [];
+  #isClosed = false;
+
+  constructor(ports: OwnJournalPorts) {
+    this.#ports = ports;
+    const { side, tail, later, log } = ports;
+    this.disk = new DiskSectors(tail.files, topologySize(side.topology), later);
+    this.#hadAlone = tail.wasAlone ? this.#onDisk : [];
+    this.apart = new TimeApart(ports);
+    this.#finished = new OwnFinished(tail, side, later, log);
+    this.#register = new JournalRegister({
+      ...ports,
+      owns: (name) => this.copy.owns(name),
+      inherit: (name) => this.#inherit(name),
+    });
+    this.copy = new JournalCopy({
+      ...ports,
+      register: this.#register,
+      sealed: (name) => this.#onSealed(name),
+      vanished: (at) => this.#onVanished(at),
+    });
+  }
+
+  /** Sectors whose states are in the journal. */
+  get #onDisk(): number[] {
+    return this.disk.all.filter(([, { left }]) => left === undefined).map(([post]) => post);
+  }
+
+  /** Whether others would find all that this node has promised. */
+  get isCopied(): boolean {
+    return this.copy.isInStep && !this.apart.isOpen;
+  }
+
+  /** See {@link OwnFinished.of}. */
+  finishedOf(post: number): Promise<MessageNames> {
+    return this.#finished.of(post);
+  }
+
+  /** At its start, before it says anything of any sector. */
+  cameBack(): void {
+    const { leases } = this.#ports;
+    this.#overtaken = this.#hadAlone.filter((post) => {
+      const states = leases.statesOf(post);
+      if (typeof states === "string") return !this.copy.owns(states);
+      return states !== undefined && states > (this.disk.get(post)?.epoch ?? 0);
+    });
+  }
+
+  /** Called several times in a lease; `isSettled`: the sectors that were lost have ended here. */
+  look(isSettled: boolean): void {
+    const { leases, clock, side } = this.#ports;
+    if (clock.nowMs() >= leases.validUntilMs) return;
+    if (!this.#register.has(this.copy.name)) void this.copy.go();
+    else if (this.copy.isInStep) {
+      this.#hasPromised = true;
+      if (side.gateway.durable?.isFailing !== true) this.#register.look();
+      if (isSettled) this.apart.look();
+    }
+  }
+
+  /** A sector is about to begin: resolves when what its agents will promise is copied, or that has taken too long. */
+  async beforePromises(): Promise<void> {
+    const { tail, clock } = this.#ports;
+    const endMs = clock.nowMs() + PATIENCE_MS;
+    while (!this.copy.isInStep && clock.nowMs() < endMs) await this.#wait();
+    // Then only this disk has it, and says so.
+    if (!this.copy.isInStep) tail.copied(false);
+    this.#hasPromised = true;
+    this.#hadAlone = [];
+    this.#overtaken = [];
+  }
+
+  /** Resolves when all that a lost node had promised is in the copy of this journal; with false when it cannot be. */
+  async #inherit(log: string): Promise<boolean> {
+    const { estates, side } = this.#ports;
+    const { estate, offsetMs } = await estates.open(log);
+    const isWritten = await side.inherit(estate.messages, offsetMs);
+    while (isWritten && !this.copy.isInStep && !this.#isClosed) await this.#wait();
+    return isWritten && !this.#isClosed;
+  }
+
+  /** What a log of this journal had open when it was sealed is its heir's to finish, if it has one. */
+  async #onSealed(log: string): Promise<void> {
+    const { estates, side, tail } = this.#ports;
+    const { at = tail.begin, isGone, estate: copied } = await estates.open(log);
+    // The journal has what the server has let go of.
+    const estate = isGone ? new JournalEstate(tail.filesUpTo(at)) : copied;
+    const hasHeir = this.copy.wasEntered && this.#register.isInherited(log);
+    const inherited = hasHeir ? estate.messages : [];
+    if (this.#hasPromised || tail.wasAlone || this.apart.isOpen) {
+      this.#part(estate, at);
+      side.disown(inherited);
+      return;
+    }
+    // What it wrote at last was promised to nobody, and the turns that sent it are repeated.
+    const unpromised = new JournalEstate(tail.files).messages.filter(
+      ({ origin, sequence }) => !estate.isOpen(origin as number, sequence),
+    );
+    side.disown([...inherited, ...unpromised]);
+  }
+
+  /** The server has lost the log, and any seal on it; `at` is how far that had come, if that is known. */
+  #onVanished(at: JournalPlace | undefined): void {
+    const { tail } = this.#ports;
+    if (at === undefined) this.#hadAlone = this.#overtaken;
+    if (at === undefined && this.#hadAlone.length === 0) return;
+    // Better all that the journal has once more: the sectors know what they have finished.
+    const place = at ?? tail.begin;
+    this.#part(new JournalEstate(tail.filesUpTo(place)), place);
+  }
+
+  /** Others may have gone on from the journal as it was at this place. */
+  #part(before: JournalEstate, at: JournalPlace): void {
+    this.apart.begin(before, { at, posts: [...new Set([...this.#hadAlone, ...this.#onDisk])] });
+    this.apart.had(this.#hadAlone);
+    this.#hadAlone = [];
+    this.#overtaken = [];
+  }
+
+  /** When it has no sectors, and holds nothing for those of others, nobody needs its log any more. */
+  async close(): Promise<void> {
+    const { leases, side } = this.#ports;
+    this.#isClosed = true;
+    const isOver = leases.held === 0 && side.held === 0;
+    if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
+    await this.copy.close(isOver);
+  }
+
+  #wait(): Promise<void> {
+    return new Promise((resolve) => this.#ports.later(LOOK_MS, () => resolve()));
+  }
+}

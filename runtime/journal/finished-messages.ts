@@ -1,0 +1,76 @@
+import {
+  FRAME_OPERATION_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_TARGET,
+  FRAME_TYPE,
+} from "../../mailbox/frame.ts";
+import {
+  ENTRY_DATA,
+  ENTRY_DETAIL,
+  ENTRY_SUBJECT,
+  EntryKind,
+  type EntryMemory,
+  HANDED_OVER,
+} from "../../mailbox/journal-entry.ts";
+import type { JournalReader } from "./journal-files.ts";
+import { readJournal } from "./journal-segments.ts";
+import { NameMap } from "./name-map.ts";
+
+/** Names of durable messages: origin, sequence, … */
+export type MessageNames = readonly number[];
+
+/** So many of all sectors together are told of: the last. */
+export const FINISHED_KEPT = 131_072;
+
+/** Stands for an origin where a sector has begun anew. */
+const ANEW = -1;
+
+/**
+ * The durable messages that are over for good, as far as a journal goes back, by the agents that they were for. That
+ * goes with a sector wherever it goes: whoever still has a copy of one may send it to the next node.
+ */
+export class FinishedMessages {
+  /** Of those that were accepted, and are not over. */
+  readonly #targets = new NameMap<number>();
+  /** In their order: origin, sequence, agent, … */
+  readonly #ended: number[] = [];
+
+  /** Throws JournalCorruptError when the files are not what was written. */
+  static of(files: JournalReader): FinishedMessages {
+    const finished = new FinishedMessages();
+    readJournal(files, (memory, word) => finished.apply(memory, word));
+    return finished;
+  }
+
+  /** Takes account of the entry at `word`. */
+  apply({ words, doubles }: EntryMemory, word: number): void {
+    const kind = words[word + FRAME_TYPE] & 0xff;
+    if (kind === EntryKind.ACCEPT) {
+      const at = word >>> 1;
+      const [origin, sequence] = [at + FRAME_OPERATION_F64, at + FRAME_SEQUENCE_F64];
+      this.#targets.set(doubles[origin], doubles[sequence], words[word + FRAME_TARGET]);
+    }
+    if (kind !== EntryKind.DONE && kind !== EntryKind.BROUGHT) return;
+    const [count, detail] = [words[word + ENTRY_SUBJECT], words[word + ENTRY_DETAIL]];
+    if (kind === EntryKind.BROUGHT && count === 0) this.#ended.push(ANEW, 0, detail);
+    if (kind === EntryKind.DONE && detail === HANDED_OVER) return;
+    for (let i = 0, at = (word + ENTRY_DATA) >>> 1; i < count; i++, at += 2) {
+      const [origin, sequence] = [doubles[at], doubles[at + 1]];
+      const agent = kind === EntryKind.DONE ? this.#targets.take(origin, sequence) : detail;
+      if (agent !== undefined) this.#ended.push(origin, sequence, agent);
+    }
+  }
+
+  /** The last of those for the sector with the agents from `from` up to `to`, since that has begun here. */
+  between(from: number, to: number): MessageNames {
+    const ended = this.#ended;
+    const names: number[] = [];
+    const oldest = Math.max(0, ended.length - 3 * FINISHED_KEPT);
+    for (let at = ended.length - 3; at >= oldest; at -= 3) {
+      if (ended[at + 2] < from || ended[at + 2] >= to) continue;
+      if (ended[at] === ANEW) break;
+      names.push(ended[at + 1], ended[at]);
+    }
+    return names.reverse();
+  }
+}

@@ -1,0 +1,22 @@
+/** Something for each of some durable messages, by their names: origin and sequence. */
+export class NameMap<Value> {
+  readonly #origins = new Map<number, Map<number, Value>>();
+
+  get(origin: number, sequence: number): Value | undefined {
+    return this.#origins.get(origin)?.get(sequence);
+  }
+
+  set(origin: number, sequence: number, value: Value): void {
+    const sequences = this.#origins.get(origin);
+    if (sequences === undefined) this.#origins.set(origin, new Map([[sequence, value]]));
+    else sequences.set(sequence, value);
+  }
+
+  /** Removes it, and gives what there was. */
+  take(origin: number, sequence: number): Value | undefined {
+    const sequences = this.#origins.get(origin);
+    const value = sequences?.get(sequence);
+    if (sequences?.delete(sequence) === true && sequences.size === 0) this.#origins.delete(origin);
+    return value;
+  }
+}

@@ -1,0 +1,113 @@
+import { sectorOf } from "../../coordination/topology.ts";
+import {
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  frameTrinary,
+} from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import type { Dispatcher } from "../dispatch/dispatcher.ts";
+import { GATEWAY_IDS } from "../dispatch/gateway.ts";
+import { MOST_BYTES, NodeKind, type NodeMessage } from "./node-message.ts";
+import type { OwedEnds } from "./owed-ends.ts";
+import type { SectorMap } from "./sector-map.ts";
+
+/** Answers between agents of this node and those of others, both ways. */
+export class NodeAnswers {
+  readonly #dispatcher: Dispatcher;
+  readonly #map: SectorMap;
+  readonly #owed: OwedEnds;
+  readonly #say: (node: string, message: NodeMessage) => void;
+  readonly #wire = new PayloadCodec();
+
+  constructor(
+    dispatcher: Dispatcher,
+    map: SectorMap,
+    owed: OwedEnds,
+    say: (node: string, message: NodeMessage) => void,
+  ) {
+    this.#dispatcher = dispatcher;
+    this.#map = map;
+    this.#owed = owed;
+    this.#say = say;
+  }
+
+  /** What another node answers to the message in a slot of main's custody goes to whoever has asked. */
+  take(slot: number, trinary: number, flags: number, bytes: Uint8Array): void {
+    const value = this.#wire.decodeBytes(bytes);
+    const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    if (frameKind(type) === FrameKind.ASK) this.#relay(slot, trinary, flags, value);
+    else this.#replyControl(slot, value);
+  }
+
+  #relay(slot: number, trinary: number, flags: number, value: unknown): void {
+    const { answers } = this.#dispatcher;
+    try {
+      answers.relay(slot, trinary, flags, value);
+    } catch (error) {
+      // Too long here, where the table of shapes is full of others: what comes behind it must not be lost for that.
+      answers.refuse(slot, FrameFlag.FAILED, String(error));
+    }
+  }
+
+  #replyControl(slot: number, value: unknown): void {
+    const { view, outbox, asks } = this.#dispatcher;
+    const { words, doubles } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const asker = words[at + FRAME_SOURCE];
+    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    if (id === 0) return;
+    if (asker === view.topology.orchestrator) asks.resolve(id, { state: 1, value });
+    else outbox.replyControl(words[at + FRAME_TARGET], asker, id, value);
+  }
+
+  /** An answer on a lane of main; false when it is for nobody at another node, nor for one who leaves. */
+  give(ring: FrameMemory, word: number): boolean {
+    const { words, doubles } = ring;
+    const number = doubles[(word >>> 1) + FRAME_OPERATION_F64];
+    if (number < GATEWAY_IDS) return this.#passOn(ring, word);
+    const owed = this.#owed.answered(number);
+    if (owed !== undefined) {
+      const type = words[word + FRAME_TYPE];
+      let length: number;
+      let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
+      try {
+        length = this.#wire.encode(this.#dispatcher.inbox.decodeAt(words, ring.bytes, word));
+        if (length > MOST_BYTES)
+          throw new RangeError(`an answer of ${length} bytes is too long for another node`);
+      } catch (error) {
+        length = this.#wire.encode(String(error));
+        flags = FrameFlag.FAILED;
+      }
+      const value = this.#wire.bytes.slice(0, length);
+      this.#say(owed.node, [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value]);
+    }
+    return true;
+  }
+
+  /** An answer to an agent whose sector is about to leave: to main it is elsewhere, and it still waits here. */
+  #passOn(ring: FrameMemory, word: number): boolean {
+    const { view } = this.#dispatcher;
+    const target = ring.words[word + FRAME_TARGET];
+    const sector = sectorOf(view.topology, target);
+    if (sector < 0) return false;
+    const { lanes } = view;
+    const lane = lanes.bulkTo[this.#map.homeOf(sector)];
+    const length = ring.words[word + FRAME_LENGTH];
+    const to = lane?.tryClaim(length) ?? FULL;
+    // Without room it is lost, as an answer may be.
+    if (lane === undefined || to === FULL) return true;
+    const from = word * 4;
+    lane.draft.bytes.set(ring.bytes.subarray(from, from + length), to * 4);
+    this.#dispatcher.outbox.dirty = true;
+    return true;
+  }
+}

@@ -1,0 +1,78 @@
+import type { Ring } from "../../mailbox/ring.ts";
+import type { Dispatcher } from "../dispatch/dispatcher.ts";
+import { journalRing } from "../dispatch/journal-memory.ts";
+import type { ThreadJournal } from "../dispatch/thread-journal.ts";
+import type { JournalPlan } from "../plan/memory.ts";
+
+/** Between two looks at the disk, ms. */
+const LOOK_MS = 1;
+
+/**
+ * What agents send durably to other nodes, until the journal has that they did: should this node be lost before, their
+ * turns are repeated elsewhere, and would send it again under another name. What their agents send next waits behind.
+ */
+export class UnwrittenSends {
+  readonly #dispatcher: Dispatcher;
+  readonly #journal: ThreadJournal;
+  readonly #rings: readonly Ring[];
+  readonly #go: (id: number) => void;
+  /** Id, sender, …: those that wait for the rings to be written up to `#tails`, and those that came since. */
+  #awaited: number[] = [];
+  #next: number[] = [];
+  readonly #tails: Int32Array;
+  /** By sender, how many wait. */
+  readonly #waiting = new Map<number, number>();
+  readonly #timer = { onTimer: (): void => this.#look() };
+
+  /** `go`: the message with this id may leave. */
+  constructor(dispatcher: Dispatcher, journal: ThreadJournal, go: (id: number) => void) {
+    const { plan } = dispatcher;
+    this.#dispatcher = dispatcher;
+    this.#journal = journal;
+    this.#go = go;
+    this.#rings = Array.from({ length: plan.threads - 1 }, (_, worker) =>
+      journalRing(plan.journal as JournalPlan, worker + 1),
+    );
+    this.#tails = new Int32Array(this.#rings.length);
+  }
+
+  /** Whether a message has to wait. `isOfTurn`: it is durable, and a turn has sent it. */
+  keeps(id: number, sender: number, isOfTurn: boolean): boolean {
+    const waiting = this.#waiting.get(sender);
+    if (!isOfTurn && waiting === undefined) return false;
+    if (this.#waiting.size === 0) this.#lookLater();
+    this.#waiting.set(sender, (waiting ?? 0) + 1);
+    this.#next.push(id, sender);
+    return true;
+  }
+
+  #look(): void {
+    this.#release();
+    if (this.#awaited.length === 0) {
+      [this.#awaited, this.#next] = [this.#next, this.#awaited];
+      for (const [i, ring] of this.#rings.entries()) this.#tails[i] = ring.tail;
+      this.#release();
+    }
+    if (this.#waiting.size > 0) this.#lookLater();
+  }
+
+  #release(): void {
+    const isBehind = (ring: Ring, i: number): boolean => ((this.#tails[i] - ring.head) | 0) > 0;
+    // Who cannot write waits for nothing.
+    if (this.#rings.some(isBehind) && this.#journal.fault === undefined) return;
+    const awaited = this.#awaited;
+    for (let at = 0; at < awaited.length; at += 2) {
+      const sender = awaited[at + 1];
+      const left = (this.#waiting.get(sender) as number) - 1;
+      if (left === 0) this.#waiting.delete(sender);
+      else this.#waiting.set(sender, left);
+      this.#go(awaited[at]);
+    }
+    awaited.length = 0;
+  }
+
+  #lookLater(): void {
+    const { wheel, nowMs } = this.#dispatcher;
+    wheel.schedule(nowMs + LOOK_MS, this.#timer, 0);
+  }
+}

@@ -1,0 +1,55 @@
+// Nodes with journals in virtual time: what one has promised is in the state of its agent, whichever node dies.
+import { expect, test } from "vitest";
+import type { NodeSide } from "../runtime/nodes/node-side.ts";
+import { printedSeed } from "../test/mesh.ts";
+import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "./node-storm.ts";
+
+const SEEDS = Number(process.env.NODE_STORMS ?? 12);
+
+function storm(seed: number, more: Partial<NodeStormOptions> = {}): Promise<NodeStormOutcome> {
+  return nodeStorm({ seed, forMs: 5_000, isDurable: true, ...more });
+}
+
+test(`${SEEDS} storms: no durable message is lost, none has its effect twice`, async () => {
+  // These by default; with NODE_STORMS so many others.
+  const first = process.env.NODE_STORMS === undefined ? 1 : printedSeed();
+  const sums = { promised: 0, kills: 0, disks: 0, stops: 0, cuts: 0, pauses: 0, resets: 0 };
+  for (let seed = first; seed < first + SEEDS; seed++) {
+    const outcome = await storm(seed);
+    expect({ seed, violation: outcome.violation }).toEqual({ seed });
+    for (const name of Object.keys(sums) as (keyof typeof sums)[]) sums[name] += outcome[name];
+  }
+  // Each kind of fault has really happened.
+  for (const sum of Object.values(sums)) expect(sum).toBeGreaterThan(0);
+}, 120_000);
+
+test("the same seed is the same storm", async () => {
+  expect(await storm(5)).toEqual(await storm(5));
+}, 60_000);
+
+/** The first invariant that breaks among nodes that are spoilt in this way, and killed. */
+async function foundOf(spoil: (side: NodeSide) => void): Promise<string | undefined> {
+  const sabotage: NodeStormOptions["sabotage"] = ({ headquarters }) =>
+    spoil(headquarters.nodes as NodeSide);
+  for (let seed = 1; seed <= 40; seed++) {
+    const { violation } = await storm(seed, { sabotage, faults: ["kills"] });
+    if (violation !== undefined) return violation.invariant;
+  }
+  return undefined;
+}
+
+test("heirs that finish nothing are found", async () => {
+  const idle = (side: NodeSide): void => {
+    side.inherit = async () => true;
+  };
+  expect(await foundOf(idle)).toBe("lost");
+}, 120_000);
+
+test("sectors that forget on their way what they have finished are found", async () => {
+  const forgetful = (side: NodeSide): void => {
+    const takeOver = side.takeOver.bind(side);
+    side.takeOver = (sector, epoch, states, tenure, past) =>
+      takeOver(sector, epoch, states, tenure, past && { ...past, finished: [] });
+  };
+  expect(await foundOf(forgetful)).toBe("once");
+}, 120_000);
