@@ -65,6 +65,8 @@ export class JournalCopy {
   #wasEntered: boolean;
   /** Up to where it is copied; undefined while that is not known. */
   #at: JournalPlace | undefined;
+  /** Where it went on last when the journal had let go of what was next. */
+  #beginning: JournalPlace | undefined;
   #last = 0;
   /** Up to where this log is known to have been copied; undefined when nothing of it is. */
   #reached: JournalPlace | undefined;
@@ -184,7 +186,7 @@ export class JournalCopy {
     if (part !== undefined) {
       // A journal that grows all the time would always be a batch ahead.
       if (!tail.isAwaited && part.segment === tail.end.segment) tail.holdBack();
-      return this.#append(part);
+      return this.#append(at === this.#beginning ? { ...part, isBeginning: true } : part);
     }
     if (this.#isAtEnd) {
       if (this.#isNew) {
@@ -203,7 +205,8 @@ export class JournalCopy {
       return false;
     }
     // What was to come next is not needed any more: the journal begins later by now.
-    this.#at = tail.begin;
+    this.#beginning = tail.begin;
+    this.#at = this.#beginning;
     // It may have been written, and cleaned, further than has been told here: that comes.
     return this.#at.segment <= tail.end.segment;
   }

@@ -172,7 +172,8 @@ function filesOf(parts: readonly JournalPart[]): JournalReader {
     const { segment, offset, bytes } = part;
     const isNext = segment === next.segment + 1 && offset === 0;
     // Otherwise the copy was begun anew, from what was the beginning by then.
-    if (!isNext && (segment !== next.segment || offset !== next.offset)) segments.clear();
+    const follows = isNext || (segment === next.segment && offset === next.offset);
+    if (!follows || part.isBeginning === true) segments.clear();
     const name = segmentName(segment);
     const before = segments.get(name);
     if (before === undefined) segments.set(name, [bytes]);

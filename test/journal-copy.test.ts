@@ -242,6 +242,30 @@ test("the log of who may be lost is read ahead: then only what has come since", 
   assert.deepEqual(asked, [3, 3]);
 });
 
+test("a segment that is cleaned away while it is half copied is not in what an heir reads", async () => {
+  const desk = new JournalDesk(undefined, 1);
+  for (const sequence of [1, 2]) {
+    desk.accept(0, sequence);
+    desk.publish(0);
+    desk.pump();
+  }
+  const [first, second] = [1, 2].map((segment) => desk.files.read(segmentName(segment)));
+  writeFileSync(join(folder, segmentName(1)), first.subarray(0, 100));
+  tail.written({ segment: 1, offset: 100, batches: 1 });
+  await pass(20);
+  line.cut();
+  copy.go();
+  await pass(20);
+  rmSync(join(folder, segmentName(1)));
+  writeFileSync(join(folder, segmentName(2)), second);
+  line.mend();
+  tail.written({ segment: 2, offset: second.length, batches: 2 });
+  await pass(20);
+  const opened = estatesOf().open("j");
+  await pass(20);
+  assert.isTrue((await opened).estate.isOpen(256, 2));
+});
+
 test("the log of who is dead is gone through before it is sealed, and not again", async () => {
   const desk = new JournalDesk(undefined, 1 << 20);
   desk.accept(0, 1);

@@ -7,6 +7,8 @@ import type { JournalPlace } from "./journal-writer.ts";
 /** Some bytes of a journal, of one segment. */
 export interface JournalPart extends JournalPlace {
   readonly bytes: Uint8Array;
+  /** The journal begins with it by now: what was copied before is void, and may end anywhere. */
+  readonly isBeginning?: boolean;
 }
 
 /** In the journal's folder while that has more than its copies. */
