@@ -5,7 +5,7 @@ import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, describe, test } from "vitest";
 import { openBrowser } from "../bench/browser.ts";
 import type { Mesh, MeshServer } from "../index.ts";
-import { createMesh, until } from "./mesh.ts";
+import { createMesh, readyValue, SMALL, until } from "./mesh.ts";
 
 const { serveMesh }: typeof import("../index.ts") = await import(
   new URL("../dist/index.js", import.meta.url).href
@@ -315,6 +315,19 @@ describe("a cascade", () => {
     await reads(page, "#operation", /broadcast/);
     assert.equal(await textOf(page, '#columns [aria-checked="true"]'), "Impedance");
   });
+});
+
+test("an agent that is a person is answered by what is decided in the inbox of the page", async () => {
+  await using people = await createMesh({ ...SMALL, agent: { human: {} } });
+  const served = await serveMesh(people);
+  closers.push(() => served.close());
+  const answer = people.ask("sector-1/cluster-1/agent-1", "Ship it?", { timeoutMs: 60_000 });
+  const page = await open(DESK, served.url);
+  await reads(page, "#inbox", /Ship it\?/);
+  await page.click('#inbox button[data-action="approve"]');
+  await page.fill('#dialog input[aria-label="comment"]', "seen on site");
+  await page.click("#dialog-confirm");
+  assert.deepInclude(readyValue(await answer), { approved: true, comment: "seen on site" });
 });
 
 test("a page that has lost the mesh says so, and finds it again", async () => {
