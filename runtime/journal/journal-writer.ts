@@ -21,7 +21,7 @@ import { segmentName } from "./journal-segments.ts";
 const LEAST_SEGMENTS = 4;
 
 /** Times that the rings are gone through for a batch; the last is main's alone. */
-const TURNS = 3;
+const PASSES = 3;
 
 /** Where a journal goes on. */
 export interface JournalStart {
@@ -208,11 +208,11 @@ export class JournalWriter {
       this.#shapes = shapes;
       this.#draft.addText(EntryKind.SHAPES, shapes);
     }
-    for (let turn = 0; turn < TURNS; turn++) {
-      for (let i = 0; i < (turn === TURNS - 1 ? 1 : rings.length); i++) {
+    for (let pass = 0; pass < PASSES; pass++) {
+      for (let i = 0; i < (pass === PASSES - 1 ? 1 : rings.length); i++) {
         const ring = rings[i];
         ring.visit(tails[i], (word) => {
-          if (turnOf(ring.words[word + FRAME_TYPE] & 0xff, i) === turn) this.#draft.add(ring, word);
+          if (passOf(ring.words[word + FRAME_TYPE] & 0xff, i) === pass) this.#draft.add(ring, word);
         });
       }
     }
@@ -378,7 +378,7 @@ export class JournalWriter {
  * have ended what another, whose ring comes later, had sent. But main's stay in their order, for it may have got back
  * what it had handed to another node. What a sector has brought voids all before it.
  */
-function turnOf(kind: number, thread: number): number {
+function passOf(kind: number, thread: number): number {
   if (kind === EntryKind.BROUGHT) return 2;
   const isOfMessage = kind === EntryKind.ACCEPT || kind === EntryKind.SENT;
   return kind === EntryKind.DONE || (thread === 0 && isOfMessage) ? 1 : 0;

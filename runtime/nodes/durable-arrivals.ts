@@ -41,7 +41,7 @@ export const NO_PAST: DurablePast = { finished: [], open: [], offsetMs: 0 };
  * Durable messages that come from other nodes, and those that a lost one has left: they keep the name that they have in
  * the journal of their sender, and become this node's to finish when its own journal has them.
  *
- * After a loss there may be several copies of one. None is given up because another is thought to exist: all go to the
+ * After a loss there may be several copies of one. But for those that an heir has taken over, all go to the
  * node that has the sector, which knows them by their names, and takes the first.
  */
 export class DurableArrivals {
