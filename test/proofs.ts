@@ -204,8 +204,9 @@ const nodeKills: Proof = {
       const counted = await killNodes({ ...options, isFullSize, frames, ending });
       const { disks, promised, lost, twice, awayMs, behindMs, faults } = counted;
       const mesh = `${nodes} nodes of ${isFullSize ? "30,000" : "40"} agents, frames by ${frames},`;
+      const who = ending === "young" ? "the one that has just come" : "one";
       rows.push({
-        fault: `kill -9 of ${ending === "young" ? "the one that has just come" : "one"} of ${mesh} under durable load, ${disks} times with its disk`,
+        fault: `kill -9 of ${who} of ${mesh} under durable load, ${disks} times with its disk`,
         count: `${count(kills, "kills")}, ${count(promised, "messages promised")}`,
         outcome: [
           `${lost} lost, ${twice} twice`,
