@@ -67,6 +67,11 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    * looks, and at nothing but the message: it is called on main as well.
    */
   weigh?(message: Message): number;
+  /**
+   * Whether twice the weight takes about twice as long. That is then believed from the first message on, and only what
+   * differs from it is learned; else it takes some hundred messages until weight tells. Default false.
+   */
+  readonly takesByWeight?: boolean;
   /** Ids of messages, or addresses, from which this agent has `value`, one for each source of its own. Only looks. */
   provenance?(state: State, value: unknown): readonly string[];
   /**
@@ -89,8 +94,11 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   probe?(state: State, ctx: ActorContext<Message>): Probe | undefined | Promise<Probe | undefined>;
 }
 
+/** What a behavior says of how heavy messages are. */
+export type Weighing = Pick<Behavior, "weigh" | "takesByWeight">;
+
 /** What `behavior` says of the weight of `message`; 1 where it says nothing, or nothing that can be. */
-export function weightOf(behavior: Pick<Behavior, "weigh"> | undefined, message: unknown): number {
+export function weightOf(behavior: Weighing | undefined, message: unknown): number {
   if (behavior?.weigh === undefined) return 1;
   try {
     const weight = behavior.weigh(message);
@@ -99,6 +107,14 @@ export function weightOf(behavior: Pick<Behavior, "weigh"> | undefined, message:
     // A message that it cannot make sense of; its turn will say so.
     return 1;
   }
+}
+
+/**
+ * How many times as long as one of weight 1 a message is known to take at an agent of `behavior`. A predictor is told
+ * delays divided by it, and what it says is multiplied with it.
+ */
+export function proportionOf(behavior: Weighing | undefined, weight: number): number {
+  return behavior?.takesByWeight === true ? weight : 1;
 }
 
 /** As of `payloadWeight`. */

@@ -14,11 +14,11 @@ const DEFAULTS: ChatDefaults = {
 
 test("a message weighs what its answer will be long, and a little for its prompt", () => {
   const weightOf = (message: unknown): number => chatRequest(message, DEFAULTS).weight;
-  assert.approximately(weightOf("four"), 2, 0.001);
-  assert.approximately(weightOf({ prompt: "four", expectedTokens: 50 }), 0.5, 0.001);
+  assert.approximately(weightOf("four"), 1.25, 0.001);
+  assert.approximately(weightOf({ prompt: "four", expectedTokens: 50 }), 0.75, 0.001);
   // 40,000 bytes are about 10,000 tokens, a twentieth each.
-  assert.approximately(weightOf({ prompt: "x".repeat(40_000), expectedTokens: 50 }), 5.5, 0.001);
-  assert.approximately(weightOf({ prompt: "four", expectedTokens: 900 }), 2, 0.001, "at most all");
+  assert.approximately(weightOf({ prompt: "x".repeat(40_000), expectedTokens: 50 }), 5.75, 0.001);
+  assert.approximately(weightOf({ prompt: "four", expectedTokens: 900 }), 2.25, 0.001, "at most");
 });
 
 test("the bound of a prompt counts its bytes, and that of an answer is asked for", () => {

@@ -23,7 +23,7 @@ export interface ChatRequest {
   /** More tokens the prompt cannot have: each stands for a byte or more, and messages bring a few of their own. */
   readonly mostPromptTokens: number;
   readonly maxTokens: number;
-  /** Its weight for the prediction of when the answer is there. */
+  /** How long it takes, in the time of a hundred tokens of an answer. */
   readonly weight: number;
 }
 
@@ -33,6 +33,10 @@ const TOKENS_A_MESSAGE = 16;
 const BYTES_A_TOKEN = 4;
 /** Tokens in one unit of weight, as in the traces of language models. */
 const TOKENS_A_WEIGHT = 100;
+/** Before its first token a model takes as long as for so many more (examples/traces/llm.csv.gz). */
+const TOKENS_TO_BEGIN = 25;
+/** Of an answer of which nothing is said: `maxTokens` is a bound, and mostly far above it. */
+const USUAL_TOKENS = 100;
 const MAX_TOKENS = 1_000_000;
 
 /** Reads a message: text, {@link LlmMessage}, or anything else as its JSON. TypeError names what is wrong in it. */
@@ -42,9 +46,13 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
   const messages = promptOf(message, said);
   const all = system === undefined ? messages : [{ role: "system", content: system }, ...messages];
   const maxTokens = tokens("maxTokens", said.maxTokens ?? defaults.maxTokens);
-  const expected = Math.min(maxTokens, tokens("expectedTokens", said.expectedTokens ?? maxTokens));
+  const expected = Math.min(
+    maxTokens,
+    tokens("expectedTokens", said.expectedTokens ?? USUAL_TOKENS),
+  );
   let bytes = 0;
   for (const { role, content } of all) bytes += Buffer.byteLength(content) + role.length;
+  const reading = (bytes / BYTES_A_TOKEN) * defaults.promptCost;
   return {
     body: (asksForUsage) =>
       JSON.stringify({
@@ -57,7 +65,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
       }),
     mostPromptTokens: bytes + TOKENS_A_MESSAGE * (all.length + 1),
     maxTokens,
-    weight: (expected + (bytes / BYTES_A_TOKEN) * defaults.promptCost) / TOKENS_A_WEIGHT,
+    weight: (TOKENS_TO_BEGIN + reading + expected) / TOKENS_A_WEIGHT,
   };
 }
 

@@ -319,6 +319,7 @@ export function createAgent(options: LlmAgentOptions, host: AgentHost): Behavior
     init: () => null,
     receive: (_state, message, ctx) => endpoint.complete(message, ctx),
     weigh: (message) => chatRequest(message, settings.chat).weight,
+    takesByWeight: true,
   }) as Behavior;
 }
 

@@ -16,6 +16,24 @@ function ask(mesh: Mesh, agent: string, message: unknown): Promise<Answer<LlmAns
   return mesh.ask<unknown, LlmAnswer>(agent as never, message, { timeoutMs: 20_000 });
 }
 
+test("how long a model will take is foretold by the prompt and by what it is expected to write", async () => {
+  await using chat = await startChatServer();
+  await using mesh = await start(chat.url);
+  const saying = (words: number) => ({ prompt: `say ${words} words`, expectedTokens: words });
+  const neededMs = async (payload: unknown): Promise<number> => {
+    const { skips } = await mesh.forecast({ payload, at: "in 20ms" }, { select: ONE });
+    return skips[0]?.reason === "insufficient_lead_time" ? skips[0].wouldNeedMs : 0;
+  };
+  await until("its times are known", async () => {
+    readyValue(await ask(mesh, ONE, saying(10)));
+    return (await neededMs(saying(1))) > 0;
+  });
+  // Of none of these lengths has it had one.
+  const shortMs = await neededMs(saying(1));
+  assert.isAbove(await neededMs(saying(250)), 5 * shortMs);
+  assert.isAbove(await neededMs({ ...saying(1), prompt: "say ".repeat(5_000) }), 5 * shortMs);
+});
+
 describe("a message to a language model", () => {
   let chat: ChatServer;
   let mesh: Mesh;

@@ -219,7 +219,7 @@ export interface LlmMessage {
   readonly system?: string;
   readonly temperature?: number;
   readonly maxTokens?: number;
-  /** How long the answer will probably be, tokens: the lead of an operation grows with it. Default `maxTokens`. */
+  /** How long the answer will probably be, tokens: the lead of an operation grows with it. Default 100. */
   readonly expectedTokens?: number;
 }
 

@@ -1,4 +1,4 @@
-import { weightOf } from "../../actors/behavior.ts";
+import { proportionOf, weightOf } from "../../actors/behavior.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import {
@@ -251,7 +251,7 @@ export class Arrivals {
     seen.tMs = this.#dispatcher.nowMs;
     seen.weight = weight;
     seen.queuedWork = queuedWork;
-    seen.delayMs = delayMs;
+    seen.delayMs = delayMs / this.#proportionAt(agent, weight);
     this.#predictor?.observe(agent - this.#firstAgent, seen);
   }
 
@@ -269,10 +269,16 @@ export class Arrivals {
   }
 
   #probabilityReady(agent: number, availableMs: number, load: Load): number {
-    return this.#predictor?.probabilityReady(agent - this.#firstAgent, availableMs, load) ?? 0;
+    const usualMs = availableMs / this.#proportionAt(agent, load.weight);
+    return this.#predictor?.probabilityReady(agent - this.#firstAgent, usualMs, load) ?? 0;
   }
 
   #predict(agent: number, q: number, load: Load): number {
-    return this.#predictor?.predict(agent - this.#firstAgent, q, load) ?? 0;
+    const usualMs = this.#predictor?.predict(agent - this.#firstAgent, q, load) ?? 0;
+    return usualMs * this.#proportionAt(agent, load.weight);
+  }
+
+  #proportionAt(agent: number, weight: number): number {
+    return weight === 1 ? 1 : proportionOf(this.#dispatcher.agents.cellOf(agent)?.behavior, weight);
   }
 }

@@ -1,4 +1,4 @@
-import { type Behavior, weightOf } from "../../actors/behavior.ts";
+import { proportionOf, type Weighing, weightOf } from "../../actors/behavior.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
@@ -53,10 +53,10 @@ export class Forecasts {
   #weighed = { payload: undefined as unknown, weights: new Map<object, number>() };
   readonly #load: Load = { tMs: 0, weight: 1, queuedWork: 0 };
 
-  readonly #behaviorOf: (agent: number) => Pick<Behavior, "weigh"> | undefined;
+  readonly #behaviorOf: (agent: number) => Weighing | undefined;
 
   /** `behaviors` are by module, for what they say of weights. */
-  constructor(plan: MeshPlan, view: ThreadView, behaviors: readonly Pick<Behavior, "weigh">[]) {
+  constructor(plan: MeshPlan, view: ThreadView, behaviors: readonly Weighing[]) {
     this.#view = view;
     this.#behaviorOf = (agent) => behaviors[plan.moduleOf?.[agent] ?? 0];
     const opened = Array.from({ length: plan.threads }, (_, thread) =>
@@ -150,7 +150,7 @@ export class Forecasts {
     const index = agent - this.#firstAgents[thread];
     const load = this.#loadOf(agent, predictor, index, weight, nowMs);
     load.queuedWork = Math.max(load.queuedWork, out);
-    return predictor.predict(index, q, load);
+    return predictor.predict(index, q, load) * proportionOf(this.#behaviorOf(agent), weight);
   }
 
   /** The same of another node's agent: of it there is nothing here but its row. */
@@ -209,7 +209,8 @@ export class Forecasts {
     const index = agent - this.#firstAgents[thread];
     const own = this.weightFor(agent, payload, weight);
     const load = this.#loadOf(agent, predictor, index, own, nowMs);
-    return predictor.probabilityReady(index, availableMs, load);
+    const usualMs = availableMs / proportionOf(this.#behaviorOf(agent), own);
+    return predictor.probabilityReady(index, usualMs, load);
   }
 
   #leads({ agents, readyBy, weight, payload, nowMs }: Question): Float64Array {
