@@ -24,7 +24,7 @@ const BY_WEIGHT = `data:text/javascript,${encodeURIComponent(`
   };
 `)}`;
 
-test("of an agent that takes by weight messages of one weight tell how long any other takes, to worker and main", async () => {
+test("of an agent that takes by weight one weight tells worker and main how long any other takes", async () => {
   await using mesh = await createMesh({ ...SMALL, agent: BY_WEIGHT });
   const select = "sector-1/cluster-1/agent-1";
   const heavy = { payload: { words: 10_000 }, at: "in 2s" };
