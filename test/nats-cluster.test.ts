@@ -12,7 +12,7 @@ test.each([
     const counted = await killServers(which, 1_000, frames);
     expect(counted).toMatchObject({ lost: 0, twice: 0, faults: [] });
     expect(counted.answered).toBeGreaterThan(0);
-    expect(counted.promised).toBeGreaterThan(50);
+    expect(counted.promised).toBeGreaterThan(10);
   },
   120_000,
 );

@@ -74,11 +74,12 @@ const deeds = {
   },
   scatter: async (operation, options) => figures(await mesh.scatterGather(operation, options)),
   totals: async () => {
-    const operation = { payload: { add: 0 }, at: "now", verb: "observe" };
-    const result = await mesh.scatterGather(operation, { answers: true });
-    return Object.fromEntries(
-      [...result.outcomes()].map(({ address, value }) => [address, value?.total]),
-    );
+    // One by one: an operation goes around whoever was slow just now.
+    const totalOf = async (ref) => [
+      mesh.address(ref),
+      (await mesh.ask(ref, { add: 0 })).value.total,
+    ];
+    return Object.fromEntries(await Promise.all(mesh.select("all").map(totalOf)));
   },
   forecast: (operation, options) => mesh.forecast(operation, options),
   history: () => mesh.traces.history(),

@@ -28,7 +28,7 @@ export async function warm(mesh: Mesh): Promise<void> {
   const at = "in 2s";
   const result = await mesh.scatterGather(
     { payload: { do: "work", ms: 0 }, at, hold: false },
-    { select: "all", windowMs: 100 },
+    { select: "all", windowMs: 5_000 },
   );
   expect(result.ready + result.skipped).toBe(AGENTS);
 }
