@@ -7,6 +7,8 @@ const WHOLE = ["test/**/*.test.ts", "bench/**/*.test.ts", "simulator/**/*.test.t
 const EACH: TestProjectInlineConfiguration["test"] = {
   // Processes, not threads: a test that starts worker threads then owns its process.
   pool: "forks",
+  // The built package is plain JavaScript: Node loads it as it does for users, and sooner than the runner would.
+  server: { deps: { external: [/\/dist\//] } },
   testTimeout: 60_000,
   // Servers and their thousands of files go there, on a disk that others use too.
   hookTimeout: 60_000,
@@ -18,7 +20,7 @@ const EACH: TestProjectInlineConfiguration["test"] = {
 const config: ViteUserConfig = {
   test: {
     // Once for all projects, which therefore extend nothing.
-    globalSetup: ["test/build.ts", "test/temporary-files.ts"],
+    globalSetup: ["test/own-certificates.ts", "test/build.ts", "test/temporary-files.ts"],
     // Much of a run is waiting: of three at once two cores are never without one that works.
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },

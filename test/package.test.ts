@@ -15,6 +15,7 @@ import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { machineCertificates } from "./own-certificates.ts";
 import { consoleOf } from "./snippets.ts";
 import { Terminal } from "./terminal.ts";
 
@@ -54,7 +55,10 @@ beforeAll(async () => {
     "npm install mesh-30k": `${traces} ${quick} ${join(folder, tarball)}`,
   };
   // npm finds its own settings and packages at home.
-  await using terminal = new Terminal(folder, places, { HOME: homedir() });
+  await using terminal = new Terminal(folder, places, {
+    HOME: homedir(),
+    ...machineCertificates(),
+  });
   await terminal.run(...typed);
 }, 240_000);
 

@@ -1,0 +1,15 @@
+// Keeps a machine's further authorities from the processes that tests start: they speak to loopback only, and each
+// would read them all first, which takes twice as long as the rest of Node's start.
+
+/** What a process needs in its environment to reach the machine's registry all the same. */
+export function machineCertificates(): Record<string, string> {
+  const kept = process.env.KEPT_EXTRA_CA_CERTS;
+  return kept === undefined ? {} : { NODE_EXTRA_CA_CERTS: kept };
+}
+
+export default function setup(): () => void {
+  const before = process.env.NODE_EXTRA_CA_CERTS;
+  if (before !== undefined) process.env.KEPT_EXTRA_CA_CERTS = before;
+  delete process.env.NODE_EXTRA_CA_CERTS;
+  return () => Object.assign(process.env, machineCertificates());
+}
