@@ -65,15 +65,21 @@ export class NatsServer implements AsyncDisposable {
 
   /** So many that are one cluster. */
   static async cluster(count: number): Promise<NatsServer[]> {
-    const ports = await Promise.all(Array.from({ length: count }, freePort));
-    const routes = ports.map((port) => `nats://127.0.0.1:${port}`);
-    const servers = await Promise.all(
-      routes.map(async (route, i) => {
-        const own = ["-cluster", route, "-cluster_name", "mesh", "-server_name", `server-${i}`];
-        return new NatsServer(await freePort(), [...own, "-routes", routes.join(",")]);
-      }),
-    );
-    await Promise.all(servers.map((server) => server.start()));
+    // A port that was found free is given back, and may be found again.
+    const free = new Set<number>();
+    while (free.size < 2 * count) free.add(await freePort());
+    const ports = [...free];
+    const routes = ports.slice(count).map((port) => `nats://127.0.0.1:${port}`);
+    const servers = routes.map((route, i) => {
+      const own = ["-cluster", route, "-cluster_name", "mesh", "-server_name", `server-${i}`];
+      return new NatsServer(ports[i], [...own, "-routes", routes.join(",")]);
+    });
+    try {
+      await Promise.all(servers.map((server) => server.start()));
+    } catch (error) {
+      await Promise.all(servers.map((server) => server.stop()));
+      throw error;
+    }
     return servers;
   }
 
