@@ -129,6 +129,20 @@ describe("slots of custody", () => {
     expect(again).toEqual([slots[0], slots[1], FULL]);
   });
 
+  test("that are asked for together lie one behind the other, however those before them have ended", () => {
+    const order = fc.shuffledSubarray([...Array(1_500).keys()], { minLength: 1 });
+    fc.assert(
+      fc.property(order, (ended) => {
+        const custody = new Custody(newMemory());
+        const slots = Array.from({ length: 1_500 }, () => custody.allocate(400, false));
+        for (const at of ended) custody.free(slots[at]);
+        const again = ended.map(() => custody.allocate(400, false));
+        expect(again).toEqual(ended.map((at) => slots[at]).sort((a, b) => a - b));
+      }),
+      { numRuns: 20 },
+    );
+  });
+
   test("are found in any size of memory, also when the table takes more than it should", () => {
     for (const chunks of [1, 4, 5, 64, 300]) {
       const custody = new Custody(newMemory(chunks));

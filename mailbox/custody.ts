@@ -1,25 +1,16 @@
 import {
   CUSTODY_CHUNK_BYTES,
-  CUSTODY_CHUNKS_AT,
-  CUSTODY_MIN_SLOT_BYTES,
   SLOT_AUX,
   SLOT_DEATHS,
   SLOT_HEADER_BYTES,
   SLOT_LANE,
-  SLOT_NEXT,
   SLOT_ORDER_F64,
   SLOT_OWNER,
   SLOT_POSITION,
   SLOT_STAMP_F64,
   SlotState,
 } from "./layout.ts";
-import { FULL } from "./ring.ts";
-
-const CHUNK_WORDS = CUSTODY_CHUNK_BYTES >>> 2;
-const CHUNK_SHIFT = 31 - Math.clz32(CHUNK_WORDS);
-const CLASSES = 1 + 31 - Math.clz32(CUSTODY_CHUNK_BYTES / CUSTODY_MIN_SLOT_BYTES);
-/** Each class twice: what only the urgent may have comes from chunks of its own, `CLASSES` further on. */
-const LISTS = 2 * CLASSES;
+import { CHUNK_WORDS, Slabs, tableBytes } from "./slabs.ts";
 
 /** Longest frame that a slot can hold, bytes. */
 export const MAX_CUSTODY_FRAME_BYTES: number = CUSTODY_CHUNK_BYTES - SLOT_HEADER_BYTES;
@@ -28,10 +19,6 @@ export const MAX_CUSTODY_FRAME_BYTES: number = CUSTODY_CHUNK_BYTES - SLOT_HEADER
 export function custodyBytes(capacityBytes: number): number {
   const chunks = Math.max(4, Math.ceil(capacityBytes / CUSTODY_CHUNK_BYTES));
   return tableBytes(chunks) + chunks * CUSTODY_CHUNK_BYTES;
-}
-
-function tableBytes(chunks: number): number {
-  return Math.ceil((CUSTODY_CHUNKS_AT + chunks) / CHUNK_WORDS) * CUSTODY_CHUNK_BYTES;
 }
 
 /**
@@ -48,33 +35,14 @@ export class Custody {
   readonly words: Int32Array;
   readonly doubles: Float64Array;
   readonly bytes: Uint8Array;
-  readonly #chunks: number;
-  readonly #firstChunkWord: number;
-  /** By list: first free slot, and the untouched rest of its newest chunk. */
-  readonly #free = new Int32Array(LISTS);
-  readonly #bump = new Int32Array(LISTS);
-  readonly #bumpEnd = new Int32Array(LISTS);
-  /** Slots in use, by chunk. */
-  readonly #used: Int32Array;
-  /** Chunks of some list in which nothing is used: what {@link #reclaim} can find. */
-  #idleChunks = 0;
-  #freshChunk = 0;
-  readonly #emptied: number[] = [];
-  readonly #reserveChunks: number;
-  #usedWords = 0;
+  readonly #slabs: Slabs;
   #rank = 1;
 
   constructor(memory: SharedArrayBuffer) {
     this.words = new Int32Array(memory);
     this.doubles = new Float64Array(memory);
     this.bytes = new Uint8Array(memory);
-    let chunks = Math.floor(memory.byteLength / CUSTODY_CHUNK_BYTES);
-    while (tableBytes(chunks) + chunks * CUSTODY_CHUNK_BYTES > memory.byteLength) chunks--;
-    this.#chunks = chunks;
-    this.#firstChunkWord = tableBytes(chunks) >>> 2;
-    this.#used = new Int32Array(chunks);
-    // What must not wait behind a flood (the urgent lane, checkpoints) has the last eighth for itself.
-    this.#reserveChunks = Math.max(1, chunks >>> 3);
+    this.#slabs = new Slabs(this);
   }
 
   /**
@@ -87,48 +55,24 @@ export class Custody {
         `no slot is as long as this frame: frameBytes=${frameBytes}, at most ${MAX_CUSTODY_FRAME_BYTES}`,
       );
     }
-    const bytes = frameBytes + SLOT_HEADER_BYTES;
-    const sizeClass = bytes <= CUSTODY_MIN_SLOT_BYTES ? 0 : 25 - Math.clz32(bytes - 1);
-    const slot = this.#take(sizeClass, this.#reserveChunks);
-    return slot === FULL && urgent ? this.#take(sizeClass + CLASSES, 0) : slot;
-  }
-
-  /** A slot of a list, for which a chunk may be opened as long as more than `spared` are left. */
-  #take(list: number, spared: number): number {
-    const free = this.#free[list];
-    if (free !== 0) {
-      this.#free[list] = this.words[free + SLOT_NEXT];
-      if (this.#used[this.#chunkOf(free)]++ === 0) this.#idleChunks--;
-      this.#usedWords += slotWords(list);
-      return free;
-    }
-    if (this.#bump[list] === this.#bumpEnd[list] && !this.#openChunk(list, spared)) return FULL;
-    const bump = this.#bump[list];
-    this.#bump[list] = bump + slotWords(list);
-    if (this.#used[this.#chunkOf(bump)]++ === 0) this.#idleChunks--;
-    this.#usedWords += slotWords(list);
-    return bump;
+    return this.#slabs.take(frameBytes + SLOT_HEADER_BYTES, urgent);
   }
 
   /** Gives a slot back. Only after the cycle that ended its use was committed. */
   free(slot: number): void {
-    const chunk = this.#chunkOf(slot);
-    const list = this.words[CUSTODY_CHUNKS_AT + chunk] - 1;
     this.doubles[(slot >>> 1) + SLOT_STAMP_F64] = SlotState.FREE;
-    this.words[slot + SLOT_NEXT] = this.#free[list];
-    this.#free[list] = slot;
-    if (--this.#used[chunk] === 0) this.#idleChunks++;
-    this.#usedWords -= slotWords(list);
+    this.#slabs.free(slot);
   }
 
   /** How much of the memory a slot takes. */
   wordsOf(slot: number): number {
-    return slotWords(this.words[CUSTODY_CHUNKS_AT + this.#chunkOf(slot)] - 1);
+    return this.#slabs.wordsOf(slot);
   }
 
   /** Whether messages, with `more` to come, take less than this share of what agents' `states` leave; in words. */
   hasShareLeft(share: number, states: number, more: number): boolean {
-    return this.#usedWords - states + more < share * (this.#chunks * CHUNK_WORDS - states);
+    const { usedWords, chunks } = this.#slabs;
+    return usedWords - states + more < share * (chunks * CHUNK_WORDS - states);
   }
 
   /** One store: the slot has `state` as soon as `cycle` is committed; at once when `cycle` is 0. */
@@ -175,35 +119,19 @@ export class Custody {
 
   /** Bytes of slots in use, rounded up to whole chunks. */
   get usedBytes(): number {
-    let chunks = 0;
-    for (let chunk = 0; chunk < this.#freshChunk; chunk++) if (this.#used[chunk] > 0) chunks++;
-    return chunks * CUSTODY_CHUNK_BYTES;
+    return this.#slabs.usedChunks * CUSTODY_CHUNK_BYTES;
   }
 
   /**
-   * Takes over from a dead thread whose last committed cycle is given: rebuilds the free lists and reports
+   * Takes over from a dead thread whose last committed cycle is given: frees what is not in use and reports
    * what survives, messages in their order of acceptance.
    */
   recover(committedCycle: number): RecoveredSlots {
     const found = nothingFound();
-    for (let chunk = 0; chunk < this.#chunks; chunk++) {
-      const list = this.words[CUSTODY_CHUNKS_AT + chunk] - 1;
-      if (list < 0) continue;
-      // Those that the dead thread had taken back.
-      while (this.#freshChunk < chunk) this.#emptied.push(this.#freshChunk++);
-      this.#freshChunk = chunk + 1;
-      const first = this.#firstChunkWord + chunk * CHUNK_WORDS;
-      for (let slot = first; slot < first + CHUNK_WORDS; slot += slotWords(list)) {
-        this.#used[chunk]++;
-        this.#usedWords += slotWords(list);
-        if (!this.#recoverSlot(slot, committedCycle, found)) this.free(slot);
-      }
-    }
-    this.#idleChunks = 0;
-    for (let chunk = 0; chunk < this.#chunks; chunk++) {
-      if (this.words[CUSTODY_CHUNKS_AT + chunk] !== 0 && this.#used[chunk] === 0)
-        this.#idleChunks++;
-    }
+    this.#slabs.inherit();
+    this.#slabs.forEach((slot) => {
+      if (!this.#recoverSlot(slot, committedCycle, found)) this.free(slot);
+    });
     this.#sort(found);
     const { messages } = found;
     if (messages.length > 0) this.nextRank = this.rankOf(messages[messages.length - 1]) + 1;
@@ -216,19 +144,14 @@ export class Custody {
    */
   survey(committedCycle: number): RecoveredSlots {
     const found = nothingFound();
-    for (let chunk = 0; chunk < this.#chunks; chunk++) {
-      const list = this.words[CUSTODY_CHUNKS_AT + chunk] - 1;
-      if (list < 0) continue;
-      const first = this.#firstChunkWord + chunk * CHUNK_WORDS;
-      for (let slot = first; slot < first + CHUNK_WORDS; slot += slotWords(list)) {
-        const state = this.#survivesAs(slot, committedCycle);
-        if (state === SlotState.QUEUED) found.messages.push(slot);
-        else if (state === SlotState.PAYLOAD) found.payloads.push(slot);
-        else if (state === SlotState.BELONGING) found.belongings.push(slot);
-        else if (state === SlotState.OUTGOING) found.outgoing.push(slot);
-        else if (state === SlotState.CHECKPOINT) this.#keepNewest(slot, found.checkpoints);
-      }
-    }
+    this.#slabs.forEach((slot) => {
+      const state = this.#survivesAs(slot, committedCycle);
+      if (state === SlotState.QUEUED) found.messages.push(slot);
+      else if (state === SlotState.PAYLOAD) found.payloads.push(slot);
+      else if (state === SlotState.BELONGING) found.belongings.push(slot);
+      else if (state === SlotState.OUTGOING) found.outgoing.push(slot);
+      else if (state === SlotState.CHECKPOINT) this.#keepNewest(slot, found.checkpoints);
+    });
     this.#sort(found);
     return found;
   }
@@ -300,75 +223,6 @@ export class Custody {
   rankOf(slot: number): number {
     return this.doubles[(slot >>> 1) + SLOT_ORDER_F64];
   }
-
-  #chunkOf(slot: number): number {
-    return (slot - this.#firstChunkWord) >>> CHUNK_SHIFT;
-  }
-
-  #openChunk(list: number, spared: number): boolean {
-    const left = this.#chunks - this.#freshChunk + this.#emptied.length;
-    let chunk = -1;
-    if (left > spared) {
-      chunk = this.#emptied.length > 0 ? (this.#emptied.pop() as number) : this.#freshChunk++;
-    } else {
-      chunk = this.#reclaim(list, spared);
-    }
-    if (chunk < 0) return false;
-    // A chunk of another class had its stamps elsewhere: what stands here may be old payload. A fresh one
-    // may be what a dead thread had taken back.
-    const first = this.#firstChunkWord + chunk * CHUNK_WORDS;
-    const end = first + CHUNK_WORDS;
-    for (let slot = first; slot < end; slot += slotWords(list)) this.stamp(slot, SlotState.FREE, 0);
-    this.words[CUSTODY_CHUNKS_AT + chunk] = list + 1;
-    this.#idleChunks++;
-    this.#bump[list] = first;
-    this.#bumpEnd[list] = end;
-    return true;
-  }
-
-  /**
-   * Sizes change with the load: before saying FULL, chunks of other classes in which nothing is used any
-   * more are taken back. Walks the free lists, so only when memory has run out and there is such a chunk.
-   */
-  #reclaim(list: number, spared: number): number {
-    if (this.#idleChunks === 0) return -1;
-    for (let other = 0; other < LISTS; other++) {
-      if (other === list || this.#free[other] === 0) continue;
-      let previous = 0;
-      for (let slot = this.#free[other]; slot !== 0; ) {
-        const next = this.words[slot + SLOT_NEXT];
-        const chunk = this.#chunkOf(slot);
-        if (this.#used[chunk] === 0) {
-          if (previous === 0) this.#free[other] = next;
-          else this.words[previous + SLOT_NEXT] = next;
-          this.#markEmptied(chunk);
-          if (this.#bumping(other, chunk)) this.#bump[other] = this.#bumpEnd[other];
-        } else {
-          previous = slot;
-        }
-        slot = next;
-      }
-    }
-    const left = this.#chunks - this.#freshChunk + this.#emptied.length;
-    return left > spared ? (this.#emptied.pop() ?? -1) : -1;
-  }
-
-  /** True when the untouched rest of the list is in `chunk`. */
-  #bumping(list: number, chunk: number): boolean {
-    const bump = this.#bump[list];
-    return bump !== this.#bumpEnd[list] && this.#chunkOf(bump) === chunk;
-  }
-
-  #markEmptied(chunk: number): void {
-    if (this.words[CUSTODY_CHUNKS_AT + chunk] === 0) return;
-    this.words[CUSTODY_CHUNKS_AT + chunk] = 0;
-    this.#idleChunks--;
-    this.#emptied.push(chunk);
-  }
-}
-
-function slotWords(list: number): number {
-  return (CUSTODY_MIN_SLOT_BYTES << (list % CLASSES)) >>> 2;
 }
 
 /** What a successor finds. */

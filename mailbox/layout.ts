@@ -149,7 +149,7 @@ export const COUNT_COUNT = 15;
  * more when it belongs to the reserve of what is urgent, and 0 when it is nobody's. A slot:
  *
  *   word 0      2      3        4      5          6       7     8       10          16
- *        ├ STAMP┼ NEXT ┼ DEATHS ┼ LANE ┼ POSITION ┼ OWNER ┼ AUX ┼ ORDER ┼ spare ────┼ frame: header, payload
+ *        ├ STAMP┼ spare┼ DEATHS ┼ LANE ┼ POSITION ┼ OWNER ┼ AUX ┼ ORDER ┼ spare ────┼ frame: header, payload
  *          f64                                                    f64
  */
 export const CUSTODY_CHUNK_BYTES: number = 256 * 1024;
@@ -162,8 +162,6 @@ export const CUSTODY_MIN_SLOT_BYTES = 128;
  * cycle that was never committed did not happen (see `custody.ts`); cycle 0 always counts as committed.
  */
 export const SLOT_STAMP_F64 = 0;
-/** Next free slot of the class; meaningless while the slot is in use. */
-export const SLOT_NEXT = 2;
 /** How many threads died while this message ran. */
 export const SLOT_DEATHS = 3;
 /** The incoming lane that brought the frame, −1 when it was sent on this thread. */
