@@ -14,10 +14,33 @@ export function copyBytes(
   toWord: number,
   length: number,
 ): void {
-  if (length <= BY_WORDS) {
-    const count = (length + 3) >>> 2;
-    const source = from.words;
-    const target = to.words;
-    for (let i = 0; i < count; i++) target[toWord + i] = source[word + i];
-  } else to.bytes.set(from.bytes.subarray(word * 4, word * 4 + length), toWord * 4);
+  if (length <= BY_WORDS) copyWords(from.words, word, to.words, toWord, (length + 3) >>> 2);
+  else to.bytes.set(from.bytes.subarray(word * 4, word * 4 + length), toWord * 4);
+}
+
+/**
+ * Copies `count` words between places that do not overlap. Eight in a turn of the loop: in each turn V8 looks at both
+ * arrays anew and at its interrupts, which costs more than a word does.
+ */
+export function copyWords(
+  source: Int32Array,
+  word: number,
+  target: Int32Array,
+  toWord: number,
+  count: number,
+): void {
+  const end = (word + count) | 0;
+  let from = word | 0;
+  let to = toWord | 0;
+  for (; ((from + 8) | 0) <= end; from = (from + 8) | 0, to = (to + 8) | 0) {
+    target[to] = source[from];
+    target[(to + 1) | 0] = source[(from + 1) | 0];
+    target[(to + 2) | 0] = source[(from + 2) | 0];
+    target[(to + 3) | 0] = source[(from + 3) | 0];
+    target[(to + 4) | 0] = source[(from + 4) | 0];
+    target[(to + 5) | 0] = source[(from + 5) | 0];
+    target[(to + 6) | 0] = source[(from + 6) | 0];
+    target[(to + 7) | 0] = source[(from + 7) | 0];
+  }
+  while (from < end) target[to++] = source[from++];
 }

@@ -1,4 +1,4 @@
-import { copyBytes, type WordMemory } from "./copy.ts";
+import { copyBytes, copyWords, type WordMemory } from "./copy.ts";
 import { DescribedReader, WrittenKinds } from "./described.ts";
 import {
   forgetKeys,
@@ -82,8 +82,7 @@ export class PayloadCodec {
       const length = this.#encode(kind.packr, value, MODE | kind.mode);
       // Unless a shape has come up that it does not name yet.
       if (head !== kind.head) continue;
-      const { words } = this;
-      for (let i = 0; i < head.length; i++) words[i] = head[i];
+      copyWords(head, 0, this.words, 0, head.length);
       return length;
     }
   }
@@ -122,13 +121,8 @@ export class PayloadCodec {
   /** Decodes `length` bytes that begin at `word` of `words`; `bytes` is a view of the same memory. */
   decode(words: Int32Array, bytes: Uint8Array, word: number, length: number): unknown {
     if (length > this.#incoming.length) this.#growIncoming(length);
-    if (length <= 1024) {
-      const target = this.#incomingWords;
-      const count = (length + 3) >>> 2;
-      for (let i = 0; i < count; i++) target[i] = words[word + i];
-    } else {
-      this.#incoming.set(bytes.subarray(word * 4, word * 4 + length));
-    }
+    if (length <= 1024) copyWords(words, word, this.#incomingWords, 0, (length + 3) >>> 2);
+    else this.#incoming.set(bytes.subarray(word * 4, word * 4 + length));
     return this.#read(length);
   }
 

@@ -1,4 +1,5 @@
 import type { Clock, Log, Random } from "../../actors/ports.ts";
+import { copyWords } from "../../mailbox/copy.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind, frameFault, frameKind } from "../../mailbox/frame.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
@@ -290,6 +291,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     view.lanes.publish();
     ports.failpoint?.("commit-published");
     this.outbox.dirty = false;
+    this.outbox.unseen = 0;
     this.#touched = false;
     for (let i = 0; i < this.#doneCount; i++) view.custody.free(this.#done[i]);
     this.#doneCount = 0;
@@ -432,9 +434,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     const { custody } = this.view;
     const slot = custody.allocate(length, urgent);
     if (slot === FULL) return FULL;
-    const { words } = custody;
-    const to = slot + SLOT_FRAME;
-    for (let i = 0; i << 2 < length; i++) words[to + i] = source[word + i];
+    copyWords(source, word, custody.words, slot + SLOT_FRAME, (length + 3) >>> 2);
     custody.describe(slot, target, lane, end);
     return slot;
   }

@@ -72,20 +72,25 @@ export function doubleAt(words: Int32Array, word: number, field: number): number
   return scratch[0];
 }
 
-/** A header to be filled in again and again. */
+/**
+ * A header to be filled in again and again, all zeros. Its doubles begin as such: at the first deadline in a field that
+ * had only whole numbers, V8 would throw away all the code that sends, and compile it again.
+ */
 export function emptyHeader(): Header {
-  return {
+  const header = {
     kind: 0,
     priority: 0,
     flags: 0,
     target: 0,
     source: 0,
-    operation: 0,
-    sequence: 0,
-    createdMs: 0,
-    deadlineMs: 0,
-    release: 0,
+    operation: Number.NaN,
+    sequence: Number.NaN,
+    createdMs: Number.NaN,
+    deadlineMs: Number.NaN,
+    release: Number.NaN,
     payload: 0,
     hash: 0,
   };
+  const zeros = { operation: 0, sequence: 0, createdMs: 0, deadlineMs: 0, release: 0 };
+  return Object.assign(header, zeros);
 }

@@ -6,6 +6,7 @@ import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { planThreads } from "../../test/two-threads.ts";
 import { seededRandom } from "../machine/clock.ts";
 import { viewMemory } from "../plan/memory.ts";
+import { framesACommit } from "./commit-size.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { MainSink } from "./main-sink.ts";
 
@@ -129,4 +130,19 @@ test("a backlog that takes long to go through leaves half of the time to turns",
   for (let i = 0; i < 10_000; i++) main.cycle();
   expect(triedMs).toBeGreaterThan(1000);
   expect(triedMs / (clock.nowMs - beganMs)).toBeLessThan(0.55);
+});
+
+test("what is sent between cycles is committed in whole batches, counted from the last commit of any kind", () => {
+  const { main } = twoThreads();
+  const batch = framesACommit(main.trust);
+  const tell = (count: number): void => {
+    for (let i = 0; i < count; i++) main.outbox.tell(0, 1, i, undefined, undefined);
+  };
+  tell(batch / 2);
+  main.commit();
+  const { cycle } = main.ledger;
+  tell(batch - 1);
+  expect(main.ledger.cycle).toBe(cycle);
+  tell(1);
+  expect(main.ledger.cycle).toBe(cycle + 1);
 });

@@ -41,6 +41,8 @@ const RETRY_EACH_CYCLE = 64;
 export class Outbox implements TimerTarget {
   /** Something was claimed on a lane that the cycle must publish. */
   dirty = false;
+  /** Sends since the last commit. */
+  unseen = 0;
   readonly #dispatcher: Dispatcher;
   readonly #backlog: SendBacklog;
   /**
@@ -60,8 +62,6 @@ export class Outbox implements TimerTarget {
   #sequence: number;
   #retryTimer: TimerId = 0;
   #held = false;
-  /** Sends since the last commit between cycles. */
-  #unseen = 0;
   /** Edge in the wait graph of the ask being sent. */
   #askEdge = -1;
   /** Flags of the message being sent, besides those of its payload. */
@@ -188,7 +188,7 @@ export class Outbox implements TimerTarget {
       case "sent": {
         // Before a commit: the note of what was sent must be true with it.
         const sentReceipt = this.#marks.receipt(this.#header);
-        if (++this.#unseen % framesACommit(this.#dispatcher.trust) === 0)
+        if (++this.unseen >= framesACommit(this.#dispatcher.trust))
           this.#dispatcher.commitBetweenCycles();
         return sentReceipt;
       }
