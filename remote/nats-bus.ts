@@ -1,8 +1,10 @@
 /** Words between nodes over a NATS server: core NATS for what they say, a JetStream bucket for their records. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { MeshError } from "../actors/errors.ts";
 import type { Log } from "../actors/ports.ts";
 import type { NodeOptions } from "../runtime/api/node-api.ts";
+import { Litter } from "../runtime/machine/nursery.ts";
 import { FrameStream } from "./frame-stream.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "./lease-records.ts";
 import { withoutLogin } from "./nats-login.ts";
@@ -43,6 +45,9 @@ const REFUSALS: ReadonlySet<string> = new Set([
 
 /** Of a log, on their way to whoever reads it. */
 const ENTRIES_AT_ONCE = 1_000;
+
+/** The client reads a word in pieces, and joins them in memory that it doubles as needed: about so often its length. */
+const READ_COPIES = 3;
 
 const PACKAGES = "@nats-io/transport-node @nats-io/kv";
 
@@ -105,6 +110,7 @@ class NatsBus implements NodeBus {
   readonly #replicas: number;
   /** Undefined where frames go by core NATS. */
   readonly #frames: FrameStream | undefined;
+  readonly #litter = new Litter();
   #bucket: Bucket | undefined;
   /** Those that have the logs. */
   #streams: Streams | undefined;
@@ -258,8 +264,10 @@ class NatsBus implements NodeBus {
   publish(subject: string, bytes: Uint8Array, join?: Join): void {
     // While nothing is connected the client would keep it, without a bound, and send it too late.
     if (!this.#connected || this.#closed) return;
+    const whole = join?.([bytes]) ?? bytes;
     // The client copies it when this turn is over.
-    this.#connection.publish(`mesh30k.${this.#name}.${subject}`, join?.([bytes]) ?? bytes);
+    this.#litter.add(whole.length);
+    this.#connection.publish(`mesh30k.${this.#name}.${subject}`, whole);
   }
 
   subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void {
@@ -280,6 +288,7 @@ class NatsBus implements NodeBus {
             "what was said there makes no sense",
           );
         }
+        this.#litter.add(READ_COPIES * message.data.length);
       },
     });
   }
