@@ -22,6 +22,11 @@ const MOST_READ = 1_024;
 
 const plain = new Packr({ ...OPTIONS, useRecords: false });
 
+/** Words that the shapes take of a payload that begins with this word; 0 of one that brings none. */
+export function wordsOfShapes(first: number): number {
+  return (first & 0xff) === DESCRIBED ? (first >>> 8) & 0xff : 0;
+}
+
 /** Messages whose own keys are the same; the objects in them may differ. */
 export class WrittenKind {
   readonly packr: Packr;

@@ -32,6 +32,16 @@ interface ArrivalPorts {
   readonly back: (node: string, id: number) => void;
 }
 
+/** Blocks that are kept for the next time that messages wait for room. */
+const SPARE_BLOCKS = 8;
+
+/** Messages that follow each other in a block and wait for room: from `word` on, up to `behind` or the block's end. */
+interface WaitingRun {
+  readonly block: MessageBlock;
+  word: number | undefined;
+  behind: number | undefined;
+}
+
 /** Messages of other nodes on their way to the threads of their agents. */
 export class MessageArrivals {
   readonly #ports: ArrivalPorts;
@@ -40,6 +50,10 @@ export class MessageArrivals {
   /** By node that messages have come from: its place, by which traces know it. */
   readonly #places = new Map<string, number>();
   #block = new MessageBlock();
+  /** A block that has waited is old: to be rid of it, V8 would look through the whole heap. */
+  readonly #spare: MessageBlock[] = [];
+  /** The last of those that wait. */
+  #run: WaitingRun | undefined;
 
   constructor(ports: ArrivalPorts) {
     this.#ports = ports;
@@ -71,8 +85,16 @@ export class MessageArrivals {
       }
       this.#take(node, block, word, offsetMs);
     }
-    // Whoever waits for room reads on in this one.
-    if (!lanes.isEmpty) this.#block = new MessageBlock();
+    if (!lanes.isEmpty) this.#leaveToWaiting(block);
+  }
+
+  /** Whoever waits for room reads on in this block: it is used again behind the last of them. */
+  #leaveToWaiting(block: MessageBlock): void {
+    this.#block = this.#spare.pop() ?? new MessageBlock();
+    this.#ports.lanes.place(() => {
+      if (this.#spare.length < SPARE_BLOCKS) this.#spare.push(block);
+      return true;
+    });
   }
 
   #take(node: string, block: MessageBlock, word: number, offsetMs: number): void {
@@ -106,7 +128,25 @@ export class MessageArrivals {
 
   /** No more wait than other nodes hold until they hear of its end. */
   #placeLater(node: string, block: MessageBlock, word: number, offsetMs: number): void {
-    this.#ports.lanes.place(() => this.#place(node, block, word, offsetMs));
+    const last = this.#run;
+    if (last?.block === block && last.behind === word) {
+      last.behind = block.next(word);
+      return;
+    }
+    const run: WaitingRun = { block, word, behind: block.next(word) };
+    this.#run = run;
+    this.#ports.lanes.place(() => {
+      if (!this.#placeRun(node, run, offsetMs)) return false;
+      if (this.#run === run) this.#run = undefined;
+      return true;
+    });
+  }
+
+  /** False while some of it are left. */
+  #placeRun(node: string, run: WaitingRun, offsetMs: number): boolean {
+    for (; run.word !== undefined && run.word !== run.behind; run.word = run.block.next(run.word))
+      if (!this.#place(node, run.block, run.word, offsetMs)) return false;
+    return true;
   }
 
   /**
@@ -127,20 +167,16 @@ export class MessageArrivals {
       return;
     }
     const short = new MessageBlock();
-    const trail = body.subarray(keyed);
-    const bytes = FRAME_BYTES + length + trail.length;
-    const to = short.add(block.idAt(word), block.epochAt(word), bytes);
-    short.words.set(block.words.subarray(word + FRAME_TYPE, word + FRAME_DATA), to + FRAME_TYPE);
-    short.words[to + FRAME_PAYLOAD] = length;
-    short.bytes.set(codec.bytes.subarray(0, length), (to + FRAME_DATA) * 4);
-    short.bytes.set(trail, (to + FRAME_DATA) * 4 + length);
+    const to = short.add(block.idAt(word), block.epochAt(word), block.words[word + FRAME_TYPE]);
+    short.words.set(block.words.subarray(word, word + FRAME_DATA), to);
+    short.addBody(codec, 0, length, body.subarray(keyed));
     this.#take(node, short, to, offsetMs);
   }
 
   #place(node: string, block: MessageBlock, word: number, offsetMs: number): boolean {
     const { owed } = this.#ports;
     const isTell = this.#read(block, word, offsetMs);
-    block.body = word + FRAME_DATA;
+    block.frame = word;
     const length = block.words[word + FRAME_LENGTH] - FRAME_BYTES;
     if (!this.#frames.place(this.#header, length, block)) return false;
     owed.add(node, block.idAt(word), !isTell);

@@ -1,10 +1,12 @@
-import { copyBytes, type WordMemory } from "../../mailbox/copy.ts";
+import { copyBytes, copyWords, type WordMemory } from "../../mailbox/copy.ts";
+import { wordsOfShapes } from "../../mailbox/described.ts";
 import { FIRST_NAME_BYTES } from "../../mailbox/first-name.ts";
 import {
   FRAME_BYTES,
   FRAME_CREATED_F64,
   FRAME_DATA,
   FRAME_DEADLINE_F64,
+  FRAME_HASH,
   FRAME_LENGTH,
   FRAME_PAYLOAD,
   FRAME_RELEASE_F64,
@@ -32,7 +34,14 @@ import { CARRIED } from "./node-message.ts";
  *
  * `id` is that under which the sender holds it, `epoch` that of the lease of the target's sector. What stands behind
  * the payload is in `mailbox/brought-sends.ts` and `mailbox/first-name.ts`.
+ *
+ * Shapes (`mailbox/described.ts`) may be a third of a payload, and stand in a block once. A payload that begins with
+ * the same as one before it goes without them, and its header has the word of that one in place of a hash. Its lengths
+ * are those of the whole.
  */
+const SHAPES_AT = FRAME_HASH;
+/** Payloads of a block whose shapes others may refer to. */
+const MOST_SHAPES = 16;
 const BEFORE_WORDS = 4;
 const BEFORE_BYTES = BEFORE_WORDS * 4;
 const FIRST_BYTES = 64 * 1024;
@@ -44,8 +53,11 @@ export class MessageBlock implements FrameMemory, FrameBody {
   bytes: Uint8Array = new Uint8Array(0);
   /** Of all that stands in it, bytes. */
   length = 0;
-  /** Word of the body that {@link copyTo} copies. */
-  body = 0;
+  /** Word of the frame whose body {@link copyTo} copies. */
+  frame = 0;
+  /** Words of the payloads that were written with their shapes. */
+  readonly #shapes = new Int32Array(MOST_SHAPES);
+  #shapesCount = 0;
 
   /** All that stands in it; good until it is used again. */
   get content(): Uint8Array {
@@ -54,21 +66,53 @@ export class MessageBlock implements FrameMemory, FrameBody {
 
   clear(): void {
     this.length = 0;
+    this.#shapesCount = 0;
   }
 
-  /** Makes room for the frame of one more message; returns its first word. */
-  add(id: number, epoch: number, frameBytes: number): number {
+  /** Begins one more message, of this type; returns the word of its frame, whose body is to follow. */
+  add(id: number, epoch: number, type: number): number {
     const from = this.length;
-    const end = from + BEFORE_BYTES + inDoubles(frameBytes);
+    this.#grow(from + BEFORE_BYTES + FRAME_BYTES);
+    this.length = from + BEFORE_BYTES + FRAME_BYTES;
+    const word = (from >>> 2) + BEFORE_WORDS;
+    this.doubles[from >>> 3] = id;
+    this.doubles[(from >>> 3) + 1] = epoch;
+    this.words[word + FRAME_TYPE] = type;
+    return word;
+  }
+
+  /** Ends the message that was begun last: with the `payload` bytes at word `from` of `source`, and `trail`. */
+  addBody(source: WordMemory, from: number, payload: number, trail: Uint8Array): void {
+    const body = this.length >>> 2;
+    const word = body - FRAME_DATA;
+    const count = payload === 0 ? 0 : wordsOfShapes(source.words[from]);
+    const mayShare = count > 0 && count * 4 <= payload && !isDurableAt(this.words, word);
+    const shapes = mayShare ? this.#share(source.words, from, count, body) : 0;
+    const leftOut = shapes === 0 ? 0 : count;
+    const rest = payload - leftOut * 4;
+    const end = this.length + inDoubles(rest + trail.length);
     this.#grow(end);
     this.length = end;
-    const { words, doubles } = this;
-    doubles[end / 8 - 1] = 0;
-    doubles[from / 8] = id;
-    doubles[from / 8 + 1] = epoch;
-    const word = from / 4 + BEFORE_WORDS;
-    words[word + FRAME_LENGTH] = frameBytes;
-    return word;
+    const { words } = this;
+    words[word + FRAME_LENGTH] = FRAME_BYTES + payload + trail.length;
+    words[word + FRAME_PAYLOAD] = payload;
+    words[word + SHAPES_AT] = shapes;
+    this.doubles[(end >>> 3) - 1] = 0;
+    copyBytes(source, from + leftOut, this, body, rest);
+    this.bytes.set(trail, body * 4 + rest);
+  }
+
+  /** Where these shapes stand already; 0 when they are new, and about to stand at `body`. */
+  #share(source: Int32Array, from: number, count: number, body: number): number {
+    const { words } = this;
+    for (let known = 0; known < this.#shapesCount; known++) {
+      const at = this.#shapes[known];
+      let same = 0;
+      while (same < count && words[at + same] === source[from + same]) same++;
+      if (same === count) return at;
+    }
+    if (this.#shapesCount < MOST_SHAPES) this.#shapes[this.#shapesCount++] = body;
+    return 0;
   }
 
   /** Takes up what another node has written. */
@@ -85,7 +129,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
 
   /** The same of the frame behind that one; undefined behind the last. */
   next(word: number): number | undefined {
-    const behind = word * 4 + inDoubles(this.words[word + FRAME_LENGTH]);
+    const behind = word * 4 + inDoubles(this.#lengthAt(word));
     return behind >= this.length ? undefined : behind / 4 + BEFORE_WORDS;
   }
 
@@ -104,9 +148,31 @@ export class MessageBlock implements FrameMemory, FrameBody {
     if (left < FRAME_BYTES) return `${left} bytes in place of a frame`;
     const length = words[word + FRAME_LENGTH];
     const behind = length - FRAME_BYTES - words[word + FRAME_PAYLOAD] - FIRST_NAME_BYTES;
-    if (length > left || behind < 0 || behind % 8 !== 0)
+    if (!this.#findsShapes(word)) return `shapes at word ${words[word + SHAPES_AT]}`;
+    if (this.#lengthAt(word) > left || behind < 0 || behind % 8 !== 0)
       return `a frame of ${length} bytes, where ${left} are left`;
     return frameFault(words, word, rows);
+  }
+
+  /** Whether the shapes that a frame goes without stand before it, and may be a part of its payload. */
+  #findsShapes(word: number): boolean {
+    const { words } = this;
+    const at = words[word + SHAPES_AT];
+    if (at === 0) return true;
+    const count = this.#leftOutAt(word);
+    const isBefore = at > 0 && count > 0 && at + count <= word;
+    return isBefore && count * 4 <= words[word + FRAME_PAYLOAD] && !isDurableAt(words, word);
+  }
+
+  /** Words that the payload of a frame goes without. */
+  #leftOutAt(word: number): number {
+    const at = this.words[word + SHAPES_AT];
+    return at === 0 ? 0 : wordsOfShapes(this.words[at]);
+  }
+
+  /** Bytes of a frame as it stands here. */
+  #lengthAt(word: number): number {
+    return this.words[word + FRAME_LENGTH] - this.#leftOutAt(word) * 4;
   }
 
   /** Fills the header of a message with what the frame at `word` says, of a node whose clock is `offsetMs` ahead. */
@@ -127,13 +193,19 @@ export class MessageBlock implements FrameMemory, FrameBody {
   }
 
   copyTo(to: WordMemory, word: number, length: number): void {
-    copyBytes(this, this.body, to, word, length);
+    const { frame, words } = this;
+    const leftOut = this.#leftOutAt(frame);
+    copyWords(words, words[frame + SHAPES_AT], to.words, word, leftOut);
+    copyBytes(this, frame + FRAME_DATA, to, word + leftOut, length - leftOut * 4);
   }
 
   /** What stands behind the header of the frame at `word`. */
   bodyAt(word: number): Uint8Array {
-    const from = word * 4;
-    return this.bytes.subarray(from + FRAME_DATA * 4, from + this.words[word + FRAME_LENGTH]);
+    const { bytes, words } = this;
+    const rest = bytes.subarray((word + FRAME_DATA) * 4, word * 4 + this.#lengthAt(word));
+    const at = words[word + SHAPES_AT] * 4;
+    if (at === 0) return rest;
+    return Buffer.concat([bytes.subarray(at, at + this.#leftOutAt(word) * 4), rest]);
   }
 
   #grow(length: number): void {
@@ -145,6 +217,11 @@ export class MessageBlock implements FrameMemory, FrameBody {
     this.words = new Int32Array(buffer);
     this.doubles = new Float64Array(buffer);
   }
+}
+
+/** Such a one is read where it stands, by whoever reads frames. */
+function isDurableAt(words: Int32Array, word: number): boolean {
+  return (frameFlags(words[word + FRAME_TYPE]) & FrameFlag.DURABLE) !== 0;
 }
 
 function inDoubles(bytes: number): number {

@@ -1,11 +1,8 @@
-import { copyBytes } from "../../mailbox/copy.ts";
 import { bytesOfOwnName } from "../../mailbox/first-name.ts";
 import {
-  FRAME_BYTES,
   FRAME_CREATED_F64,
   FRAME_DATA,
   FRAME_DEADLINE_F64,
-  FRAME_HASH,
   FRAME_LENGTH,
   FRAME_OPERATION_F64,
   FRAME_PAYLOAD,
@@ -64,11 +61,10 @@ export class MessageWriter {
     }
     if (payload > MOST_BYTES) return DeadLetterCode.UNDECODABLE;
     const trail = this.#trailAt(custody, at, flags);
-    const word = block.add(id, epoch, FRAME_BYTES + payload + trail.length);
     const carried = (flags & (CARRIED | FrameFlag.DURABLE)) | FrameFlag.NAMED;
+    const word = block.add(id, epoch, frameType(frameKind(type), framePriority(type), carried));
     const to = word >>> 1;
     const from = at >>> 1;
-    block.words[word + FRAME_TYPE] = frameType(frameKind(type), framePriority(type), carried);
     block.words[word + FRAME_TARGET] = words[at + FRAME_TARGET];
     // Children are known on their own node only: another one hears the agent that they belong to. As nobody's, what
     // they say would be taken for the word of whoever holds the mesh, and their asks for such as want no answer.
@@ -78,12 +74,8 @@ export class MessageWriter {
     block.doubles[to + FRAME_CREATED_F64] = doubles[from + FRAME_CREATED_F64];
     block.doubles[to + FRAME_DEADLINE_F64] = deadlineMs;
     block.doubles[to + FRAME_RELEASE_F64] = doubles[from + FRAME_RELEASE_F64];
-    block.words[word + FRAME_PAYLOAD] = payload;
-    block.words[word + FRAME_HASH] = 0;
-    const body = word + FRAME_DATA;
-    if (isKeyed) copyBytes(custody, at + FRAME_DATA, block, body, payload);
-    else copyBytes(this.#wire, 0, block, body, payload);
-    block.bytes.set(trail, body * 4 + payload);
+    if (isKeyed) block.addBody(custody, at + FRAME_DATA, payload, trail);
+    else block.addBody(this.#wire, 0, payload, trail);
     return undefined;
   }
 

@@ -114,3 +114,43 @@ test("what waits to be sent goes once, though its sector was nobody's for a mome
   two.receive("node.one 1", one.next("node.two 1"));
   expect(handled).toEqual(["once"]);
 });
+
+test("messages that wait for room on their lane come once and in order, without those that go back", async () => {
+  const handled: number[] = [];
+  const one = await node({}, "node.two 1");
+  const two = await node({
+    receive: (_state, message) => void handled.push((message as { number: number }).number),
+  });
+  // Of a sector that the first one takes for the other's, and that the other has not.
+  const stray = 0;
+  one.map.place(0, false);
+  one.map.setHost(0, { node: "node.two 1", epoch: 1 });
+  two.map.place(0, false);
+  const text = "x".repeat(8_000);
+  const meant: number[] = [];
+  const strayIds: number[] = [];
+  // The second time in blocks that have waited before.
+  for (let round = 0, number = 0; round < 2; round++) {
+    for (let block = 0; block < 12; block++) {
+      for (let i = 0; i < 40; i++, number++) {
+        const target = number % 7 === 3 ? stray : AGENT;
+        if (target === AGENT) meant.push(number);
+        else strayIds.push(number + 1);
+        one.main.outbox.tell(0, target, { number, text }, undefined, undefined);
+      }
+      one.settle();
+      for (const [, messages] of one.next("node.two 1"))
+        two.gateway.arrivals.take("node.one 1", messages as Uint8Array, 0);
+      // Its custody is no larger than the lane that is to be filled.
+      one.receive("node.two 1", [[NodeKind.DONE, [1, number]]]);
+    }
+    expect(two.gateway.isSettled).toBe(false);
+    for (let ms = 0; ms < 1_000; ms++) {
+      two.clock.nowMs++;
+      two.settle();
+    }
+    expect(handled).toEqual(meant);
+    const back = two.next("node.one 1").filter(([kind]) => kind === NodeKind.BACK);
+    expect(back.map(([, ids]) => ids)).toEqual(strayIds.splice(0).map((id) => [id]));
+  }
+});

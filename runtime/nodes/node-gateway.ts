@@ -58,6 +58,20 @@ interface Held {
   isUnwritten: boolean;
 }
 
+function nothingHeld(): Held {
+  return {
+    id: 0,
+    slot: 0,
+    sector: 0,
+    node: undefined,
+    unsentTo: undefined,
+    counted: false,
+    name: null,
+    isTaken: false,
+    isUnwritten: false,
+  };
+}
+
 /** What the gateway needs besides the dispatcher. */
 export interface GatewayPorts {
   /** There is something to say to a node. */
@@ -82,13 +96,11 @@ export class NodeGateway implements Gateway {
   readonly #answers: NodeAnswers;
   readonly #unwritten: UnwrittenSends | undefined;
   /** By id, in the order in which they came. */
-  readonly #held = new NumberedEntries<Held>();
+  readonly #held = new NumberedEntries(nothingHeld);
   /** The durable ones of them: never two of one name, or the end of one would close the other in the journal. */
   readonly #named = new NameMap<Held>();
   /** By node, what it has not been sent. */
   readonly #unsent = new Map<string, IdQueue>();
-  /** Used again, for each would outlive the garbage collector's first look. */
-  readonly #spare: Held[] = [];
   /** By node, what else there is to say, in order. */
   readonly #said = new Map<string, NodeMessage[]>();
   readonly #owed: OwedEnds;
@@ -190,23 +202,12 @@ export class NodeGateway implements Gateway {
 
   #hold(slot: number, sector: number): Held {
     const id = this.#held.next;
-    const held: Held = this.#spare.pop() ?? {
-      id,
-      slot,
-      sector,
-      node: undefined,
-      unsentTo: undefined,
-      counted: false,
-      name: null,
-      isTaken: false,
-      isUnwritten: false,
-    };
+    const held = this.#held.add();
     held.id = id;
     held.slot = slot;
     held.sector = sector;
     held.node = undefined;
     held.unsentTo = undefined;
-    this.#held.add(held);
     return held;
   }
 
@@ -480,7 +481,6 @@ export class NodeGateway implements Gateway {
     const held = this.#held.take(id);
     if (held === undefined) return;
     if (held.name !== null) this.#named.take(...held.name);
-    this.#spare.push(held);
     if (held.counted) this.#uncount(slot);
     this.departures.ended(this.#held.size);
   }

@@ -14,31 +14,33 @@ describe("numbered entries", () => {
   test("are what a map has, in its order", () => {
     fc.assert(
       fc.property(fc.array(step), (steps) => {
-        const entries = new NumberedEntries<string>();
-        const map = new Map<number, string>();
+        const entries = new NumberedEntries(() => ({ of: 0 }));
+        const map = new Map<number, { of: number }>();
         for (const one of steps) {
           if ("add" in one) {
-            const number = entries.next;
-            assert.equal(entries.add("stays"), number);
-            map.set(number, "stays");
-            for (let i = 1; i < one.add; i++) entries.take(entries.add("goes"));
+            for (let i = 0; i < one.add; i++) {
+              const number = entries.next;
+              entries.add().of = number;
+              if (i === 0) map.set(number, { of: number });
+              else entries.take(number);
+            }
           } else {
             const number = entries.next - one.take;
-            assert.equal(entries.take(number), map.get(number));
+            assert.deepEqual(entries.take(number), map.get(number));
             map.delete(number);
             assert.isUndefined(entries.get(number));
           }
           assert.equal(entries.size, map.size);
         }
         assert.deepEqual([...entries], [...map]);
-        for (const [number, entry] of map) assert.equal(entries.get(number), entry);
+        for (const [number, entry] of map) assert.deepEqual(entries.get(number), entry);
       }),
     );
   });
 
   test("may go while they are looked through", () => {
-    const entries = new NumberedEntries<number>();
-    for (let i = 0; i < MANY; i++) entries.add(i);
+    const entries = new NumberedEntries(() => ({}));
+    for (let i = 0; i < MANY; i++) entries.add();
     const seen: number[] = [];
     for (const [number] of entries) {
       seen.push(number);

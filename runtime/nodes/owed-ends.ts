@@ -8,7 +8,6 @@ export interface Owed {
   readonly isAsk: boolean;
 }
 
-/** Used again when it has ended: each would outlive the garbage collector's first look. */
 interface Entry extends Owed {
   node: string;
   id: number;
@@ -19,8 +18,7 @@ interface Entry extends Owed {
 export class OwedEnds {
   readonly #wanted: (node: string) => void;
   /** By number, less {@link GATEWAY_IDS}. */
-  readonly #owed = new NumberedEntries<Entry>();
-  readonly #spare: Entry[] = [];
+  readonly #owed = new NumberedEntries<Entry>(() => ({ node: "", id: 0, isAsk: false }));
   /** By node: the first and the last id of each run. */
   readonly #finished = new Map<string, number[]>();
 
@@ -40,11 +38,12 @@ export class OwedEnds {
 
   /** Returns its number. */
   add(node: string, id: number, isAsk: boolean): number {
-    const entry = this.#spare.pop() ?? { node, id, isAsk };
+    const number = this.next;
+    const entry = this.#owed.add();
     entry.node = node;
     entry.id = id;
     entry.isAsk = isAsk;
-    return GATEWAY_IDS + this.#owed.add(entry);
+    return number;
   }
 
   /** Numbers here of what a node knows by these ids. */
@@ -63,9 +62,7 @@ export class OwedEnds {
 
   /** Nobody here will end it; undefined when nobody waits for it either. Good until the next one is added. */
   giveUp(number: number): Owed | undefined {
-    const owed = this.#owed.take(number - GATEWAY_IDS);
-    if (owed !== undefined) this.#spare.push(owed);
-    return owed;
+    return this.#owed.take(number - GATEWAY_IDS);
   }
 
   /** It has ended, and there is no more to say than that. */
