@@ -26,7 +26,7 @@ export function hasRoom(
 }
 
 /** So many times as much may be open to an agent of another node: most of it is on its way there, or its end back. */
-const ON_THE_WAY = 4;
+const ON_THE_WAY = 8;
 
 /** Bounds of what is open to an agent of another node. */
 export function boundsAcrossNodes(bounds: MailboxBounds): MailboxBounds {

@@ -16,7 +16,7 @@ const FRAME_MESSAGES: Readonly<Record<FrameWay, number>> = { core: 1_024, jetstr
  * What nobody waits for, that frames have come and how their messages have ended, is said after this time, ms, unless
  * it can ride along before: each word costs its signature.
  */
-const OWED_MS = 5;
+const OWED_MS = 10;
 /** But no later than so many frames have come: a quarter of what a node sends before it hears of any. */
 const MOST_UNTOLD = 16;
 
