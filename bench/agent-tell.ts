@@ -60,7 +60,11 @@ export default agent;
 
 async function follow(order: TellOrder, ctx: ActorContext<TellMessage>): Promise<TellFigures> {
   const { target, warm, measured } = order;
-  await tellRange(0, warm, target, ctx);
+  // A question is new to the code that has only told, which V8 throws away: that is not to happen as the clock starts.
+  const early = Math.floor(warm / 4);
+  await tellRange(0, early, target, ctx);
+  await report(target, ctx);
+  await tellRange(early, warm, target, ctx);
   const before = await report(target, ctx);
   const heapBefore = heapBytes() + before.heapBytes;
   const startMs = nowMs();

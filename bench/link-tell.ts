@@ -82,7 +82,9 @@ async function bareClient(): Promise<number> {
       const { data } = await connection.request("handled", "", { timeout: LIMIT_MS });
       assert.equal(Number(new TextDecoder().decode(data)), to);
     };
-    await publish(0, WARM);
+    // As ours warms up.
+    await publish(0, WARM / 4);
+    await publish(WARM / 4, WARM);
     const startMs = nowMs();
     await publish(WARM, WARM + MESSAGES);
     return perSecond(MESSAGES, nowMs() - startMs);
