@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { setTimeout as pause } from "node:timers/promises";
+import { setTimeout as pause, setImmediate as yieldToNode } from "node:timers/promises";
 import type { Mesh } from "../index.ts";
 import type { CountMessage } from "./agent-count.ts";
 import { type Bench, type Measured, type Metric, parameter, percentile } from "./harness.ts";
@@ -13,6 +13,8 @@ const CLUSTERS = parameter("link.registry clusters a sector", { smoke: 2, full: 
 const AGENTS = parameter("link.registry agents a cluster", { smoke: 3, full: 30 });
 const CHANGES = parameter("link.registry changes", { smoke: 2, full: 400 });
 const READS = parameter("link.registry reads", { smoke: 100, full: 20_000 });
+/** A node that only reads for seconds loses its lease, and may come back with the sectors that it was to look at. */
+const READS_A_YIELD = 100;
 /** Changes come at any moment between two times at which rows are told. */
 const BETWEEN_MS = 37;
 const LOOK_MS = 2;
@@ -37,6 +39,7 @@ async function measure(mesh: Mesh, measured: Measured): Promise<void> {
     const { length } = mesh.agents({ within: clusters[read % clusters.length] });
     reads[read] = performance.now() - startMs;
     assert.equal(length, AGENTS);
+    if (read % READS_A_YIELD === 0) await yieldToNode();
   }
   const lags: Promise<number>[] = [];
   for (const cluster of clusters.slice(0, CHANGES)) {
@@ -67,7 +70,9 @@ async function lagOf(mesh: Mesh, cluster: string): Promise<number> {
     assert.ok(performance.now() - endedMs < LIMIT_MS, `${address} is still active`);
     await pause(LOOK_MS);
   }
-  return performance.now() - endedMs;
+  const lagMs = performance.now() - endedMs;
+  assert.equal(mesh.nodes?.hostOf(address), "two");
+  return lagMs;
 }
 
 const MS: Metric = { unit: "ms", better: "less" };

@@ -150,6 +150,7 @@ test("messages that wait for room on their lane come once and in order, without 
       two.settle();
     }
     expect(handled).toEqual(meant);
+    expect(two.gateway.held).toBe(0);
     const back = two.next("node.one 1").filter(([kind]) => kind === NodeKind.BACK);
     expect(back.map(([, ids]) => ids)).toEqual(strayIds.splice(0).map((id) => [id]));
   }
