@@ -43,7 +43,8 @@ function twoThreads(
 function runOut(main: Dispatcher, shard: Dispatcher): void {
   for (let i = 0; i < 100_000 && (shard.outbox.waiting > 0 || main.busy); i++) {
     shard.cycle();
-    main.cycle();
+    // All of the lane: each look of the shard goes through all that waits.
+    while (main.cycle());
   }
   expect(shard.outbox.waiting).toBe(0);
 }
