@@ -19,13 +19,13 @@ export function copyBytes(
 }
 
 /**
- * Copies `count` words between places that do not overlap. Eight in a turn of the loop: in each turn V8 looks at both
+ * Copies `count` of `source` into `words`, without overlap. Eight in a turn of the loop: in each turn V8 looks at both
  * arrays anew and at its interrupts, which costs more than a word does.
  */
 export function copyWords(
   source: Int32Array,
   word: number,
-  target: Int32Array,
+  words: Int32Array,
   toWord: number,
   count: number,
 ): void {
@@ -33,14 +33,14 @@ export function copyWords(
   let from = word | 0;
   let to = toWord | 0;
   for (; ((from + 8) | 0) <= end; from = (from + 8) | 0, to = (to + 8) | 0) {
-    target[to] = source[from];
-    target[(to + 1) | 0] = source[(from + 1) | 0];
-    target[(to + 2) | 0] = source[(from + 2) | 0];
-    target[(to + 3) | 0] = source[(from + 3) | 0];
-    target[(to + 4) | 0] = source[(from + 4) | 0];
-    target[(to + 5) | 0] = source[(from + 5) | 0];
-    target[(to + 6) | 0] = source[(from + 6) | 0];
-    target[(to + 7) | 0] = source[(from + 7) | 0];
+    words[to] = source[from];
+    words[(to + 1) | 0] = source[(from + 1) | 0];
+    words[(to + 2) | 0] = source[(from + 2) | 0];
+    words[(to + 3) | 0] = source[(from + 3) | 0];
+    words[(to + 4) | 0] = source[(from + 4) | 0];
+    words[(to + 5) | 0] = source[(from + 5) | 0];
+    words[(to + 6) | 0] = source[(from + 6) | 0];
+    words[(to + 7) | 0] = source[(from + 7) | 0];
   }
-  while (from < end) target[to++] = source[from++];
+  while (from < end) words[to++] = source[from++];
 }

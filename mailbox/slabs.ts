@@ -15,7 +15,7 @@ const CLASSES = 1 + CHUNK_SHIFT - MIN_SLOT_SHIFT;
 /** Each class twice: what only the urgent may have comes from chunks of its own, `CLASSES` further on. */
 const LISTS = 2 * CLASSES;
 /** A chunk has so many groups of 32 slots at most, as a power of two. */
-const GROUPS_SHIFT = CHUNK_SHIFT - MIN_SLOT_SHIFT - 5;
+const GROUPS_SHIFT = Math.max(0, CHUNK_SHIFT - MIN_SLOT_SHIFT - 5);
 
 /** Bytes of the table that stands before so many chunks and says of each which list has it. */
 export function tableBytes(chunks: number): number {

@@ -101,8 +101,8 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "runtime/dispatch/dispatcher.js",
-        from: "const { words } = custody;",
-        to: "const { words } = custody; custody.stamp(slot, SlotState.QUEUED, 0);",
+        from: "copyWords(source,",
+        to: "custody.stamp(slot, SlotState.QUEUED, 0); copyWords(source,",
       },
     ],
   },

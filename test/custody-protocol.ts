@@ -46,6 +46,8 @@ const LOADED = [
   "mailbox/doorbell.js",
   "mailbox/lanes.js",
   "mailbox/ledger.js",
+  "mailbox/copy.js",
+  "mailbox/slabs.js",
   "mailbox/custody.js",
   "coordination/agent-state.js",
   "runtime/dispatch/commit-size.js",
