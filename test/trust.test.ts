@@ -95,7 +95,9 @@ describe("trust", () => {
     expect(messages.corrupt).toBe(0);
     expect(lost).toBe(0);
     expect(trust?.verified).toBeGreaterThan(60);
-    expect(trust?.signed).toBeGreaterThanOrEqual(trust?.verified ?? 0);
+    // A successor verifies again what the dead one was in the middle of: a batch on each of two lanes from each thread.
+    const again = 2 * mesh.status().workers.length;
+    expect(trust?.signed).toBeGreaterThanOrEqual((trust?.verified ?? 0) - again);
     expect(trust?.kept).toBe(false);
   });
 
