@@ -118,9 +118,9 @@ export class LoadedFleet {
     });
   }
 
-  /** Names of the nodes that have these agents. */
-  hosts(agents: readonly string[]): Promise<string[]> {
-    return Promise.all(agents.map((address) => this.any.do<string>("hostOf", address)));
+  /** Names of the nodes that have these agents; null while a sector is on its way from one to another. */
+  hosts(agents: readonly string[]): Promise<(string | null)[]> {
+    return Promise.all(agents.map((address) => this.any.do<string | null>("hostOf", address)));
   }
 
   /** What an agent has in its books, as a node sees it; undefined when it does not answer. */

@@ -61,8 +61,10 @@ export async function killNodes(options: Options): Promise<NodeKills> {
       await fleet.whole();
       await pause(isYoung ? random() * 900 : 500 + random() * 500);
       const hosts = await fleet.hosts(fleet.witnesses);
-      const name = isYoung ? names[0] : hosts[Math.floor(random() * hosts.length)];
-      const away = fleet.witnesses.filter((_, i) => hosts[i] === name);
+      // Sectors may still be on their way to the node that came last: these have to answer in time, too.
+      const known = hosts.filter((host) => host !== null);
+      const name = isYoung ? names[0] : (known[Math.floor(random() * known.length)] ?? names[0]);
+      const away = fleet.witnesses.filter((_, i) => hosts[i] === name || hosts[i] === null);
       const withDisk = isYoung ? kill % 2 === 1 : isLost && random() < 0.5;
       if (withDisk) disks++;
       const killedMs = performance.now();
