@@ -46,7 +46,8 @@ async function askAtHome(
   let answered = 0;
   const endMs = performance.now() + forMs;
   for (let i = 0; performance.now() < endMs; i = (i + 1) % fleet.targets.length) {
-    const node = fleet.nodes.get(hosts[i]);
+    const host = hosts[i];
+    const node = host === null ? undefined : fleet.nodes.get(host);
     if ((await fleet.answers(fleet.targets[i], node)) === undefined) silent.push(fleet.targets[i]);
     else answered++;
     await pause(ASK_MS);
