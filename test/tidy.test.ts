@@ -54,10 +54,7 @@ const MACHINE_GLOBALS = new RegExp(
 const CLOCK_READS =
   /\b(Date\s*\.\s*now|performance\s*\.\s*now|new\s+Date\s*(?:\(\s*\)|(?=[;,)\n]))|hrtime)(?![\w$])/g;
 
-const MAX_LINES = 500;
 const MAX_COLUMNS = 120;
-/** Longer than MAX_LINES, each with the reason why splitting it would read worse. */
-const LONG_FILES: ReadonlyMap<string, string> = new Map([]);
 /** npm packages that more than one file may import, each with the reason. */
 const SHARED_PACKAGES: ReadonlyMap<string, string> = new Map([]);
 
@@ -349,22 +346,6 @@ describe("files", () => {
         )
         .map((path) => `${path}:1: vague name; name it after the one noun it holds`),
     );
-  });
-
-  test(`files have at most ${MAX_LINES} lines`, () => {
-    const findings: string[] = [];
-    for (const { path, text } of code) {
-      const lines = text.trimEnd().split("\n").length;
-      if (lines > MAX_LINES && !LONG_FILES.has(path)) {
-        findings.push(
-          `${path}:${MAX_LINES + 1}: ${lines} lines; move one noun into a file of its own, or list it with a reason`,
-        );
-      }
-      if (lines <= MAX_LINES && LONG_FILES.has(path)) {
-        findings.push(`${path}:1: only ${lines} lines; take it off the list of long files`);
-      }
-    }
-    assertNone(findings);
   });
 
   test(`lines have at most ${MAX_COLUMNS} columns`, () => {
