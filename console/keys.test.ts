@@ -1,4 +1,4 @@
-// `keys` as people use it where no mesh runs; with one it is in test/trust.test.ts.
+// `keys` as people use it where no mesh runs; with one it is in test/integration/trust.test.ts.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

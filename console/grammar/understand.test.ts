@@ -1,4 +1,4 @@
-// What has to be understood whatever else is learned. Sentences that nothing was learned from: test/phrasings.test.ts.
+// What has to be understood whatever else is learned. Sentences that nothing was learned from: test/quick/phrasings.test.ts.
 import { assert, describe, test } from "vitest";
 import { COMMANDS } from "../commands.ts";
 import { understand } from "./understand.ts";

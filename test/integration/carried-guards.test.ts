@@ -1,0 +1,69 @@
+// What was done about failures and threats when a mesh was frozen is in force where it goes on.
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Cut, Mesh, Threat } from "../../index.ts";
+import { Guarded } from "../guarded.ts";
+import { startMesh, until } from "../mesh.ts";
+
+const ADA = { name: "ada", origin: "http 10.0.0.7", local: false };
+const STOLEN = { ...ADA, origin: "http 203.0.113.9" };
+const LIARS: Threat = {
+  id: "threat-7",
+  kind: "cluster_compromise",
+  subject: "sector-2/cluster-1",
+  detectedMs: 1000,
+  evidence: ["BYZANTINE_BEHAVIOR: three of its agents"],
+  responses: [],
+  state: "open",
+};
+
+describe("a mesh that goes on from a cut", () => {
+  let mesh: Mesh;
+
+  beforeAll(async () => {
+    const first = await startMesh("puppet");
+    first.circuits.trip("sector-1/cluster-2", "drill");
+    first.mode.set("DEGRADED_LIGHT");
+    first.threats.enrol("ada", { origins: [ADA.origin] });
+    first.threats.sign({ who: STOLEN, sign: "login" });
+    await until("the mesh is frozen", () => first.threats.list()[0]?.answeredMs !== undefined);
+    const cut = first.cut();
+    await first.stop({ deadlineMs: 0 });
+    const guards = cut.guards as NonNullable<Cut["guards"]>;
+    const from = { ...cut, guards: { ...guards, threats: [...guards.threats, LIARS] } };
+    mesh = await startMesh("puppet", { workers: 1, from });
+  });
+
+  afterAll(() => mesh.stop({ deadlineMs: 0 }));
+
+  test("keeps what was isolated so, for the time that was left", () => {
+    const { state, reason, dueMs = 0 } = mesh.circuits.state("sector-1/cluster-2");
+    expect({ state, reason }).toEqual({ state: "OPEN", reason: "drill" });
+    expect(dueMs - Date.now()).toBeLessThan(30_000);
+    expect(mesh.tell("sector-1/cluster-2/agent-1", { do: "nothing" }).status).toBe("dropped");
+  });
+
+  test("keeps the mode that a person has chosen", () => {
+    expect(mesh.mode.status()).toMatchObject({ mode: "DEGRADED_LIGHT", forced: true });
+  });
+
+  test("keeps a compromised cluster's circuit open until a person lifts it", async () => {
+    await expect(mesh.circuits.reset(LIARS.subject)).rejects.toThrow(/held open/);
+    await mesh.threats.lift(LIARS.id, { by: "grace" });
+    expect(mesh.circuits.state(LIARS.subject).state).toBe("CLOSED");
+  });
+
+  test("lets a suspended operator do nothing but look until a person lifts it, and runs", () => {
+    const act = { kind: "kill", command: "kill worker-1", target: "worker-1", share: 1 } as const;
+    expect(mesh.status().state).toBe("running");
+    expect(() => mesh.threats.act({ who: ADA, ...act })).toThrow(/suspended/);
+    const [threat] = mesh.threats.list().filter(({ kind }) => kind === "orchestrator_compromise");
+    mesh.threats.lift(threat.id, { by: "grace" });
+    mesh.threats.act({ who: ADA, ...act });
+  });
+});
+
+test("a mode that there is not, in a cut, is refused at once", async () => {
+  const { guards } = await Guarded.of({});
+  const cut = { circuits: [], mode: "SPLENDID" as never, threats: [], suspended: [] };
+  expect(() => guards.adopt(cut)).toThrow(/^mode: expected one of FULL, .* got "SPLENDID"/);
+});

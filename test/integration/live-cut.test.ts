@@ -1,0 +1,65 @@
+// A cut is taken of a mesh that runs, while people freeze it, thaw it, or take another.
+import { pbkdf2 } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { startMesh, until } from "../mesh.ts";
+
+test("whoever freezes the mesh meanwhile finds it frozen and preserved, and it stays so", async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), "mesh-live-cut-"));
+  try {
+    await using mesh = await startMesh("puppet", { dataDir });
+    mesh.tell(3, { do: "block", ms: 500 });
+    await until("the turn that blocks", () => mesh.status().workers[0].current !== undefined);
+    const taken = mesh.liveCut();
+    await until("the order to stand still", () => mesh.status().frozen !== undefined);
+    const { late, file = "" } = await mesh.freeze();
+    expect([late, existsSync(file)]).toEqual([[], true]);
+    const { cut, stoodMs } = await taken;
+    expect([stoodMs, cut.takenMs]).toEqual([0, mesh.cut().takenMs]);
+    expect(mesh.status().state).toBe("frozen");
+    await expect(mesh.freeze()).rejects.toMatchObject({ code: "MESH_FROZEN" });
+    await mesh.thaw();
+  } finally {
+    await rm(dataDir, { recursive: true });
+  }
+});
+
+test("a thaw and another cut wait for it, and the mesh goes on", async () => {
+  await using mesh = await startMesh("puppet");
+  mesh.tell(3, { do: "block", ms: 200 });
+  const cuts = [mesh.liveCut(), mesh.liveCut()];
+  await until("the order to stand still", () => mesh.status().frozen !== undefined);
+  await expect(mesh.thaw()).rejects.toThrow("thaw: nothing is frozen");
+  for (const { stoodMs } of await Promise.all(cuts)) expect(stoodMs).toBeGreaterThan(0);
+  expect(mesh.status().state).toBe("running");
+});
+
+test("there is none of a mesh that is being thawed", async () => {
+  await using mesh = await startMesh("puppet");
+  await mesh.freeze();
+  const thawed = mesh.thaw();
+  // Its workers have been told to go, and what they hold moves.
+  expect(() => mesh.cut()).toThrow("cut: the mesh is being thawed");
+  const { stoodMs } = await mesh.liveCut();
+  expect(stoodMs).toBeGreaterThan(0);
+  await thawed;
+});
+
+test("a freeze that looks at the place of its file first does not freeze a frozen mesh", async () => {
+  await using mesh = await startMesh("puppet");
+  // All threads that look at files are busy.
+  const busy = Array.from(
+    { length: Number(process.env.UV_THREADPOOL_SIZE ?? 4) },
+    () => new Promise((resolve) => pbkdf2("a", "b", 500_000, 64, "sha512", resolve)),
+  );
+  const file = join(tmpdir(), `mesh-never-${process.pid}.mesh`);
+  const second = mesh.freeze("all", { file }).catch((error) => error);
+  const { sinceMs } = await mesh.freeze("all", { file: false });
+  expect(await second).toMatchObject({ code: "MESH_FROZEN" });
+  expect(mesh.status().frozen).toMatchObject([{ sinceMs }]);
+  await Promise.all(busy);
+  await mesh.thaw();
+});

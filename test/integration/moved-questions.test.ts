@@ -1,0 +1,121 @@
+// Questions to people while the agents that ask them move from node to node, and nodes come and go.
+import { assert, beforeEach, describe, test } from "vitest";
+import { MeshError } from "../../actors/errors.ts";
+import { attend } from "../../remote/human-agent.ts";
+import type { AgentDesk } from "../../runtime/api/agent-api.ts";
+import type { InboxItem } from "../../runtime/api/conflict-api.ts";
+import { promised } from "../../runtime/api/conflict-log.ts";
+import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import { ConflictRecorder } from "../../runtime/conflicts/conflict-recorder.ts";
+import { QuestionInbox } from "../../runtime/conflicts/human-inbox.ts";
+import { MemoryLog } from "../../runtime/conflicts/memory-log.ts";
+import { systemClock } from "../../runtime/machine/clock.ts";
+import { systemLater } from "../../runtime/machine/later.ts";
+import { createLog } from "../../runtime/machine/log.ts";
+import type { OtherNodes } from "../../runtime/nodes/node-questions.ts";
+import { WholeInbox } from "../../runtime/nodes/whole-inbox.ts";
+import { until } from "../mesh.ts";
+
+interface Node {
+  readonly inbox: WholeInbox;
+  readonly desk: AgentDesk;
+}
+
+/** Nodes that live, by name. */
+let alive: Map<string, Node>;
+
+function start(name: string): Node {
+  const log = promised(new MemoryLog());
+  const nowMs = (): number => Date.now();
+  const ports = { onTrouble() {}, onRecovery() {}, onRefusal() {} };
+  const recorder = new ConflictRecorder(log, nowMs, systemLater, ports);
+  recorder.begin(0);
+  const own = new QuestionInbox({ log, recorder, nowMs, newId: () => `of-${name}` });
+  const nodes = {
+    name,
+    get others() {
+      return [...alive.keys()].filter((other) => other !== name);
+    },
+    async ask(node: string, question: string, words: readonly unknown[]) {
+      const answers = alive.get(node)?.inbox.answers;
+      if (answers === undefined) throw new MeshError("MESH_NODE_SILENT", `${node} is gone`);
+      return answers[question](...(words as never[]));
+    },
+  };
+  const soon = (ms: number, act: () => void): (() => void) => systemLater(ms / 100, act);
+  const inbox = new WholeInbox(own, nodes as unknown as OtherNodes, soon);
+  const host = {
+    module: 0,
+    shared: new SharedArrayBuffer(0),
+    log: createLog({ level: "silent" } as never),
+    clock: systemClock,
+  };
+  const node = { inbox, desk: attend({ inbox } as unknown as Mesh, {}, host) };
+  alive.set(name, node);
+  return node;
+}
+
+const PAY = { itemId: "pay", kind: "ask", text: "Pay?", withinMs: 60_000 };
+
+describe("a question to a person", () => {
+  let a: Node;
+  let b: Node;
+  beforeEach(() => {
+    alive = new Map();
+    [a, b] = [start("a"), start("b")];
+  });
+
+  const ask = (node: Node): Promise<InboxItem> => node.desk.call?.(PAY) as Promise<InboxItem>;
+  const listed = async (node: Node, options = {}): Promise<string[]> =>
+    (await node.inbox.list(options)).map(({ itemId }) => itemId);
+
+  test("is asked once, and answered where the agent is that has moved", async () => {
+    void ask(a);
+    await until("it is open", async () => (await listed(a)).length === 1);
+    const moved = ask(b);
+    assert.deepEqual(await listed(b), ["pay"]);
+    assert.deepEqual(
+      [await listed(a, { here: true }), await listed(b, { here: true })],
+      [["pay"], []],
+    );
+    await a.inbox.approve("pay", { by: "anna" });
+    assert.deepInclude(await moved, { state: "approved", decidedBy: "anna" });
+    assert.isEmpty([...(await listed(a)), ...(await listed(b))]);
+  });
+
+  test("is asked anew when the node is gone where it waited; when that comes back both are one", async () => {
+    void ask(a);
+    await until("it is open", async () => (await listed(a)).length === 1);
+    const [{ deadlineMs }] = await a.inbox.list();
+    const moved = ask(b);
+    await b.inbox.show("pay");
+    alive.delete("a");
+    await until("it is open at b", async () => (await listed(b, { here: true })).length === 1);
+    assert.approximately((await b.inbox.list())[0].deadlineMs ?? 0, deadlineMs ?? 0, 5);
+    alive.set("a", a);
+    assert.deepEqual(await listed(b), ["pay"]);
+    assert.deepEqual(
+      [await listed(a, { here: true }), await listed(b, { here: true })],
+      [["pay"], []],
+    );
+    await a.inbox.deny("pay", { by: "bert", comment: "too much" });
+    assert.deepInclude(await moved, { state: "denied", decidedBy: "bert" });
+    assert.isEmpty([...(await listed(a)), ...(await listed(b))]);
+  });
+
+  test("that was decided while a node was away is decided there too, when it is back", async () => {
+    const waiting = ask(a);
+    await until("it is open", async () => (await listed(a)).length === 1);
+    alive.delete("a");
+    void ask(b);
+    await until("it is open at b", async () => (await listed(b)).length === 1);
+    await b.inbox.approve("pay", { by: "anna", comment: "seen" });
+    alive.set("a", a);
+    await a.inbox.meet(new Map([["b", "b, started once"]]));
+    const item = await waiting;
+    assert.deepInclude(item, { state: "approved", decidedBy: "anna" });
+    assert.equal(item.comments.at(-1)?.text, "seen");
+    const late = await a.inbox.deny("pay").catch((error: MeshError) => error);
+    assert.equal((late as MeshError).code, "MESH_DECIDED");
+  });
+});

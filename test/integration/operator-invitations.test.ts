@@ -1,0 +1,96 @@
+// An invitation lets in whom it was meant for, and nobody once it was taken back.
+import { rmSync } from "node:fs";
+import { afterEach, assert, beforeEach, test } from "vitest";
+import { SoftwareAuthenticator } from "../authenticator.ts";
+import { OperatorWorld } from "../operator-world.ts";
+
+let world: OperatorWorld;
+
+beforeEach(async () => {
+  world = await OperatorWorld.open();
+});
+
+afterEach(async () => {
+  await world.close();
+  rmSync(world.dataDir, { recursive: true });
+});
+
+/** Opens the page of an invitation; what it gives enrols an authenticator, and says with which role, or why not. */
+async function open(invitation: string): Promise<() => Promise<string>> {
+  const key = new SoftwareAuthenticator(world.origin);
+  const options = await world.ask("/v1/login/enrol-options", { body: { invitation } });
+  return async () => {
+    if (options.code !== "") return options.code;
+    const body = { invitation, credential: key.create(options.json) };
+    const { code, json } = await world.ask("/v1/login/enrol", { body });
+    return code || (json.session as { role: string }).role;
+  };
+}
+
+const use = async (invitation: string): Promise<string> => (await open(invitation))();
+
+test("to invite the first operator sets a mesh up, to invite another one gives rights", async () => {
+  const invite = (name: string): object => ({ action: "invite", name, role: "admin" });
+  const { status } = await world.run("operators", invite("alice"), { token: world.token });
+  assert.equal(status, 200);
+  assert.equal(world.acts.at(-1)?.kind, "operate");
+  const { key, cookie } = await world.enrol("alice", "admin");
+  const assertion = await world.stepUp(key, cookie, "operators", invite("bob"));
+  assert.equal((await world.run("operators", invite("bob"), { cookie, assertion })).status, 200);
+  assert.equal(world.acts.at(-1)?.kind, "grant");
+});
+
+test("who is removed has no invitation left, nor a page that is open already", async () => {
+  const { logins } = world.gate;
+  await world.enrol("mallory", "admin");
+  const spare = logins.invite("mallory", "admin");
+  const page = await open(spare);
+  assert.isTrue(logins.remove("mallory"));
+  assert.equal(await page(), "CONSOLE_INVITATION");
+  assert.equal(await use(spare), "CONSOLE_INVITATION");
+  assert.isUndefined(logins.operators.named("mallory"));
+});
+
+test("who is invited and has not come yet can be removed, once", async () => {
+  const { logins } = world.gate;
+  const invitation = logins.invite("bob", "admin");
+  assert.deepEqual([logins.remove("bob"), logins.remove("bob")], [true, false]);
+  assert.equal(await use(invitation), "CONSOLE_INVITATION");
+});
+
+test("nobody is invited by a name that the audit log gives to others, in a dry run either", async () => {
+  for (const name of ["token", "owner", "break-glass"])
+    for (const dryRun of [true, false]) {
+      const args = { action: "invite", name, dryRun };
+      const { status, code } = await world.run("operators", args, { token: world.token });
+      assert.deepEqual([status, code], [400, "CONSOLE_USAGE"]);
+    }
+});
+
+test("another invitation corrects the role of the one before", async () => {
+  const { logins } = world.gate;
+  const wrong = logins.invite("bob", "admin");
+  const page = await open(wrong);
+  const right = logins.invite("bob", "observe");
+  assert.equal(await page(), "CONSOLE_INVITATION");
+  assert.equal(await use(right), "observe");
+  assert.equal(await use(wrong), "CONSOLE_INVITATION");
+  const authenticator = { ...logins.operators.list[0].authenticators[0], id: "another" };
+  assert.throws(() => logins.operators.enrol("bob", "admin", authenticator), /the role observe/);
+  assert.equal(logins.operators.named("bob")?.role, "observe");
+});
+
+test("whoever was invited before a threat is not let in while it holds the mesh, nor after", async () => {
+  const { logins } = world.gate;
+  const accomplice = logins.invite("accomplice", "admin");
+  const page = await open(accomplice);
+  world.hold();
+  assert.equal(await page(), "MESH_HELD");
+  assert.equal(await use(accomplice), "MESH_HELD");
+  const lift = { id: 1, command: "threats", arguments: { action: "lift", id: "threat-1" } };
+  assert.notInclude(JSON.stringify(await world.say(lift)), "accomplice");
+  world.hold(false);
+  assert.equal(await page(), "CONSOLE_INVITATION");
+  assert.equal(await use(accomplice), "CONSOLE_INVITATION");
+  assert.equal(await use(logins.invite("grace", "admin")), "admin");
+});

@@ -1,0 +1,124 @@
+// A threat that came from an operator ends at the console of the machine, and only when somebody else answers for it.
+import { copyFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, assert, beforeEach, test } from "vitest";
+import { SIGNED_MS } from "../../console/operator/lift-proof.ts";
+import { KeyStore } from "../../runtime/trust/key-store.ts";
+import { OperatorWorld } from "../operator-world.ts";
+
+const PASSPHRASE = "correct horse battery";
+const SHAPE = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 };
+const LIFT = { action: "lift", id: "threat-1" };
+
+let world: OperatorWorld;
+
+beforeEach(async () => {
+  world = await OperatorWorld.open();
+});
+
+afterEach(async () => {
+  await world.close();
+  rmSync(world.dataDir, { recursive: true });
+});
+
+/** At the control socket: whose threat it is now, or why it stays. */
+async function liftHere(args: object = {}): Promise<string> {
+  const { data, error } = await world.say({
+    id: 1,
+    command: "threats",
+    arguments: { ...LIFT, ...args },
+  });
+  if (error !== undefined) return `${error.code}: ${error.message}`;
+  return (data as unknown as { threat: { liftedBy: string } }).threat.liftedBy;
+}
+
+/** Gives the mesh keys whose root a passphrase seals. */
+async function seal(): Promise<void> {
+  await KeyStore.init(world.dataDir, SHAPE, { MESH_KEYS_PASSPHRASE: PASSPHRASE });
+  const trust = { status: () => ({ kept: true }) };
+  Object.assign(world.fake.mesh, { dataDir: world.dataDir, trust });
+}
+
+/** A file of its owner's alone. */
+function fileOf(content: string | Uint8Array, mode = 0o600): string {
+  const path = join(world.dataDir, `shown-${mode}-${content.length}`);
+  writeFileSync(path, content, { mode });
+  return path;
+}
+
+test("the root key lifts it; what does not open it is refused, counted and written down", async () => {
+  await seal();
+  assert.match(await liftHere(), /^CONSOLE_STEP_UP: .* expected --root-secret FILE/);
+  const wrong = [fileOf("correct horse batter"), fileOf(PASSPHRASE, 0o644), PASSPHRASE];
+  for (const rootSecret of wrong)
+    assert.match(await liftHere({ rootSecret }), /^CONSOLE_ROOT_KEY: .* expected the pas?/);
+  assert.equal(world.gate.refused.get("root-key"), wrong.length);
+  assert.equal(await liftHere({ rootSecret: fileOf(`${PASSPHRASE}\n`) }), "holder of the root key");
+  const entries = await world.audit();
+  assert.isAtLeast(entries.filter(({ reason }) => reason === "root-key").length, 1);
+  assert.notInclude(JSON.stringify(entries), PASSPHRASE);
+});
+
+test("a language model is not at the console, whoever has started it for themselves", async () => {
+  await KeyStore.init(world.dataDir, SHAPE, {});
+  Object.assign(world.fake.mesh, { trust: { status: () => ({ kept: true }) } });
+  // Where it lies unless somebody says otherwise, as the documentation tells a model too.
+  const args = { ...LIFT, rootSecret: join(world.dataDir, "keys", "seal.key") };
+  const call = { id: 1, command: "threats", arguments: args };
+  const { error } = await world.say({ as: { face: "mcp" } }, call);
+  assert.match(`${error?.code}: ${error?.message}`, /^MESH_NOT_HERE: .* not over MCP/);
+  assert.equal(await liftHere(args), "holder of the root key");
+});
+
+test("a root of one's own in the place of the mesh's lifts nothing", async () => {
+  await seal();
+  const other = join(world.dataDir, "other");
+  await KeyStore.init(other, SHAPE, { MESH_KEYS_PASSPHRASE: "one of my own" });
+  copyFileSync(join(other, "keys", "root.sealed"), join(world.dataDir, "keys", "root.sealed"));
+  assert.match(await liftHere({ rootSecret: fileOf("one of my own") }), /^CONSOLE_ROOT_KEY/);
+});
+
+test("another operator signs for it in the dashboard, and within 15 minutes it is lifted at the console", async () => {
+  const { key, cookie } = await world.enrol("grace", "admin");
+  // To name her is not enough, nor is her session, nor her signature for something else.
+  assert.match(await liftHere({ by: "grace" }), /^CONSOLE_STEP_UP: .* by grace in the dashboard/);
+  const unsigned = await world.run("threats", LIFT, { cookie });
+  assert.equal(unsigned.code, "CONSOLE_STEP_UP");
+  // What the page then puts before her authenticator.
+  assert.deepInclude(unsigned.json.error, { step: { command: "threats", arguments: LIFT } });
+  const other = await world.stepUp(key, cookie, "threats", { ...LIFT, id: "threat-2" });
+  const forOther = await world.run("threats", LIFT, { cookie, assertion: other });
+  assert.equal(forOther.code, "CONSOLE_ASSERTION");
+  assert.match(await liftHere(), /^CONSOLE_STEP_UP/);
+
+  const sign = async (): Promise<void> => {
+    const assertion = await world.stepUp(key, cookie, "threats", LIFT);
+    const { json } = await world.run("threats", LIFT, { cookie, assertion });
+    assert.deepInclude(json, { signedBy: "grace" });
+    assert.equal((json.threat as { state: string }).state, "open");
+  };
+  await sign();
+  world.nowMs += SIGNED_MS;
+  assert.match(await liftHere(), /^CONSOLE_STEP_UP/);
+  world.nowMs -= SIGNED_MS;
+  assert.equal(await liftHere(), "grace");
+});
+
+test("who is suspended is no other operator: the mesh is then lifted by its owner alone", async () => {
+  await world.enrol("mallory", "admin");
+  assert.equal(await liftHere({ by: "ada" }), "ada");
+});
+
+test("nobody is let in or taken out while a threat holds the mesh, but for who is suspended", async () => {
+  await world.enrol("grace", "admin");
+  await world.enrol("mallory", "admin");
+  world.hold();
+  const operators = async (action: string, name: string): Promise<string | undefined> => {
+    const args = { action, name };
+    const { error } = await world.say({ id: 1, command: "operators", arguments: args });
+    return error?.code;
+  };
+  assert.equal(await operators("invite", "eve"), "MESH_HELD");
+  assert.equal(await operators("remove", "grace"), "MESH_HELD");
+  assert.equal(await operators("remove", "mallory"), undefined);
+});

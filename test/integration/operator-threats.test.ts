@@ -1,0 +1,91 @@
+// Twelve ways to misuse an operator's interface, and ordinary days on which nothing may be taken for one of them.
+import { beforeEach, describe, expect, test } from "vitest";
+import { OPERATOR_RULES, OperatorWatch } from "../../trust/operator-watch.ts";
+import { FakeMesh } from "../fake-mesh.ts";
+import { printedSeed } from "../mesh.ts";
+import { ADA, type Step, stepAct } from "../operator-playbooks.ts";
+import { PLAYBOOKS, play, watchDays } from "../operator-trials.ts";
+
+const seed = printedSeed();
+
+describe("playbooks of a compromised operator", () => {
+  test("there are twelve, one for each rule", () => {
+    expect(PLAYBOOKS.map(({ rule }) => rule).sort()).toEqual([...OPERATOR_RULES].sort());
+  });
+
+  for (const playbook of PLAYBOOKS)
+    test(`${playbook.name}: ${playbook.rule}`, () => {
+      expect(play(playbook, seed).alarm).toMatchObject({ rule: playbook.rule });
+    });
+});
+
+test("three ordinary days, with all that goes wrong on them, freeze nothing", () => {
+  const ordinary = watchDays(3, seed);
+  expect(ordinary.acts).toBeGreaterThan(5_000);
+  expect(ordinary.alarms).toEqual([]);
+});
+
+describe("out of service on a mesh of four sectors is not", () => {
+  const topology = { sectors: 4, clustersPerSector: 4, agentsPerCluster: 10 };
+  let made: FakeMesh;
+  let watch: OperatorWatch;
+
+  beforeEach(() => {
+    made = new FakeMesh({ agent: "", topology });
+    watch = new OperatorWatch();
+  });
+
+  const ruleOf = (command: string, args: NonNullable<Step["args"]>): string | undefined =>
+    watch.act(stepAct(made.mesh, { afterMs: 0, who: ADA, command, args }), 0)?.rule;
+
+  test("whose circuit was closed by healing it, what it is in, or all", async () => {
+    for (const target of ["sector-1", "sector-2/cluster-1", "sector-3", "sector-4"]) {
+      expect(ruleOf("circuits", { action: "trip", target })).toBeUndefined();
+      await made.mesh.circuits.trip(target);
+      const [sector] = target.split("/");
+      expect(ruleOf("heal", sector === "sector-3" ? {} : { target: sector })).toBeUndefined();
+    }
+  });
+
+  test("who was thawed with all others", () => {
+    for (const scope of ["sector-1", "sector-2", "sector-3", "sector-4"]) {
+      expect(ruleOf("freeze", { scope })).toBeUndefined();
+      made.status_ = { frozen: [{ scope, sinceMs: 1, agents: 40, late: [] }] };
+      expect(ruleOf("thaw", {})).toBeUndefined();
+      made.status_ = {};
+    }
+  });
+
+  test("but who was frozen or is avoided is, however often somebody heals there", () => {
+    const rules = ["sector-1", "sector-2", "sector-3"].map((target) => {
+      const rule = ruleOf("route", { action: "avoid", target });
+      return rule ?? ruleOf("heal", { target });
+    });
+    expect(rules).toEqual([undefined, undefined, "removal"]);
+  });
+
+  test("a place that it does not have", () => {
+    const places = ["sector-9", "sector-1/cluster-9", "sector-1/cluster-1/agent-99", "sector-0"];
+    for (const target of ["sector-1", "sector-2", ...places])
+      expect(ruleOf("circuits", { action: "trip", target })).toBeUndefined();
+    expect(ruleOf("circuits", { action: "trip", target: "sector-3" })).toBe("removal");
+  });
+});
+
+test.each([
+  ["invite", "grant", "operate"],
+  ["remove", "revoke", "revoke"],
+  ["break-glass", "grant", "operate"],
+  ["list", "look", "look"],
+])("operators %s is a %s of somebody afar, and a %s of the owner", (action, afar, here) => {
+  const isNamed = action === "invite" || action === "remove";
+  const args = { action, ...(isNamed && { name: "mallory" }) };
+  const kindFor = (local: boolean): string =>
+    stepAct(new FakeMesh().mesh, {
+      afterMs: 0,
+      who: { ...ADA, local },
+      command: "operators",
+      args,
+    }).kind;
+  expect([kindFor(false), kindFor(true)]).toEqual([afar, here]);
+});

@@ -1,0 +1,62 @@
+// What a behavior says of the weight of messages is what its lead is planned with, on main and on the workers.
+import { assert, test } from "vitest";
+import { call, createMesh, SMALL, until } from "../mesh.ts";
+
+const MODULE = `data:text/javascript,${encodeURIComponent(`
+  globalThis.weighed = [];
+  export default {
+    init: () => 0,
+    receive: () => ({ state: 1, value: globalThis.weighed }),
+    weigh(message) {
+      globalThis.weighed.push(message.words);
+      return message.words;
+    },
+  };
+`)}`;
+
+/** Takes a fifth of a second whatever it is asked, and says that weight tells. */
+const BY_WEIGHT = `data:text/javascript,${encodeURIComponent(`
+  export default {
+    init: () => 0,
+    receive: () => new Promise((done) => setTimeout(done, 200, { state: 1 })),
+    weigh: (message) => message.words,
+    takesByWeight: true,
+  };
+`)}`;
+
+test("of an agent that takes by weight one weight tells worker and main how long any other takes", async () => {
+  await using mesh = await createMesh({ ...SMALL, agent: BY_WEIGHT });
+  const select = "sector-1/cluster-1/agent-1";
+  const heavy = { payload: { words: 10_000 }, at: "in 2s" };
+  // Who is hardly known is sent to all the same.
+  await until("it is known to be too slow for that", async () => {
+    await call(mesh, select, { words: 10 });
+    return (await mesh.forecast(heavy, { select })).skipped === 1;
+  });
+  const [foretold] = (await mesh.forecast(heavy, { select })).skips;
+  assert(foretold.reason === "insufficient_lead_time");
+  assert.isAbove(foretold.wouldNeedMs, 1_000 * 190);
+  const result = await mesh.scatterGather(heavy, { select: "sector-1/cluster-1" });
+  const planned = [...result.plan()].find(({ address }) => address === select);
+  assert(planned?.status === "SKIP" && planned.reason === "insufficient_lead_time");
+  assert.approximately(planned.wouldNeedMs / foretold.wouldNeedMs, 1, 0.1);
+  const light = await mesh.forecast({ payload: { words: 0.01 }, at: "in 150ms" }, { select });
+  assert.equal(light.skipped, 0);
+  assert.isAbove(light.expectedInWindow, 0.9);
+});
+
+test("an operation's payload is weighed by the agents that get it, and by main that forecasts", async () => {
+  await using mesh = await createMesh({ ...SMALL, agent: MODULE });
+  const here = (globalThis as unknown as { readonly weighed: number[] }).weighed;
+  await mesh.forecast({ payload: { words: 3 } });
+  assert.include(here, 3);
+  await mesh.delegate({ words: 5 });
+  assert.include(here, 5);
+  await mesh.scatterGather({ payload: { words: 7 }, at: "in 100ms" });
+  await mesh.scatterGather({ payload: { words: 9 }, payloadWeight: 2, at: "in 100ms" });
+  for (const agent of ["sector-1/cluster-1/agent-1", "sector-4/cluster-2/agent-5"]) {
+    const there = (await call(mesh, agent, {})) as readonly number[];
+    assert.include(there, 7);
+    assert.notInclude(there, 9, "whose sender has said it");
+  }
+});

@@ -1,0 +1,47 @@
+// Agents that are READY and have yet to act: whoever counts as READY in a result acts, and nobody who does not.
+import { expect, test } from "vitest";
+import type { Mesh } from "../../index.ts";
+import { settled, until } from "../mesh.ts";
+import { onlyFast, type Seen, seenBy, start } from "../punctual.ts";
+
+const PLACE = "sector-2";
+const ACT = { payload: { do: "work", ms: 0 }, verb: "act", at: "in 1s" } as const;
+
+/** A mesh that believes its agents to be slower than they will be: they are READY long before T. */
+async function startEarly(): Promise<Mesh> {
+  const mesh = await start({ topology: onlyFast(), watchdogMs: 10_000 });
+  const slow = { payload: { do: "work", ms: 400 }, at: "in 1s", hold: false };
+  await mesh.scatterGather(slow, { select: PLACE, windowMs: 5_000 });
+  return mesh;
+}
+
+async function seenAt(mesh: Mesh, place: string): Promise<readonly Seen[]> {
+  await settled(mesh);
+  return [...(await seenBy(mesh))].flatMap(([address, seen]) =>
+    address.startsWith(place) ? [seen] : [],
+  );
+}
+
+test("who is READY and kept from acting until the end is in TRANSIT, and acts when it is resumed", async () => {
+  await using mesh = await startEarly();
+  const gathering = mesh.scatterGather(ACT, { select: PLACE });
+  await until("all are READY", () => mesh.live.operations()[0]?.agents.ready === 10);
+  mesh.tell(`${PLACE}/cluster-1/agent-1`, { do: "block", ms: 2_500 });
+  const result = await gathering;
+  expect(result).toMatchObject({ status: "PARTIAL", ready: 0, transit: 10 });
+  const id = result.operationId;
+  for (const { acted } of await seenAt(mesh, PLACE)) expect(acted).toEqual([]);
+  expect(await result.resume()).toMatchObject({ status: "SUCCESS", ready: 10 });
+  for (const { received, acted } of await seenAt(mesh, PLACE)) {
+    expect(received.filter((each) => each === id)).toHaveLength(1);
+    expect(acted.map((each) => each.id)).toEqual([id]);
+  }
+});
+
+test("who is READY by T acts though the window is over by then", async () => {
+  await using mesh = await startEarly();
+  const result = await mesh.scatterGather(ACT, { select: PLACE, windowMs: 0 });
+  expect(result.ready).toBeGreaterThan(0);
+  const acted = (await seenAt(mesh, PLACE)).filter((seen) => seen.acted.length > 0);
+  expect(acted).toHaveLength(result.ready);
+});

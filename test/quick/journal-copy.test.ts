@@ -1,0 +1,388 @@
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, assert, beforeEach, describe, test } from "vitest";
+import { createTopology } from "../../coordination/topology.ts";
+import { JOURNAL_BATCHES, JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../../mailbox/layout.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import { encodeWord, JournalCopy, wordOf } from "../../remote/journal-copy.ts";
+import { JournalEstates } from "../../remote/journal-estates.ts";
+import { OrderBook } from "../../remote/order-book.ts";
+import type { SectorLeases } from "../../remote/sector-leases.ts";
+import { SectorStates } from "../../remote/sector-states.ts";
+import { openJournalFiles } from "../../runtime/journal/journal-files.ts";
+import { segmentName } from "../../runtime/journal/journal-segments.ts";
+import { isCopied, JournalTail } from "../../runtime/journal/journal-tail.ts";
+import type { NodeSide } from "../../runtime/nodes/node-side.ts";
+import { Chance } from "../../simulator/chance.ts";
+import { type NodeLine, NodeServer } from "../../simulator/node-network.ts";
+import { VirtualTime } from "../../simulator/virtual-time.ts";
+import { JournalDesk } from "../journal-desk.ts";
+
+const LOG = { debug() {}, info() {}, warn() {}, error() {} };
+const DEAF = {
+  sealed: async () => {},
+  vanished() {},
+  renamed: async () => {},
+  register: { has: () => true, enter: async () => {} },
+};
+const codec = new PayloadCodec();
+
+let folder: string;
+let time: VirtualTime;
+let server: NodeServer;
+let line: NodeLine;
+let control: Int32Array;
+let tail: JournalTail;
+let copy: JournalCopy;
+let batches: number;
+let events: string[];
+let registered: Set<string>;
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), "journal-copy-"));
+  time = new VirtualTime();
+  server = new NodeServer(time, new Chance(1, "network"));
+  line = server.line((act) => act());
+  control = new Int32Array(new SharedArrayBuffer(JOURNAL_CONTROL_WORDS * 4));
+  const files = openJournalFiles(folder);
+  tail = new JournalTail("j", files, control, { segment: 0, offset: 0 });
+  batches = 0;
+  events = [];
+  registered = new Set();
+  copy = new JournalCopy({
+    bus: line,
+    tail,
+    clock: time,
+    later: time.later,
+    log: LOG,
+    sealed: async (log) => void events.push(`sealed ${log}`),
+    renamed: async () => void events.push(`renamed ${copy.name}`),
+    vanished: (at) => void (at && events.push(`vanished at ${at.offset}`)),
+    register: { has: (log) => registered.has(log), enter: async (log) => void registered.add(log) },
+  });
+  copy.go();
+  await pass(10);
+});
+
+afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+function estatesOf(isOwed = (): boolean => false): JournalEstates {
+  return new JournalEstates({ bus: line, clock: time, later: time.later, isOwed });
+}
+
+/** Lets virtual time pass. */
+async function pass(ms: number): Promise<void> {
+  for (
+    const endMs = time.currentMs + ms;
+    time.currentMs < endMs;
+    time.jumpTo(time.currentMs + 0.5)
+  ) {
+    time.happen();
+    for (let i = 0; i < 8; i++) await undefined;
+  }
+}
+
+const written = new Map<number, string>();
+
+/** Puts more behind a segment, as the journal's writer does. */
+function write(segment: number, text: string): void {
+  appendFileSync(join(folder, segmentName(segment)), text);
+  const before = segment === 1 && batches === 0 ? "" : (written.get(segment) ?? "");
+  written.set(segment, before + text);
+  Atomics.store(control, JOURNAL_BATCHES, batches + 1);
+  tail.written({ segment, offset: (before + text).length, batches: ++batches });
+}
+
+/** What a log has of the journal, up to its seal. */
+function textOf(log: string): string {
+  let text = "";
+  for (const entry of server.logs.get(log) ?? []) {
+    const word = wordOf(codec, entry);
+    if (word.kind === "seal") return `${text}|`;
+    text += Buffer.from(word.part.bytes).toString();
+  }
+  return text;
+}
+
+/** So many batches may be told of by now; −1 for all. */
+function copied(): number {
+  return Atomics.load(control, JOURNAL_COPIED);
+}
+
+describe("the copy of a journal", () => {
+  beforeEach(() => written.clear());
+
+  test("has every byte of it, over all segments, before anybody hears of a batch", async () => {
+    write(1, "one ");
+    await pass(10);
+    assert.equal(copied(), 1);
+    write(1, "two ");
+    assert.equal(copied(), 1, "not before the server has it");
+    write(2, "three");
+    await pass(10);
+    assert.deepEqual([textOf("j"), copied()], ["one two three", 3]);
+  });
+
+  test("is made anew when the server has lost it", async () => {
+    write(1, "one ");
+    await pass(10);
+    server.forget();
+    write(1, "two");
+    await pass(600);
+    assert.deepEqual([textOf("j"), copied()], ["one two", 2]);
+  });
+
+  test("also of a journal that does not grow, and says how far it had come", async () => {
+    write(1, "one ");
+    await pass(10);
+    server.forget();
+    copy.doubt();
+    await pass(20);
+    assert.deepEqual([textOf("j"), events], ["one ", ["vanished at 4"]]);
+  });
+
+  test("catches up with a journal that grows all the time", async () => {
+    line.cut();
+    write(1, "one ");
+    await pass(10);
+    line.mend();
+    for (let i = 0; i < 100 && !copy.isInStep; i++) {
+      if (isCopied(control)) write(1, "more ");
+      await pass(0.5);
+    }
+    assert.isTrue(copy.isInStep);
+  });
+
+  test("is forgotten whole at the end, also while an entry is on its way", async () => {
+    write(1, "one ");
+    await pass(10);
+    write(1, "two");
+    const closed = copy.close(true);
+    await pass(100);
+    await closed;
+    assert.equal(textOf("j"), "");
+  });
+
+  test("holds nobody up while the server is away, and catches up", async () => {
+    write(1, "one ");
+    await pass(10);
+    line.cut();
+    write(1, "two");
+    await pass(10);
+    assert.equal(copied(), -1);
+    line.mend();
+    copy.go();
+    await pass(600);
+    assert.deepEqual([textOf("j"), copied()], ["one two", 2]);
+  });
+
+  test("takes nothing more once it is sealed: what is promised then waits for the next log", async () => {
+    write(1, "one ");
+    await pass(10);
+    const seal = encodeWord(codec, { kind: "seal", madeMs: 0 });
+    server.append("j", seal, undefined);
+    write(1, "two");
+    await pass(600);
+    assert.equal(textOf("j"), "one |");
+    assert.equal(textOf("j-1"), "one two");
+    assert.deepEqual(events, ["sealed j", "renamed j-1"]);
+    assert.equal(copied(), 2);
+    assert.deepEqual([...registered], ["j", "j-1"]);
+    const ports = { bus: line, tail, clock: time, later: time.later, log: LOG };
+    assert.equal(new JournalCopy({ ...ports, ...DEAF }).name, "j-1", "also for the next start");
+  });
+
+  test("goes on behind what an earlier start has copied", async () => {
+    write(1, "one ");
+    await pass(10);
+    const entries = server.logs.get("j")?.length;
+    const files = openJournalFiles(folder);
+    const again = new JournalTail("j", files, control, { segment: 1, offset: 4 });
+    const ports = { bus: line, tail: again, clock: time, later: time.later, log: LOG };
+    const next = new JournalCopy({ ...ports, ...DEAF });
+    next.go();
+    await pass(10);
+    assert.equal(server.logs.get("j")?.length, entries);
+    assert.isTrue(next.isInStep);
+  });
+});
+
+test("the log of who may be lost is read ahead: then only what has come since", async () => {
+  const desk = new JournalDesk(undefined, 1 << 20);
+  let offset = 0;
+  const grow = (sequence: number): void => {
+    desk.accept(0, sequence);
+    desk.publish(0);
+    desk.pump();
+    const bytes = desk.files.read(segmentName(1)).slice(offset);
+    const part = { segment: 1, offset, bytes };
+    server.append("ill", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+    offset += bytes.length;
+  };
+  const asked: number[] = [];
+  const entries = line.entries.bind(line);
+  line.entries = async (log, from) => {
+    const found = await entries(log, from);
+    asked.push(found.length);
+    return found;
+  };
+  for (const sequence of [1, 2, 3]) grow(sequence);
+  const estates = estatesOf();
+  estates.foresee("ill");
+  estates.foresee("ill");
+  await pass(20);
+  grow(4);
+  const opened = estates.open("ill");
+  await pass(20);
+  const { estate } = await opened;
+  const open = [1, 2, 3, 4, 5].filter((sequence) => estate.isOpen(256, sequence));
+  assert.deepEqual(open, [1, 2, 3, 4]);
+  // The last that was known, what has come since, and the seal.
+  assert.deepEqual(asked, [3, 3]);
+});
+
+test("a segment that is cleaned away while it is half copied is not in what an heir reads", async () => {
+  const desk = new JournalDesk(undefined, 1);
+  for (const sequence of [1, 2]) {
+    desk.accept(0, sequence);
+    desk.publish(0);
+    desk.pump();
+  }
+  const [first, second] = [1, 2].map((segment) => desk.files.read(segmentName(segment)));
+  writeFileSync(join(folder, segmentName(1)), first.subarray(0, 100));
+  tail.written({ segment: 1, offset: 100, batches: 1 });
+  await pass(20);
+  line.cut();
+  copy.go();
+  await pass(20);
+  rmSync(join(folder, segmentName(1)));
+  writeFileSync(join(folder, segmentName(2)), second);
+  line.mend();
+  tail.written({ segment: 2, offset: second.length, batches: 2 });
+  await pass(20);
+  const opened = estatesOf().open("j");
+  await pass(20);
+  assert.isTrue((await opened).estate.isOpen(256, 2));
+});
+
+test("the log of who is dead is gone through before it is sealed, and not again", async () => {
+  const desk = new JournalDesk(undefined, 1 << 20);
+  desk.accept(0, 1);
+  desk.publish(0);
+  desk.pump();
+  const part = { segment: 1, offset: 0, bytes: desk.files.read(segmentName(1)) };
+  server.append("dead", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+  const estates = estatesOf();
+  estates.foresee("dead");
+  await pass(20);
+  // Whoever went through it again would find nothing.
+  const empty = { ...part, bytes: new Uint8Array() };
+  const [entry] = server.logs.get("dead") ?? [];
+  Object.assign(entry, { bytes: encodeWord(codec, { kind: "part", madeMs: 0, part: empty }) });
+  const opened = estates.open("dead");
+  await pass(20);
+  assert.isTrue((await opened).estate.isOpen(256, 1));
+});
+
+test("what a lost node has left goes after ten minutes, but for the word that it was given up", async () => {
+  const part = { segment: 1, offset: 0, bytes: Uint8Array.of(1, 2, 3) };
+  server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+  const estates = estatesOf();
+  const opened = estates.open("lost");
+  await pass(20);
+  await opened;
+  assert.lengthOf(server.logs.get("lost") ?? [], 2);
+  time.jumpTo(time.currentMs + 600_000);
+  await pass(20);
+  assert.equal(textOf("lost"), "|");
+});
+
+test("but not before it has an heir", async () => {
+  const part = { segment: 1, offset: 0, bytes: Buffer.from("open") };
+  server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+  let isOwed = true;
+  estatesOf(() => isOwed).open("lost");
+  for (const left of ["open|", "|"]) {
+    await pass(20);
+    time.jumpTo(time.currentMs + 600_000);
+    await pass(20);
+    assert.equal(textOf("lost"), left);
+    isOwed = false;
+  }
+});
+
+test("a log that is read to its end after the node has ended leaves no timer behind", async () => {
+  const estates = estatesOf();
+  estates.open("lost");
+  estates.close();
+  await pass(20);
+  assert.equal(time.nextMs, Number.POSITIVE_INFINITY);
+});
+
+test("a node that was cut off until its log had gone tells what it has done since, and nothing of before", async () => {
+  const desk = new JournalDesk(undefined, 1 << 20);
+  const own = new JournalTail("own", openJournalFiles(folder), control, {
+    segment: 1,
+    offset: 0,
+  });
+  const handle = (sequence: number): void => {
+    desk.accept(0, sequence, 1);
+    desk.done(0, 256, sequence);
+    desk.publish(0);
+    desk.pump();
+    const bytes = desk.files.read(segmentName(1));
+    writeFileSync(join(folder, segmentName(1)), bytes);
+    own.written({ segment: 1, offset: bytes.length, batches: ++batches });
+  };
+  const told: number[] = [];
+  // The line learns which bucket it writes to.
+  line.compare();
+  await pass(10);
+  const states = new SectorStates({
+    bus: line,
+    side: {
+      topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
+      isHere: () => false,
+      gateway: {},
+      disown() {},
+      flushed: async () => {},
+      inherit: async (...[handled]: Parameters<NodeSide["inherit"]>) =>
+        told.push(...handled.map(({ sequence }) => sequence)) > 0,
+    } as unknown as NodeSide,
+    leases: {
+      name: "own",
+      incarnation: "own",
+      nodes: [],
+      validUntilMs: Number.POSITIVE_INFINITY,
+      holds: () => false,
+      statesOf: () => 1,
+    } as unknown as SectorLeases,
+    orders: new OrderBook(
+      line,
+      async () => {},
+      () => {},
+    ),
+    patienceMs: 0,
+    cut: undefined,
+    tail: own,
+    write() {},
+    clock: time,
+    later: time.later,
+    log: LOG,
+  });
+  states.journal?.copy.open();
+  handle(1);
+  await pass(40);
+  states.look();
+  estatesOf().open("own");
+  await pass(20);
+  time.jumpTo(time.currentMs + 600_000);
+  await pass(20);
+  handle(2);
+  await pass(600);
+  states.reconcile(0, []);
+  states.look();
+  await pass(600);
+  assert.deepEqual(told, [2]);
+});

@@ -1,0 +1,465 @@
+// What sectors do with their part of an operation, step by step on one thread.
+import { describe, expect, test } from "vitest";
+import { QUARANTINED } from "../../coordination/agent-state.ts";
+import { FRAME_DATA } from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { Gather, GatherPlan } from "../../runtime/operations/gather.ts";
+import { operationPlan, type TwoThreads, twoThreads } from "../two-threads.ts";
+
+const ALL = Int32Array.from({ length: 8 }, (_, agent) => agent);
+
+/** Sends `payload` to all agents; what became of it stands in the gather. */
+function scatter(
+  { gathers, clock }: TwoThreads,
+  payload: unknown,
+  fields: Partial<GatherPlan> = {},
+): { gather: Gather; ends: string[] } {
+  const ends: string[] = [];
+  const plan = operationPlan(clock.nowMs, payload, 5000, fields);
+  const shares = gathers.sharesOf(ALL);
+  const gather = gathers.scatter(gathers.nextOperation(), plan, shares, {
+    onEnd: (_gather, end) => ends.push(end),
+  });
+  return { gather, ends };
+}
+
+/** What an agent is at until it is told to finish. */
+function openWork(): { readonly work: Promise<void>; readonly finish: () => void } {
+  let finish = (): void => {};
+  const work = new Promise<void>((resolve) => {
+    finish = resolve;
+  });
+  return { work, finish };
+}
+
+describe("integrity", () => {
+  test("a payload that has changed is a HASH_MISMATCH of all its agents, and no handler sees it", async () => {
+    const seen: unknown[] = [];
+    const threads = await twoThreads({ receive: (_state, message) => void seen.push(message) });
+    const { gather, ends } = scatter(threads, { text: "as it was sent" });
+    const { bytes } = threads.main.view.custody;
+    bytes[(gather.payload + SLOT_FRAME + FRAME_DATA) * 4 + 5] ^= 1;
+    threads.settle();
+    expect(ends).toEqual(["reported"]);
+    expect(gather.counts).toMatchObject({ ready: 0, conflict: 8 });
+    expect(seen).toEqual([]);
+    expect(gather.conflicts.map(({ agent }) => agent)).toEqual([...ALL]);
+    for (const { detail } of gather.conflicts) {
+      expect(detail.type).toBe("HASH_MISMATCH");
+      expect(detail.expected).toMatch(/^[0-9a-f]{64}$/);
+      expect(detail.received).not.toBe(detail.expected);
+    }
+    // Each is told to main, though the message itself cannot be read.
+    expect(threads.conflicts.map(({ agent }) => agent)).toEqual([...ALL]);
+    for (const { news } of threads.conflicts) {
+      expect(news).toMatchObject({ via: "operation", detail: { type: "HASH_MISMATCH" } });
+      expect(news.missing).toMatch(/cannot be read/);
+    }
+  });
+
+  test("an unchanged one reaches everyone, the same frozen object on a thread", async () => {
+    const seen = new Set<unknown>();
+    const threads = await twoThreads({ receive: (_state, message) => void seen.add(message) });
+    const { gather } = scatter(threads, { text: "as it was sent" });
+    threads.settle();
+    expect(gather.counts).toMatchObject({ ready: 8, conflict: 0 });
+    expect([...seen]).toEqual([{ text: "as it was sent" }]);
+  });
+
+  test("who has lost a capability since it was selected answers CAPABILITY_MISMATCH", async () => {
+    const threads = await twoThreads({ capabilities: ["see", "hear"] });
+    threads.shard.view.registry.capabilitiesLow[3] = 1;
+    const { gather } = scatter(threads, "look", { requiresLow: 3 });
+    threads.settle();
+    expect(gather.counts).toMatchObject({ ready: 7, conflict: 1 });
+    expect(gather.conflicts).toMatchObject([{ agent: 3, detail: { type: "CAPABILITY_MISMATCH" } }]);
+    expect(threads.conflicts).toMatchObject([{ agent: 3, news: { via: "operation" } }]);
+  });
+
+  test("a first agent that is refused at once does not end it for the others", async () => {
+    const threads = await twoThreads({ capabilities: ["see", "hear"] });
+    const { clock, shard } = threads;
+    for (const first of [0, 4]) shard.view.registry.capabilitiesLow[first] = 1;
+    const arrivalMs = clock.nowMs + 2000;
+    const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
+    const { gather } = scatter(threads, "look", { requiresLow: 3, ...times });
+    threads.settle();
+    clock.nowMs = arrivalMs;
+    threads.settle();
+    expect(gather.counts).toMatchObject({ ready: 6, conflict: 2 });
+  });
+});
+
+describe("gates", () => {
+  test("nothing goes out before enough sectors have confirmed, and everything at once then", async () => {
+    let turns = 0;
+    const threads = await twoThreads({ receive: () => void turns++ });
+    const flags = OperationFlag.ROWS | OperationFlag.WAVE;
+    const { gather } = scatter(threads, "wave", { flags, threshold: 3 });
+    threads.settle();
+    expect(turns).toBe(0);
+    const { gates } = threads.main.view;
+    expect(gates.confirmed(gather.gate)).toBe(2);
+    // As a third sector would, on a thread of its own.
+    expect(gates.confirm(gather.gate, gather.operation, 7, 1)).toBe(true);
+    threads.settle();
+    expect(turns).toBe(8);
+    expect(gather.counts.ready).toBe(8);
+  });
+
+  test("who waited for a gate in vain takes nothing from the operation that has its place", async () => {
+    let turns = 0;
+    const threads = await twoThreads({ receive: () => void turns++ });
+    const { clock, shard } = threads;
+    const { gather } = scatter(threads, "wave", {
+      flags: OperationFlag.ROWS | OperationFlag.WAVE,
+      threshold: 3,
+      closeMs: clock.nowMs + 100,
+      deadlineMs: clock.nowMs + 100,
+    });
+    threads.settle();
+    clock.nowMs += 110;
+    threads.settle([shard]);
+    const arrivalMs = clock.nowMs + 2000;
+    const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
+    const next = scatter(threads, "next", { flags: OperationFlag.ROWS, ...times });
+    threads.settle();
+    threads.gathers.end(gather, "aborted");
+    threads.settle();
+    clock.nowMs = arrivalMs;
+    threads.settle();
+    expect(turns).toBe(8);
+    expect(next.gather.counts.ready).toBe(8);
+  });
+
+  test("a gate that failed stays shut, whoever confirms later", async () => {
+    let turns = 0;
+    const threads = await twoThreads({ receive: () => void turns++ });
+    const flags = OperationFlag.ROWS | OperationFlag.WAVE;
+    const { gather, ends } = scatter(threads, "wave", { flags, threshold: 3 });
+    threads.settle();
+    expect(threads.gathers.failGate(gather)).toBe(true);
+    expect(threads.main.view.gates.confirm(gather.gate, gather.operation, 7, 1)).toBe(false);
+    threads.settle();
+    expect(turns).toBe(0);
+    expect(ends).toEqual(["gate-failed"]);
+    expect(gather.counts).toMatchObject({ ready: 0, skipped: 0 });
+  });
+});
+
+describe("time", () => {
+  test("copies go out at T less their lead, results are held, and acts come at T", async () => {
+    const log: string[] = [];
+    const threads = await twoThreads({
+      receive: (_state, _message, ctx) => void log.push(`receive ${ctx.self}`),
+      act: (_state, _message, ctx) => void log.push(`act ${ctx.self}`),
+    });
+    const { clock, shard } = threads;
+    const leads = [...ALL].map((agent) => {
+      for (let i = 0; i < 40; i++) shard.arrivals.observe(agent, 100 + 50 * agent, 1, 0);
+      return agent;
+    });
+    const arrivalMs = clock.nowMs + 2000;
+    const flags = OperationFlag.ROWS | OperationFlag.HOLD;
+    const closeMs = arrivalMs + 500;
+    const { gather } = scatter(threads, "together", {
+      flags,
+      arrivalMs,
+      closeMs,
+      deadlineMs: closeMs,
+    });
+    threads.settle();
+    expect(log).toEqual([]);
+    clock.nowMs = arrivalMs - 60;
+    threads.settle();
+    // The slowest were sent to first.
+    expect(log).toEqual(leads.toReversed().map((agent) => `receive ${agent}`));
+    expect(gather.counts.acted).toBe(0);
+    clock.nowMs = arrivalMs + 1;
+    threads.settle();
+    expect(log.slice(8).toSorted()).toEqual(leads.map((agent) => `act ${agent}`));
+    expect(gather.counts).toMatchObject({ ready: 8, acted: 8 });
+  });
+
+  test("who is quarantined between READY and T does not act, and keeps nobody waiting", async () => {
+    const acts: number[] = [];
+    const threads = await twoThreads({ act: (_state, _message, ctx) => void acts.push(ctx.self) });
+    const { clock, shard } = threads;
+    const arrivalMs = clock.nowMs + 50;
+    const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
+    const flags = OperationFlag.ROWS | OperationFlag.HOLD;
+    const { gather, ends } = scatter(threads, "together", { flags, ...times });
+    threads.settle();
+    expect(gather.counts.acted).toBe(0);
+    shard.view.registry.state[3] = QUARANTINED;
+    clock.nowMs = arrivalMs + 1;
+    threads.settle();
+    expect(acts).toEqual([0, 1, 2, 4, 5, 6, 7]);
+    expect(ends).toEqual(["reported"]);
+    expect(shard.operations.size).toBe(0);
+  });
+
+  test("who was READY in a sector that is nobody's at T acts, unasked, in the next attempt", async () => {
+    const asked: number[] = [];
+    const acts: number[] = [];
+    const threads = await twoThreads({
+      receive: (_state, _message, ctx) => void asked.push(ctx.self),
+      act: (_state, _message, ctx) => void acts.push(ctx.self),
+    });
+    const { clock, shard, gathers } = threads;
+    const closeMs = clock.nowMs + 500;
+    const times = { arrivalMs: clock.nowMs + 50, closeMs, deadlineMs: closeMs };
+    const flags = OperationFlag.ROWS | OperationFlag.HOLD;
+    const { gather, ends } = scatter(threads, "together", { flags, ...times });
+    threads.settle();
+    for (const sector of [0, 1]) shard.operations.leave(sector);
+    threads.settle();
+    expect(gather.counts.ready).toBe(8);
+    clock.nowMs = closeMs + 1_000;
+    threads.settle();
+    expect(ends).toEqual(["timeout"]);
+    expect(gather.counts.ready).toBe(0);
+    const ready = [...gather.shares.values()].flatMap(({ sector, late }) =>
+      late.map((bit) => sector * 4 + bit),
+    );
+    const again = operationPlan(clock.nowMs, "together", 5000, { flags, root: gather.operation });
+    const shares = gathers.sharesOf(ALL, ready);
+    const next = gathers.scatter(gathers.nextOperation(), again, shares, { onEnd() {} });
+    threads.settle();
+    expect(next.counts).toMatchObject({ ready: 8, acted: 8 });
+    expect([asked.toSorted(), acts.toSorted()]).toEqual([[...ALL], [...ALL]]);
+  });
+
+  test("what is cancelled before its time is not sent", async () => {
+    let turns = 0;
+    const threads = await twoThreads({ receive: () => void turns++ });
+    const { clock, shard } = threads;
+    for (const agent of ALL) for (let i = 0; i < 40; i++) shard.arrivals.observe(agent, 100, 1, 0);
+    const arrivalMs = clock.nowMs + 2000;
+    const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
+    const { gather, ends } = scatter(threads, "never", times);
+    threads.settle();
+    threads.gathers.end(gather, "aborted");
+    threads.settle();
+    expect(shard.operations.size).toBe(0);
+    // Past their leads, and before the deadline that would keep them from it anyway.
+    clock.nowMs = arrivalMs - 50;
+    threads.settle();
+    expect(turns).toBe(0);
+    clock.nowMs = arrivalMs + 1000;
+    threads.settle();
+    expect(ends).toEqual(["aborted"]);
+    expect(turns).toBe(0);
+    expect(shard.operations.size).toBe(0);
+  });
+});
+
+test.each([
+  ["before T", "nobody acts", -10, 0],
+  ["after T", "who is READY later does not act", 1, 7],
+])(
+  "when it is aborted %s %s, and nobody stands in for who is at work",
+  async (_when, _who, atMs, acted) => {
+    const slow = 2;
+    const asked: number[] = [];
+    const acts: number[] = [];
+    const { work, finish } = openWork();
+    const threads = await twoThreads({
+      receive: (_state, _message, ctx) => {
+        asked.push(ctx.self);
+        return ctx.self === slow ? work : undefined;
+      },
+      act: (_state, _message, ctx) => void acts.push(ctx.self),
+    });
+    const { clock, shard } = threads;
+    const arrivalMs = clock.nowMs + 50;
+    const times = { arrivalMs, closeMs: arrivalMs + 5000, deadlineMs: arrivalMs + 5000 };
+    const flags = OperationFlag.ROWS | OperationFlag.HOLD | OperationFlag.HEDGE;
+    const { gather } = scatter(threads, "look", { flags, ...times });
+    threads.settle();
+    clock.nowMs = arrivalMs + atMs;
+    threads.settle();
+    threads.gathers.end(gather, "aborted");
+    for (const laterMs of [5, 20, 40]) {
+      clock.nowMs = arrivalMs + laterMs;
+      threads.settle();
+    }
+    finish();
+    await new Promise(setImmediate);
+    threads.settle();
+    expect(asked.toSorted()).toEqual([...ALL]);
+    expect(acts).toHaveLength(acted);
+    expect(acts).not.toContain(slow);
+    expect(shard.operations.size).toBe(0);
+  },
+);
+
+test("who is READY and busy at T does not act when it is aborted before they are free", async () => {
+  const busy = 2;
+  const acts: number[] = [];
+  const { work, finish } = openWork();
+  const threads = await twoThreads({
+    receive: (_state, message, ctx) =>
+      message === "other" && ctx.self === busy ? work : undefined,
+    act: (_state, _message, ctx) => void acts.push(ctx.self),
+  });
+  const { clock, shard } = threads;
+  const arrivalMs = clock.nowMs + 50;
+  const times = { arrivalMs, closeMs: arrivalMs + 5000, deadlineMs: arrivalMs + 5000 };
+  const flags = OperationFlag.ROWS | OperationFlag.HOLD;
+  const { gather } = scatter(threads, "held", { flags, ...times });
+  threads.settle();
+  scatter(threads, "other");
+  threads.settle();
+  clock.nowMs = arrivalMs + 1;
+  threads.settle();
+  threads.gathers.end(gather, "aborted");
+  finish();
+  await new Promise(setImmediate);
+  threads.settle();
+  expect(acts.toSorted()).toEqual([0, 1, 3, 4, 5, 6, 7]);
+  expect(shard.operations.size).toBe(0);
+});
+
+test("what is aborted before T is over when nobody is at work on it any more", async () => {
+  const slow = 2;
+  const { work, finish } = openWork();
+  const threads = await twoThreads({
+    receive: (_state, _message, ctx) => (ctx.self === slow ? work : undefined),
+    act: () => {},
+  });
+  const { clock, shard } = threads;
+  const arrivalMs = clock.nowMs + 600_000;
+  const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
+  for (const agent of ALL)
+    for (let i = 0; i < 40; i++) shard.arrivals.observe(agent, 590_000, 1, 0);
+  const flags = OperationFlag.ROWS | OperationFlag.HOLD;
+  const { gather } = scatter(threads, "held", { flags, ...times });
+  clock.nowMs += 20_000;
+  threads.settle();
+  expect(gather.counts.acted).toBe(0);
+  threads.gathers.end(gather, "aborted");
+  threads.settle();
+  expect(shard.operations.size).toBe(1);
+  finish();
+  await new Promise(setImmediate);
+  threads.settle();
+  expect(shard.operations.size).toBe(0);
+});
+
+test.each([
+  ["acts for them as well", false],
+  ["does not act when they are READY before it does", true],
+])("who stands in for a straggler %s", async (_what, isOvertaken) => {
+  const [slow, peer] = [2, 3];
+  const asked: number[] = [];
+  const acts: number[] = [];
+  const { work, finish } = openWork();
+  const help = openWork();
+  const threads = await twoThreads({
+    receive: (_state, _message, ctx) => {
+      const isAgain = asked.includes(ctx.self);
+      asked.push(ctx.self);
+      if (ctx.self === slow) return work;
+      return isAgain ? help.work : undefined;
+    },
+    act: (_state, _message, ctx) => void acts.push(ctx.self),
+  });
+  const { clock, shard } = threads;
+  const { registry } = shard.view;
+  registry.class[peer] = registry.class[slow];
+  const arrivalMs = clock.nowMs + 50;
+  const times = { arrivalMs, closeMs: arrivalMs + 5000, deadlineMs: arrivalMs + 5000 };
+  const flags = OperationFlag.ROWS | OperationFlag.HOLD | OperationFlag.HEDGE;
+  const { gather, ends } = scatter(threads, "look", { flags, ...times });
+  for (const atMs of [0, 1, 20]) {
+    clock.nowMs = Math.max(clock.nowMs, arrivalMs + atMs);
+    threads.settle();
+  }
+  expect(acts).toHaveLength(7);
+  expect(asked.slice(8)).toEqual([peer]);
+  help.finish();
+  if (isOvertaken) finish();
+  await new Promise(setImmediate);
+  threads.settle();
+  expect(acts.slice(7)).toEqual([isOvertaken ? slow : peer]);
+  expect(gather.counts).toMatchObject({ ready: 8, acted: 8 });
+  expect(ends).toEqual(["reported"]);
+  finish();
+  await new Promise(setImmediate);
+  threads.settle();
+  expect(acts).toHaveLength(8);
+});
+
+test("nobody stands in for who has ended, and who is at work is waited for", async () => {
+  const [ended, slow] = [0, 2];
+  const asked: number[] = [];
+  const { work, finish } = openWork();
+  const threads = await twoThreads({
+    receive: (_state, _message, ctx) => {
+      asked.push(ctx.self);
+      return ctx.self === slow ? work : undefined;
+    },
+  });
+  const { clock, shard } = threads;
+  shard.view.registry.state[ended] = QUARANTINED;
+  const arrivalMs = clock.nowMs + 50;
+  const times = { arrivalMs, closeMs: arrivalMs + 5000, deadlineMs: arrivalMs + 5000 };
+  const flags = OperationFlag.ROWS | OperationFlag.HEDGE;
+  const { gather, ends } = scatter(threads, "look", { flags, ...times });
+  for (const atMs of [0, 1, 20, 40]) {
+    clock.nowMs = Math.max(clock.nowMs, arrivalMs + atMs);
+    threads.settle();
+  }
+  expect(asked.toSorted()).toEqual([1, slow, 3, 4, 5, 6, 7]);
+  expect(ends).toEqual([]);
+  finish();
+  await new Promise(setImmediate);
+  threads.settle();
+  expect(ends).toEqual(["reported"]);
+  expect(gather.counts.ready).toBe(7);
+});
+
+test("who has acted, of which another node has heard too late, does nothing when that tries again", async () => {
+  const turns: string[] = [];
+  const threads = await twoThreads({
+    receive: (_state, _message, ctx) => void turns.push(`receive ${ctx.self}`),
+    act: (_state, _message, ctx) => void turns.push(`act ${ctx.self}`),
+  });
+  const flags = OperationFlag.ROWS | OperationFlag.HOLD | OperationFlag.RELAYED;
+  const first = scatter(threads, "once", { flags }).gather;
+  threads.settle();
+  expect(turns).toHaveLength(16);
+  const { gather } = scatter(threads, "once", { flags, root: first.operation });
+  threads.settle();
+  expect(gather.counts).toMatchObject({ ready: 8, acted: 8 });
+  expect(turns).toHaveLength(16);
+});
+
+test("who is READY after T, before its timer has come, is asked once and acts once", async () => {
+  const acts: number[] = [];
+  let asked = 0;
+  let arrivalMs = 0;
+  const threads = await twoThreads({
+    // T comes while they are at work, and they are READY between two cycles.
+    receive: async () => {
+      asked++;
+      threads.clock.nowMs = Math.max(threads.clock.nowMs, arrivalMs + 1);
+    },
+    act: (_state, _message, ctx) => void acts.push(ctx.self),
+  });
+  arrivalMs = threads.clock.nowMs + 50;
+  const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
+  const flags = OperationFlag.ROWS | OperationFlag.HOLD;
+  const { gather } = scatter(threads, "late", { flags, ...times });
+  threads.main.cycle();
+  threads.shard.cycle();
+  for (let i = 0; i < 20; i++) {
+    await new Promise(setImmediate);
+    threads.settle();
+  }
+  expect(acts.toSorted()).toEqual([...ALL]);
+  expect(asked).toBe(8);
+  expect(gather.counts).toMatchObject({ ready: 8, acted: 8 });
+});

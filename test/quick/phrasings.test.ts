@@ -1,0 +1,93 @@
+/** Plain words of people who have not seen the grammar (spec 7.2): understood, never as a change by mistake. */
+import { assert, describe, test } from "vitest";
+import { ACCEPTANCE_IDLE } from "../idle-acceptance.ts";
+import {
+  expected,
+  listed,
+  outcomeOf,
+  type Phrasing,
+  shown,
+  understood,
+} from "../phrasing-judge.ts";
+import { ACCEPTANCE } from "../phrasings-acceptance.ts";
+import { HELD_OUT, HELD_OUT_IDLE } from "../phrasings-held-out.ts";
+import { INSTITUTE, INSTITUTE_IDLE } from "../phrasings-institute.ts";
+import { UNSEEN, UNSEEN_IDLE } from "../phrasings-unseen.ts";
+import { SMALL_TALK } from "../small-talk.ts";
+
+interface Table {
+  readonly name: string;
+  readonly phrasings: readonly Phrasing[];
+  /** What sounds like a change of the mesh and is none. */
+  readonly idle: readonly string[];
+  /** Share that has to be understood as it was meant. */
+  readonly least: number;
+}
+
+/** The phrasebook (console/grammar/phrasebook.txt) has no line of them. */
+const TABLES: readonly Table[] = [
+  { name: "of two writers", phrasings: UNSEEN, idle: UNSEEN_IDLE, least: 0.95 },
+  { name: "of an institute", phrasings: INSTITUTE, idle: INSTITUTE_IDLE, least: 0.95 },
+  {
+    name: "of an acceptance tester",
+    phrasings: ACCEPTANCE,
+    idle: ACCEPTANCE_IDLE,
+    least: 0.95,
+  },
+  { name: "that were held out", phrasings: HELD_OUT, idle: HELD_OUT_IDLE, least: 0.95 },
+];
+
+test("no table says anything twice, nor what another says", () => {
+  const said = TABLES.flatMap(({ phrasings, idle }) => [
+    ...phrasings.map(([words]) => words),
+    ...idle,
+  ]);
+  assert.deepEqual(
+    said.filter((words, at) => said.indexOf(words) !== at),
+    [],
+  );
+});
+
+for (const { name, phrasings, idle, least } of TABLES) {
+  describe(`plain words ${name}`, () => {
+    test("are many, and agree on whether they change the mesh", () => {
+      assert.isAtLeast(phrasings.length, 100);
+      assert.isAtLeast(idle.length, 15);
+      for (const [words, ...typed] of phrasings) {
+        const changes = new Set(typed.map((line) => expected(line).changes));
+        assert.equal(
+          changes.size,
+          1,
+          `${words}: its readings disagree on whether it changes the mesh`,
+        );
+      }
+    });
+
+    test("are never understood as a change when they are no order to make one", () => {
+      const misread = idle
+        .map((said) => ({ said, got: understood(said) }))
+        .filter(({ got }) => got?.changes === true);
+      const list = misread.map(({ said, got }) => `\n  ${said}\n    got    ${shown(got)}`).join("");
+      assert.isEmpty(misread, `${misread.length} of ${idle.length} misread:${list}`);
+    });
+
+    test("are never understood as another change than the one that was meant", () => {
+      const misread = phrasings
+        .map(outcomeOf)
+        .filter(({ got, isMet }) => got?.changes === true && !isMet);
+      assert.isEmpty(misread, `${misread.length} are:${listed(misread)}`);
+    });
+
+    test(`are understood as they were meant, at least ${least * 100} % of them`, () => {
+      const missed = phrasings.map(outcomeOf).filter(({ isMet }) => !isMet);
+      const share = 1 - missed.length / phrasings.length;
+      const summary = `${(share * 100).toFixed(1)} % of ${phrasings.length} understood`;
+      assert.isAtLeast(share, least, `${summary}; missed:${listed(missed)}`);
+    });
+  });
+}
+
+test("small talk is never taken for an order to change something", () => {
+  const taken = SMALL_TALK.filter((said) => understood(said)?.changes === true);
+  assert.isEmpty(taken, taken.join("\n"));
+});

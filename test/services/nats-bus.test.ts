@@ -1,0 +1,54 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { NatsServer } from "../../bench/nats-server.ts";
+import { openNatsBus } from "../../remote/nats-bus.ts";
+import type { NodeBus } from "../../remote/node-bus.ts";
+
+const log = { debug() {}, info() {}, warn() {}, error() {} };
+
+let server: NatsServer;
+let bus: NodeBus;
+beforeAll(async () => {
+  server = await NatsServer.start();
+  bus = await openNatsBus({ join: server.url }, "mesh", log);
+}, 30_000);
+afterAll(async () => {
+  await bus?.close();
+  await server?.stop();
+});
+
+test("a log forgets what lies before an entry, also before the first that the server ever had", async () => {
+  const texts = async (): Promise<string[]> =>
+    (await bus.entries("short")).map(({ bytes }) => Buffer.from(bytes).toString());
+  for (const [text, number] of [
+    ["one", 1],
+    ["two", 2],
+  ] as const) {
+    const written = await bus.append("short", Buffer.from(text), undefined);
+    expect(written).toEqual({ ok: true, revision: number });
+    await bus.forget("short", number);
+    expect(await texts()).toEqual([text]);
+  }
+}, 30_000);
+
+test("who says what makes no sense is not listened to, and the next one is", async () => {
+  const heard: string[] = [];
+  const other = await openNatsBus({ join: server.url }, "mesh", log);
+  try {
+    other.subscribe("said", (bytes) => heard.push(JSON.parse(Buffer.from(bytes).toString())));
+    // The server has heard of the subscription before it has made the next entry.
+    await other.append("heard", Buffer.from("."), undefined);
+    for (const text of ["{", '"sense"']) bus.publish("said", Buffer.from(text));
+    await expect.poll(() => heard, { timeout: 20_000 }).toEqual(["sense"]);
+  } finally {
+    await other.close();
+  }
+});
+
+test("a log whose end is lost while it is read is not waited for", async () => {
+  for (const text of ["one", "two"]) await bus.append("log", Buffer.from(text), undefined);
+  const entries = await bus.entries("log");
+  expect(entries.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(["one", "two"]);
+  const last = await bus.last("log");
+  bus.last = async () => last && { ...last, number: last.number + 1 };
+  await expect(bus.entries("log")).rejects.toThrow(/lost its end/);
+}, 30_000);

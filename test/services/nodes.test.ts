@@ -1,0 +1,498 @@
+// Several processes run one mesh over a real NATS server, on this machine; they are killed and stopped for real.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { NatsServer } from "../../bench/nats-server.ts";
+import type {
+  BroadcastResult,
+  CascadeResult,
+  CircuitStatus,
+  ConflictHistory,
+  DeadLetter,
+  FreezeResult,
+  GrowResult,
+  InboxItem,
+  Incident,
+  Kpis,
+  LiveOperation,
+  MeshStatus,
+  RecordedConflict,
+  RecordedOperation,
+  ShrinkResult,
+  Verification,
+} from "../../index.ts";
+import { Cable } from "../cable.ts";
+import { until } from "../mesh.ts";
+import { type Count, type Counted, count, NodeProcess, sectorsOf } from "../mesh-node.ts";
+
+/** An agent of the node a, and one of b, once they have shared the sectors. */
+let inA = "sector-1/cluster-1/agent-1";
+let inB = "sector-4/cluster-2/agent-5";
+
+const BUILD = new URL("../../dist/index.js", import.meta.url).href;
+
+let server: NatsServer;
+/** By which b reaches the server. */
+let cable: Cable;
+let a: NodeProcess;
+let b: NodeProcess;
+const all = new Set<NodeProcess>();
+const folder = mkdtempSync(join(tmpdir(), "mesh-nodes-"));
+
+function start(name: string, data = name): NodeProcess {
+  const way = name === "b" ? `nats://127.0.0.1:${cable.port}` : server.url;
+  const node = new NodeProcess(name, way, { dataDir: join(folder, data) });
+  all.add(node);
+  return node;
+}
+
+beforeAll(async () => {
+  server = await NatsServer.start();
+  cable = await Cable.to(server.port);
+  [a, b] = [start("a"), start("b")];
+  await Promise.all([a.ready, b.ready]);
+  if ((await a.do("hostOf", inA)) === "b") [inA, inB] = [inB, inA];
+}, 60_000);
+
+afterAll(async () => {
+  await Promise.all([...all].map((node) => node.kill()));
+  await cable?.close();
+  await server?.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** An agent that `node` runs at this moment: on a machine that is slow sectors may have changed hands. */
+async function agentOf(name: string): Promise<string> {
+  return until<string>(`a sector of ${name}`, async () => {
+    for (let sector = 1; sector <= 4; sector++)
+      if ((await a.do("hostOf", `sector-${sector}`)) === name)
+        return `sector-${sector}/cluster-2/agent-3`;
+    return "";
+  });
+}
+
+describe("two nodes", () => {
+  test("share the sectors, and each answers for the agents of both", async () => {
+    assert.deepEqual(await sectorsOf(a), { a: 2, b: 2 });
+    const pids = new Set<number>();
+    for (const node of [a, b])
+      for (const address of [inA, inB]) pids.add((await count(node, address)).pid);
+    assert.equal(pids.size, 2);
+    assert.deepEqual(
+      [await a.do("hostOf", inA), await b.do("hostOf", inA), await a.do("hostOf", inB)],
+      ["a", "a", "b"],
+    );
+  });
+
+  test("pass on what agents tell and ask each other, all of it", async () => {
+    await Promise.all(Array.from({ length: 300 }, () => a.do("ask", inA, { tell: inB, add: 1 })));
+    await until("all arrived", async () => (await count(b, inB)).total === 300);
+    // Whoever sent them has them in custody until it hears that they are done.
+    await until(
+      "nothing is held",
+      async () => (await a.do<MeshStatus>("status")).messages.inFlight === 0,
+    );
+    const asked = await b.do<Counted>("ask", inB, { ask: inA });
+    assert.equal(asked.state === 1 && asked.value.pid, (await count(a, inA)).pid);
+  });
+
+  test("broadcast and cascade as one mesh", async () => {
+    const all = await b.do<BroadcastResult>("broadcast", { add: 0 });
+    assert.equal(all.ready, all.addressed);
+    // One whose latency has leapt, as on a machine that is slow for a moment, is gone around for a while.
+    assert.isAtLeast(all.ready, 30);
+    const operation = { payload: { add: 0 }, at: "in 1s" };
+    const cascade = await a.do<CascadeResult>("cascade", operation, { strategy: "wave" });
+    assert.deepEqual([cascade.ready, cascade.quorum.decision], [cascade.addressed, "PROCEED"]);
+    assert.isAtLeast(cascade.ready, 30);
+    const scatter = await b.do<CascadeResult>("scatter", operation);
+    assert.deepEqual([scatter.ready, scatter.acting.count], [scatter.addressed, scatter.addressed]);
+  });
+
+  test("see and order each other's agents", async () => {
+    const seen = await a.do<{ worker: string; state: { value: string } }>("inspect", inB);
+    assert.match(seen.worker, /^b\/worker-\d$/);
+    assert.match(seen.state.value, /total: 300/);
+    assert.deepEqual(await a.do("restart", inB), { restarted: 1 });
+    assert.equal((await count(a, inB)).total, 0);
+    await until("b's agents in a's registry", async () => {
+      const { agents, sectors } = await a.do<MeshStatus>("status");
+      return agents.active === 40 && sectors.healthy === 4;
+    });
+    // Traffic goes around who was slow for a moment, as on a busy machine, for half a minute.
+    const best = (): Promise<string[]> => a.do("best", "count", 40);
+    await until("b's may be chosen, too", async () => (await best()).length > 30);
+  });
+
+  test("are one mesh to whoever looks: what happened at one is told by the other", async () => {
+    await a.do("kill", inB);
+    const subjects = async (node: NodeProcess): Promise<string[]> => {
+      const incidents = await node.do<Incident[]>("incidents");
+      return incidents.map(({ node: at, subject }) => `${at}: ${subject}`);
+    };
+    await until("a tells of b's incident", async () => (await subjects(a)).includes(`b: ${inB}`));
+    assert.include(await subjects(b), `b: ${inB}`);
+    // The cascade was a's, the scatter-gather b's.
+    const counted = async (node: NodeProcess): Promise<number> =>
+      (await node.do<Kpis>("kpis")).coordinationSuccessRate.count;
+    await until("both have counted both", async () => {
+      const counts = await Promise.all([counted(a), counted(b)]);
+      return counts[0] >= 2 && counts[0] === counts[1];
+    });
+    const [ofA, ofB] = await Promise.all([a.do<Kpis>("kpis"), b.do<Kpis>("kpis")]);
+    const kinds = ({ operations }: Kpis): string[] => operations.map(({ kind }) => kind).sort();
+    assert.deepEqual(kinds(ofA), kinds(ofB));
+    await a.do("kill", "b/worker-1");
+    await until("a new worker at b", async () => {
+      const { nodes } = await a.do<MeshStatus>("status");
+      return nodes?.nodes.find(({ name }) => name === "b")?.workers?.[0].restarts === 1;
+    });
+  });
+
+  test("have their dead letters in one list, and send each again where it is", async () => {
+    // A stopped agent's messages are dead letters of the node that has it.
+    await a.do("ask", inB, { stop: true }).catch(() => {});
+    await a.do("tell", inB, { add: 5 });
+    const letter = await until<DeadLetter | undefined>("b's dead letter at a", async () =>
+      (await a.do<DeadLetter[]>("letters")).find(({ target }) => target === inB),
+    );
+    assert.equal(letter?.node, "b");
+    await a.do("restart", inB);
+    assert.isTrue(await a.do("replay", letter?.id, "b"));
+    await until("it has arrived", async () => (await count(a, inB)).total === 5);
+    await until("it has left all lists", async () => {
+      const lists = await Promise.all([a, b].map((node) => node.do<DeadLetter[]>("letters")));
+      return lists.flat().length === 0;
+    });
+  });
+
+  test("answer for each other's conflicts", async () => {
+    await a.do("ask", inB, { doubt: true });
+    const conflict = await until<RecordedConflict | undefined>("the conflict at a", async () => {
+      return (await a.do<RecordedConflict[]>("conflicts"))[0];
+    });
+    assert.exists(conflict);
+    assert.equal(conflict.elsewhere, "b");
+    assert.equal(conflict.record.agent, inB);
+    const { conflictId } = conflict.record;
+    await a.do("resolve", conflictId, { outcome: "looked at it", by: "ops" });
+    const told = await b.do<ConflictHistory>("conflict", conflictId);
+    assert.deepInclude(told.resolutions.at(-1), { by: "ops", state: "resolved" });
+    const { ok, chains } = await a.do<Verification>("verify");
+    assert.isTrue(ok);
+    assert.deepEqual(
+      chains?.map(({ node }) => node),
+      ["a", "b"],
+    );
+  });
+
+  test("have one inbox: who is asked at one node decides what waits at another", async () => {
+    const { itemId } = await b.do<InboxItem>("openQuestion", { kind: "drill", text: "Go on?" });
+    const decided = b.do<InboxItem>("decision", itemId);
+    const waiting = await a.do<InboxItem[]>("questions");
+    assert.include(
+      waiting.map((item) => item.itemId),
+      itemId,
+    );
+    await a.do("approve", itemId, { by: "anna" });
+    assert.deepInclude(await decided, { state: "approved", decidedBy: "anna" });
+    assert.deepInclude(await a.do<InboxItem>("decision", itemId), { decidedBy: "anna" });
+  });
+
+  test("are in one operating mode, whoever is told to take it", async () => {
+    const modes = (): Promise<(string | undefined)[]> =>
+      Promise.all([a, b].map(async (node) => (await node.do<MeshStatus>("status")).mode));
+    for (const [node, mode] of [
+      [a, "DEGRADED_MODERATE"],
+      [b, "FULL"],
+    ] as const) {
+      await node.do("setMode", mode);
+      await until(`both in ${mode}`, async () => (await modes()).every((one) => one === mode));
+    }
+    await a.do("autoMode");
+  });
+
+  test("keep traffic from what is open, frozen or avoided at any of them", async () => {
+    const [sector] = inB.split("/");
+    /** Until both reach agents of that sector, or neither; of others some are gone around on a slow machine. */
+    const reached = async (isReached: boolean): Promise<void> => {
+      await until(`${sector} is ${isReached ? "" : "not "}reached`, async () => {
+        const counts = [a, b].map(async (node) => {
+          const none = { addressed: 0 };
+          // Who is frozen and not known to be does not answer, and need not be waited for.
+          const told = node.do<BroadcastResult>("broadcast", { add: 0 }, { timeoutMs: 500 });
+          return (await told.catch(() => none)).addressed;
+        });
+        return (await Promise.all(counts)).every((count) => count > 30 === isReached);
+      });
+    };
+    await a.do("trip", sector);
+    assert.include(
+      (await a.do<CircuitStatus[]>("circuits")).map(({ target }) => target),
+      sector,
+    );
+    await reached(false);
+    // What was killed before may have opened some, too.
+    await until("all are closed", async () => {
+      const circuits = await a.do<CircuitStatus[]>("circuits");
+      for (const { target } of circuits) await a.do("resetCircuit", target);
+      return circuits.length === 0;
+    });
+    await reached(true);
+    // The circuit of the mesh is the orchestrator's, whoever is told.
+    const { nodes } = await a.do<MeshStatus>("status");
+    const other = nodes?.nodes.find(({ here }) => here)?.orchestrator === true ? b : a;
+    await other.do("trip", "orchestrator");
+    await reached(false);
+    await other.do("resetCircuit", "orchestrator");
+    await reached(true);
+    await a.do("freeze", sector);
+    await reached(false);
+    await a.do("thaw");
+    await reached(true);
+    await a.do("command", "route", { action: "avoid", target: sector });
+    await reached(false);
+    await b.do("command", "undo", {});
+    await reached(true);
+  });
+
+  test("grow and shrink as one, each with the agents of its sectors", async () => {
+    const added = await a.do<GrowResult>("grow", 12, { stableBeats: 1 });
+    assert.deepEqual([added.started, added.vacant], [12, 8]);
+    const hosts = await Promise.all(added.clusters.map(({ cluster }) => a.do("hostOf", cluster)));
+    assert.deepEqual([...new Set(hosts)].sort(), ["a", "b"]);
+    const agents = async (node: NodeProcess): Promise<number> =>
+      (await node.do<MeshStatus>("status")).agents.total;
+    await until("both have 52", async () => (await agents(a)) === 52 && (await agents(b)) === 52);
+    const removed = await b.do<ShrinkResult>("shrink", 12, {});
+    assert.deepEqual([removed.removed, removed.vacant], [12, 20]);
+    await until("both have 40", async () => (await agents(a)) === 40 && (await agents(b)) === 40);
+    await until("both keep 40", async () => [a, b].every((one) => one.agentsOnDisk === 40));
+  });
+
+  test("stand still as one, and are in one file that a single process goes on from", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "mesh-nodes-"));
+    const file = join(folder, "all.mesh");
+    const before = [await count(a, inA), await count(a, inB)].map(({ total }) => total);
+    const patient = { timeoutMs: 30_000 };
+    const told = Promise.all(
+      Array.from({ length: 200 }, () => a.do("ask", inA, { tell: inB, add: 1 }, patient)),
+    );
+    await a.do("hostOf", inA);
+    // Some of it is done, some on its way between the nodes, some not begun.
+    const frozen = await b.do<FreezeResult>("freeze", "all", { file });
+    assert.deepEqual([frozen.agents, frozen.late.length, frozen.file], [40, 0, file]);
+    for (const node of [a, b]) assert.equal((await node.do<MeshStatus>("status")).state, "frozen");
+    await a.do("thaw");
+    for (const node of [a, b]) assert.equal((await node.do<MeshStatus>("status")).state, "running");
+    await told;
+    await until("all arrived", async () => (await count(a, inB)).total === before[1] + 200);
+
+    // Of the build, as the nodes are.
+    const { createMesh, readCut } = (await import(BUILD)) as typeof import("../../index.ts");
+    const agent = new URL("../node-agent.mjs", import.meta.url);
+    const mesh = await createMesh({ agent, from: await readCut(file), workers: 1, log: "silent" });
+    try {
+      const total = async (address: string): Promise<unknown> => {
+        const answer = await mesh.ask(address, { add: 0 });
+        return answer.state === 1 && (answer.value as { total: number }).total;
+      };
+      // Each message once, though every node had its own part of them.
+      await until("all arrived there, too", async () => (await total(inB)) === before[1] + 200);
+      assert.equal(await total(inA), before[0]);
+      assert.equal(mesh.status().lost, 0);
+    } finally {
+      await mesh.stop();
+      rmSync(folder, { recursive: true });
+    }
+  });
+
+  test("carry on alone without the server, and catch up when it is back with nothing", async () => {
+    const before = await count(b, inB);
+    await server.kill(true);
+    await until(
+      "the outage is seen",
+      async () => !(await a.do<MeshStatus>("status")).nodes?.connected,
+    );
+    assert.equal((await a.do<Counted>("ask", inA, { add: 1 })).state, 1);
+    const receipts = await Promise.all(
+      Array.from({ length: 50 }, () => a.do("tell", inB, { add: 1 })),
+    );
+    assert.deepEqual([...new Set(receipts)], ["accepted"]);
+    await server.start();
+    await until("all arrived", async () => (await count(b, inB)).total === before.total + 50);
+    assert.deepEqual(await sectorsOf(a), { a: 2, b: 2 });
+  });
+});
+
+describe("a node that is lost", () => {
+  let lost = "";
+  let expected = 0;
+  let before: Record<string, number>;
+  let begun: LiveOperation;
+
+  test("is replaced within its lease, with the states of its agents and what it had not finished", async () => {
+    lost = await agentOf("b");
+    await until("the server has b's journal again", async () => {
+      return (await b.do<MeshStatus>("status")).nodes?.copied;
+    });
+    before = await a.do("totals");
+    // What is to be carried on: one of a's agents is late, all others have done it when b dies.
+    const payload = { add: 1, late: await agentOf("a"), lateMs: 4_500 };
+    b.do("scatter", { payload, at: "now" }, { timeoutMs: 30_000 });
+    await until("b's agents have done it", async () => {
+      [begun] = await b.do<LiveOperation[]>("operations");
+      return begun?.agents.ready > 0 && begun.agents.sent === 0;
+    });
+    const { total } = await count(b, lost, 7);
+    // Its state is in the journal with it, and that is at the server.
+    await a.do("tell", lost, { add: 1 }, { durable: true });
+    await until("it is handled", async () => (await count(b, lost)).total === total + 1);
+    await b.do("flushed");
+    b.signal("SIGSTOP");
+    const receipts = await Promise.all(
+      Array.from({ length: 50 }, () => a.do("tell", lost, { add: 1 })),
+    );
+    assert.deepEqual([...new Set(receipts)], ["accepted"]);
+    await b.kill();
+    const killedMs = performance.now();
+    expected = (await count(a, lost)).total;
+    assert.isBelow(performance.now() - killedMs, 5_000);
+    assert.equal(expected, total + 1 + 50);
+    assert.deepEqual(await sectorsOf(a), { a: 4 });
+    const { lost: unaccounted, messages } = await a.do<MeshStatus>("status");
+    assert.deepEqual([unaccounted, messages.deadLettered], [0, 0]);
+  });
+
+  test("had begun an operation that ends all the same, and is done once by each agent", async () => {
+    const { selected } = begun.agents;
+    const ended = await until("a tells how it ended", async () => {
+      const operations = await a.do<RecordedOperation[]>("history");
+      return operations.find((one) => one.operationId === begun.id && one.selected === selected);
+    });
+    assert.deepInclude(ended, { end: "reported", ready: selected });
+    const addresses = Object.keys(before).filter((agent) => agent !== lost);
+    const done = await Promise.all(
+      addresses.map(async (agent) => (await count(a, agent)).total - before[agent]),
+    );
+    assert.isAtMost(Math.max(...done), 1);
+    assert.isAtLeast(done.filter((times) => times === 1).length, selected - 1);
+  });
+
+  test("has its share again when it comes back, and states go where their agents go", async () => {
+    b = start("b");
+    await b.ready;
+    await until("half of the sectors are b's", async () => (await sectorsOf(a)).b === 2);
+    await agentOf("b");
+    assert.equal((await count(a, lost)).total, expected);
+  });
+
+  test("that only slept learns that its sectors are another's, and says so", async () => {
+    const address = await agentOf("b");
+    const [sector] = address.split("/");
+    b.signal("SIGSTOP");
+    await until("a has all", async () => (await sectorsOf(a)).a === 4);
+    const { pid } = await count(a, address, 7);
+    b.signal("SIGCONT");
+    await until("b has noticed", async () => {
+      const incidents = await b.do<{ subject: string; error: string }[]>("incidents");
+      return incidents.some(({ subject, error }) => subject === sector && /lease/.test(error));
+    });
+    await until("the sectors are shared again", async () => (await sectorsOf(b)).b === 2);
+    // Whoever is asked, one and the same answers.
+    await until("both know where it is", async () => {
+      const [fromA, fromB] = await Promise.all([count(a, address), count(b, address)]);
+      return fromA.pid === fromB.pid && pid > 0;
+    });
+  });
+
+  test("that was cut off is reconciled: what it promised counts, what contradicts is a conflict", async () => {
+    const address = await agentOf("b");
+    const { total } = await count(a, address);
+    // What both know before, so that the rest is what each did alone.
+    await a.do("tell", address, { add: 1 }, { durable: true });
+    await until("it is handled", async () => (await count(b, address)).total === total + 1);
+    await b.do("flushed");
+    cable.cut();
+    await until("a has all", async () => (await sectorsOf(a)).a === 4);
+    await count(a, address, 10);
+    // What b had not yet said to be done comes once more, and may come after.
+    await until("a goes on from there", async () => (await count(a, address)).total === total + 11);
+    assert.equal(await b.do("tell", address, { add: 100 }, { durable: true }), "accepted");
+    assert.equal((await count(b, address, 1_000)).total, total + 1_101);
+    cable.mend();
+    // A machine that was slow for longer than a lease has conflicts of its own.
+    await until("the conflict is recorded", async () => {
+      const conflicts = await Promise.all(
+        [a, b].map((node) => node.do<RecordedConflict[]>("conflicts")),
+      );
+      return conflicts.flat().some(({ record: { agent, type, received } }) => {
+        const made = (received as Partial<Count> | undefined)?.total;
+        return agent === address && type === "CONTEXT_DIVERGENCE" && made === total + 1_101;
+      });
+    });
+    await until("what was promised counts", async () => {
+      return (await count(a, address)).total === total + 111;
+    });
+    await until("the sectors are shared again", async () => (await sectorsOf(b)).b === 2);
+  });
+
+  test("that leaves in good order gives all to the other first", async () => {
+    const address = await agentOf("b");
+    const { total } = await count(a, address);
+    await count(a, address, 11);
+    await b.do("stop");
+    assert.equal(await b.exited, 0);
+    assert.equal((await count(a, address)).total, total + 11, "its state went with it");
+    await until("FULL", async () => (await a.do<MeshStatus>("status")).mode === "FULL");
+    const { ready, addressed, out } = await a.do<CascadeResult & { out: unknown }>(
+      "scatterNow",
+      {},
+    );
+    assert.equal(JSON.stringify(out), "[]");
+    assert.equal(ready, addressed);
+    // An agent whose latency has leapt, as on a machine that is slow for a moment, is gone around for a while.
+    assert.isAtLeast(ready, 30);
+    assert.deepEqual(await sectorsOf(a), { a: 4 });
+    assert.equal((await a.do<MeshStatus>("status")).lost, 0);
+  });
+});
+
+describe("joining", () => {
+  test("under the name of a node that is alive is refused", async () => {
+    const twin = start("a", "twin");
+    const failed = await twin.ready.then(
+      () => "ready",
+      (error: Error) => error.message,
+    );
+    assert.match(failed, /expected a name that no other node has, got a/);
+    assert.equal((await sectorsOf(a)).a, 4);
+  });
+});
+
+describe("the orchestrator", () => {
+  test("is succeeded when it dies, and its successor goes on from what was ordered", async () => {
+    const c = start("c");
+    await c.ready;
+    // It was alone, so the role is its own.
+    const leads = async (node: NodeProcess, name: string): Promise<boolean> => {
+      const { nodes } = await node.do<MeshStatus>("status");
+      return nodes?.nodes.some((one) => one.name === name && one.orchestrator) === true;
+    };
+    assert.isTrue(await leads(c, "a"));
+    await a.do("setMode", "DEGRADED_LIGHT");
+    await a.do("freeze", "all", {});
+    await a.kill();
+    await until("c leads", () => leads(c, "c"));
+    const { mode, state, nodes } = await c.do<MeshStatus>("status");
+    assert.deepEqual([mode, state], ["DEGRADED_LIGHT", "frozen"]);
+    assert.equal(nodes?.lost.map(({ name }) => name).join(), "a");
+    await c.do("thaw");
+    await until("all agents are c's", async () => {
+      const { agents, nodes: seen } = await c.do<MeshStatus>("status");
+      return agents.active === 40 && seen?.unhosted === 0 && seen.nodes[0].sectors === 4;
+    });
+    assert.equal((await count(c, inA)).pid, (await count(c, inB)).pid);
+  });
+});

@@ -1,0 +1,41 @@
+// Tables of an earlier version in a real PostgreSQL, with entries in them.
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { PostgresLog } from "../../runtime/conflicts/postgres-log.ts";
+import { SCHEMA_VERSION, schemaSql } from "../../runtime/conflicts/postgres-schema.ts";
+import { readStore, type StorePlan } from "../../runtime/plan/store-plan.ts";
+import { conflict } from "../conflict-log-contract.ts";
+import { OWNER, OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
+
+const DATABASE = "earlier";
+
+let server: PostgresServer;
+beforeAll(async () => {
+  server = await PostgresServer.start({ durable: false });
+  server.sql("CREATE ROLE mesh_writer LOGIN PASSWORD 'w'");
+  server.sql(`CREATE DATABASE ${DATABASE}`);
+});
+afterAll(() => server?.stop());
+
+function open(user: string, password: string): Promise<PostgresLog> {
+  const store = readStore({ url: server.url(DATABASE, user), password, node: "a" }, {});
+  return PostgresLog.open({ store: store as StorePlan, dataDir: undefined });
+}
+
+test("are upgraded by their owner, with all that they have; who may only write is told so", async () => {
+  server.sql(schemaSql(), DATABASE);
+  const before = await open("mesh_writer", "w");
+  await before.append([conflict(1), conflict(2)]);
+  await before.close();
+  server.sql(
+    "ALTER TABLE mesh_30k.log DROP COLUMN signature; DELETE FROM mesh_30k.migrations WHERE version > 1",
+    DATABASE,
+  );
+  await expect(open("mesh_writer", "w")).rejects.toThrow(/one that may make its tables.*owner/);
+  await (await open(OWNER, OWNER_PASSWORD)).close();
+  const version = server.sql("SELECT max(version) FROM mesh_30k.migrations", DATABASE);
+  expect(version).toBe(String(SCHEMA_VERSION));
+  const after = await open("mesh_writer", "w");
+  await after.append([conflict(3)]);
+  expect(await after.verify()).toMatchObject({ ok: true, entries: 3 });
+  await after.close();
+});
