@@ -5,6 +5,7 @@
 import { ACTIVE, DEGRADED } from "./agent-state.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { FLAG_DEGRADED, FLAG_SPIKING, FLAG_UNSTABLE, type Registry } from "./registry.ts";
+import { timingClass } from "./timing-class.ts";
 
 /** Top of the impedance score (spec 2.3). */
 const MAX_SCORE = 1_000;
@@ -49,7 +50,7 @@ export function computeScore(registry: Registry, row: number): number {
   const queuedMs = registry.queuedWorkMs[row];
   const waitingMs = queuedMs > 0 ? queuedMs : registry.queueDepth[row] * processingMs;
   const readyMs = registry.latencyMs[row] + waitingMs + processingMs;
-  const points = Math.min(MAX_SCORE, readyMs * POINTS_PER_MS[registry.class[row]]);
+  const points = Math.min(MAX_SCORE, readyMs * POINTS_PER_MS[timingClass(registry, row)]);
   return MAX_SCORE - registry.reliability[row] * (MAX_SCORE - points);
 }
 

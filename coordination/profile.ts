@@ -17,6 +17,7 @@ import {
   FLAG_PROCESSING_MEASURED,
   type Registry,
 } from "./registry.ts";
+import { timingClass } from "./timing-class.ts";
 
 /** Step of the centre at most, as a share of the spread. */
 const CENTRE_STEP = 1 / 8;
@@ -38,17 +39,27 @@ const RELIABILITY_MEMORY = 128;
  * are to be forgotten. Waiting work, counts and state are left alone. `classIndex` is 0–5.
  */
 export function seedProfile(registry: Registry, row: number, classIndex: number): void {
-  const prior = IMPEDANCE_CLASSES[classIndex];
-  if (!prior) throw new RangeError(`classIndex: expected 0 to 5, got ${classIndex}`);
+  if (!IMPEDANCE_CLASSES[classIndex])
+    throw new RangeError(`classIndex: expected 0 to 5, got ${classIndex}`);
   registry.class[row] = classIndex;
   registry.flags[row] = 0;
-  registry.latencyMs[row] = prior.priorLatencyMs;
-  registry.latencySpreadMs[row] = prior.priorLatencyMs * FIRST_SPREAD;
-  registry.processingMs[row] = prior.priorProcessingMs;
-  registry.processingSpreadMs[row] = prior.priorProcessingMs * FIRST_SPREAD;
+  applyPriors(registry, row);
   registry.reliability[row] = 1;
   registry.baselineScore[row] = 0;
   registry.drift[row] = 0;
+}
+
+/** Sets the latency and the processing time of a row to its class's priors, where they have not been measured. */
+export function applyPriors(registry: Registry, row: number): void {
+  const { priorLatencyMs, priorProcessingMs } = IMPEDANCE_CLASSES[timingClass(registry, row)];
+  if ((registry.flags[row] & FLAG_LATENCY_MEASURED) === 0) {
+    registry.latencyMs[row] = priorLatencyMs;
+    registry.latencySpreadMs[row] = priorLatencyMs * FIRST_SPREAD;
+  }
+  if ((registry.flags[row] & FLAG_PROCESSING_MEASURED) === 0) {
+    registry.processingMs[row] = priorProcessingMs;
+    registry.processingSpreadMs[row] = priorProcessingMs * FIRST_SPREAD;
+  }
 }
 
 /**

@@ -59,6 +59,8 @@ export interface Registry {
   readonly state: Uint8Array;
   /** Impedance class index, 0–5. */
   readonly class: Uint8Array;
+  /** 1 where a CLASS_F_HUMAN label does not mean a person: see `timing-class.ts`. Set once, before workers start. */
+  readonly isProgram: Uint8Array;
   /** Bits of what was last found out: FLAG_…, below. */
   readonly flags: Uint8Array;
   /** How it stands in the operation that last concerned it: see `operation-mark.ts`. For pictures only. */
@@ -108,6 +110,7 @@ export const REGISTRY_LAYOUT: readonly Column<keyof Columns>[] = [
   ["capabilitiesHigh", "u32"],
   ["state", "u8"],
   ["class", "u8"],
+  ["isProgram", "u8"],
   ["flags", "u8"],
   ["mark", "u8"],
 ];
@@ -147,6 +150,7 @@ export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry 
     capabilitiesHigh: views.u32("capabilitiesHigh"),
     state: views.u8("state"),
     class: views.u8("class"),
+    isProgram: views.u8("isProgram"),
     flags: views.u8("flags"),
     mark: views.u8("mark"),
   });

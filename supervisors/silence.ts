@@ -2,8 +2,9 @@
  * Who does not answer (spec 6.1 TRANSIENT_NETWORK): counts what stays unanswered on end, and says how long to wait
  * before trying again. What an agent has handled in between is a sign of life, so nobody need report successes.
  */
-import { PEOPLE } from "../coordination/impedance-class.ts";
+
 import type { Registry } from "../coordination/registry.ts";
+import { isPerson } from "../coordination/timing-class.ts";
 import { failureClass } from "./failure-classes.ts";
 
 /** Agents counted at once; beyond these the longest silent are forgotten. */
@@ -57,7 +58,7 @@ export function retryWaitMs(tried: number, chance: number): number {
 
 /** Whether an agent has been silent for longer than it needs, and is no person: else it is who asked that is hasty. */
 export function isTooLong(registry: Registry, agent: number, waitedMs: number): boolean {
-  if (registry.class[agent] === PEOPLE) return false;
+  if (isPerson(registry, agent)) return false;
   const processingMs = registry.processingMs[agent];
   const queuedMs = Math.max(
     registry.queuedWorkMs[agent],

@@ -10,6 +10,7 @@ import {
 import { FLAG_PROCESSING_MEASURED, type Registry } from "../../coordination/registry.ts";
 import { ReleaseCalendar } from "../../coordination/release-calendar.ts";
 import { StallAllowance } from "../../coordination/stall-allowance.ts";
+import { timingClass } from "../../coordination/timing-class.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_SOURCE,
@@ -51,7 +52,9 @@ export function openPredictor(plan: MeshPlan, view: ThreadView, thread: number):
   const to = sectors.to * topology.agentsPerSector;
   const predictor = createPredictor({
     agents: to - from,
-    classes: topology.classOf.subarray(from, to),
+    classes: topology.classOf
+      .subarray(from, to)
+      .map((label, at) => timingClass(view.registry, from + at, label)),
     clusterOf: (agent) => Math.floor(agent / topology.agentsPerCluster),
     kind: plan.predictor,
     buffer: plan.memory.arrivals[thread],
@@ -150,7 +153,7 @@ export class Arrivals {
     // out for that, all agents of the thread would be, and nothing would ever be seen of its lateness again.
     if (ownMs > availableMs) {
       const samples = this.#predictor?.samples(agent - this.#firstAgent) ?? 0;
-      if (!isTried(samples, view.registry.class[agent], availableMs))
+      if (!isTried(samples, timingClass(view.registry, agent), availableMs))
         return Number.POSITIVE_INFINITY;
       const leftMs = part.arrivalMs - nowMs;
       part.row(bit, ROW_LEAD, leftMs);

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { InvalidOptionError } from "../../actors/errors.ts";
 import { moveArrivals } from "../../coordination/arrival-move.ts";
+import { applyPriors } from "../../coordination/profile.ts";
 import { REGISTRY_LAYOUT, type Registry } from "../../coordination/registry.ts";
 import { createTopology, topologySize } from "../../coordination/topology.ts";
 import { type Belonging, keepBelonging } from "../../mailbox/belonging.ts";
@@ -161,6 +162,9 @@ function restoreRegistry(registry: Registry, cut: Cut): void {
       );
     new Uint8Array(buffer, byteOffset, byteLength).set(bytes);
   }
+  // The mesh that took the cut may have given these agents a person's priors.
+  for (let row = 0; row < registry.rows; row++)
+    if (registry.isProgram[row] !== 0 && registry.generation[row] > 0) applyPriors(registry, row);
 }
 
 function restoreArrivals(plan: MeshPlan, cut: Cut): void {

@@ -53,7 +53,7 @@ import { Part } from "../dispatch/part.ts";
 import { isLastWord } from "../dispatch/staged-sends.ts";
 import { type MeshPlan, type ThreadView, viewMemory } from "../plan/memory.ts";
 
-/** Columns that say what is going on just now, and what behaviors say of themselves: not in a cut. */
+/** Columns that say what is going on just now, and what behaviors or options say: not in a cut. */
 const PASSING: ReadonlySet<string> = new Set([
   "currentSinceMs",
   "queuedWorkMs",
@@ -61,6 +61,7 @@ const PASSING: ReadonlySet<string> = new Set([
   "queueBytes",
   "waitsOn",
   "currentMessage",
+  "isProgram",
   "capabilitiesLow",
   "capabilitiesHigh",
 ]);

@@ -1,6 +1,5 @@
 import { proportionOf, type Weighing, weightOf } from "../../actors/behavior.ts";
 import { addressOf } from "../../coordination/address.ts";
-import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
 import { FLAG_LATENCY_REPORTED, FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
@@ -10,6 +9,7 @@ import {
   expectedReady,
   quorumProbability,
 } from "../../coordination/schedule.ts";
+import { isPerson, timingClass } from "../../coordination/timing-class.ts";
 import type { AgentPlan, Forecast } from "../api/operation-api.ts";
 import { isTried, openPredictor, outstandingWork, queuedWork } from "../dispatch/arrivals.ts";
 import type { MeshPlan, ThreadView } from "../plan/memory.ts";
@@ -179,12 +179,12 @@ export class Forecasts {
   /** Whether an agent that is believed too slow is sent to all the same, as its shard would. */
   #isTried(agent: number, availableMs: number): boolean {
     const thread = this.#view.placement[agent];
-    const { flags, class: classes } = this.#view.registry;
+    const { registry } = this.#view;
     const predictor = this.#predictors[thread];
     // Another node tells whether it has measured an agent, and not how often.
-    if (predictor === undefined && (flags[agent] & MEASURED) !== 0) return false;
+    if (predictor === undefined && (registry.flags[agent] & MEASURED) !== 0) return false;
     const samples = predictor?.samples(agent - this.#firstAgents[thread]) ?? 0;
-    return isTried(samples, classes[agent], availableMs);
+    return isTried(samples, timingClass(registry, agent), availableMs);
   }
 
   /** How heavy `payload` is to `agent`; `weight` is what its sender says, 1 for nothing. */
@@ -233,11 +233,11 @@ export class Forecasts {
   }
 
   #earliest({ agents, nowMs, quorum }: Question, leads: Float64Array): number {
-    const classes = this.#view.registry.class;
+    const { registry } = this.#view;
     const machines = new Float64Array(leads.length);
     let count = 0;
     for (let i = 0; i < leads.length; i++)
-      if (classes[agents[i]] !== PEOPLE) machines[count++] = leads[i];
+      if (!isPerson(registry, agents[i])) machines[count++] = leads[i];
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
     const dispatchMs = DISPATCH_MS + DISPATCH_MS_AN_AGENT * agents.length;
     // A quorum that nobody is needed for has a T all the same, at which somebody can be READY.

@@ -179,11 +179,10 @@ export class Orchestrator {
 
   async #cascadeByPriority(asked: Attempt, peopleMs: number | undefined): Promise<CascadeResult> {
     const { registry, routes } = this.#ports.dispatcher.view;
-    const classes = registry.class;
     const whole = { ...asked, turn: { expiresMs: this.#now() + asked.plan.ttlMs } };
-    const people = askPeople(whole, peopleMs, classes, this.#attempted);
+    const people = askPeople(whole, peopleMs, registry, this.#attempted);
     const turns = new ClassTurns(this.#ports, this.#attempted, whole, routes.mode);
-    const { ended, phases } = await turns.all((take) => cascadeByClass(whole, classes, take));
+    const { ended, phases } = await turns.all((take) => cascadeByClass(whole, registry, take));
     return this.#cascadeOf("priority-first", conclude(ended, people !== undefined), phases, people);
   }
 
@@ -199,10 +198,10 @@ export class Orchestrator {
       return;
     }
     const { selector, dispatcher } = this.#ports;
-    const classes = dispatcher.view.registry.class;
+    const { registry } = dispatcher.view;
     const whole = wholeAfter(attempt, next, selector);
     const turns = new ClassTurns(this.#ports, this.#attempted, whole, FULL, last);
-    const all = await turns.all((take) => cascadeByClass(whole, classes, take, next.from, ended));
+    const all = await turns.all((take) => cascadeByClass(whole, registry, take, next.from, ended));
     conclude(all.ended);
   }
 

@@ -1,9 +1,7 @@
 import { MeshError } from "../../actors/errors.ts";
-import {
-  IMPEDANCE_CLASSES,
-  type ImpedanceClass,
-  PEOPLE,
-} from "../../coordination/impedance-class.ts";
+import { type ImpedanceClass, impedanceClassIndex } from "../../coordination/impedance-class.ts";
+import type { Registry } from "../../coordination/registry.ts";
+import { isPerson } from "../../coordination/timing-class.ts";
 import type { CutClasses } from "../api/cut.ts";
 import type { CascadePhase, GatherResult } from "../api/operation-api.ts";
 import type { Run } from "./class-turns.ts";
@@ -18,6 +16,8 @@ const PHASES: readonly (readonly [ImpedanceClass, number])[] = [
   ["CLASS_B_SERVERLESS", 0.95],
   ["CLASS_A_EDGE", 0.9],
   ["CLASS_E_LOCAL", 0.85],
+  // Programs that have this label from the default class mix. People have no phase.
+  ["CLASS_F_HUMAN", 0.85],
 ];
 
 /**
@@ -37,7 +37,7 @@ export function afterOthers(attempt: Attempt): Attempt {
  */
 export async function cascadeByClass(
   whole: Attempt,
-  classOf: Uint8Array,
+  registry: Registry,
   run: Run,
   from = 0,
   before: readonly Ended[] = [],
@@ -45,12 +45,17 @@ export async function cascadeByClass(
   const ended: Ended[] = [...before];
   const phases: CascadePhase[] = [];
   const { settings } = whole;
-  for (let phase = from; phase < PHASES.length; phase++) {
+  const isIn = (phase: number): ((agent: number) => boolean) => {
+    const label = impedanceClassIndex(PHASES[phase][0]);
+    return (agent) => registry.class[agent] === label && !isPerson(registry, agent);
+  };
+  const isLast = isIn(PHASES.length - 1);
+  const count = PHASES.length - (whole.agents.some(isLast) || whole.shut.some(isLast) ? 0 : 1);
+  for (let phase = from; phase < count; phase++) {
     const [name, usual] = PHASES[phase];
     const threshold = settings.quorum ?? usual;
-    const place = IMPEDANCE_CLASSES.findIndex((entry) => entry.name === name);
-    const agents = pickAgents(whole.agents, (agent) => classOf[agent] === place);
-    const shut = pickAgents(whole.shut, (agent) => classOf[agent] === place);
+    const agents = pickAgents(whole.agents, isIn(phase));
+    const shut = pickAgents(whole.shut, isIn(phase));
     if (agents.length + shut.length === 0) continue;
     const thresholds = { ...settings.thresholds, requiredReadyRate: threshold };
     const isLater = from > 0 || ended.some(({ nobody }) => nobody === undefined);
@@ -59,7 +64,7 @@ export async function cascadeByClass(
       agents,
       shut,
       settings: { ...settings, thresholds },
-      ...(phase + 1 < PHASES.length && { next: classesFrom(phase + 1, whole) }),
+      ...(phase + 1 < count && { next: classesFrom(phase + 1, whole) }),
     });
     ended.push(one);
     const result = one.outcome;
@@ -121,18 +126,18 @@ export function wholeAfter(
 export function askPeople(
   whole: Attempt,
   timeoutMs: number | undefined,
-  classOf: Uint8Array,
+  registry: Registry,
   run: Run,
 ): Promise<GatherResult> | undefined {
   if (timeoutMs === undefined) return undefined;
-  const agents = pickAgents(whole.agents, (agent) => classOf[agent] === PEOPLE);
+  const agents = pickAgents(whole.agents, (agent) => isPerson(registry, agent));
   // Without anybody else there is no cascade, and no result that they could be heard by.
   if (agents.length === 0 || agents.length === whole.agents.length) return undefined;
   const { settings, plan } = whole;
   const people = run({
     ...whole,
     agents,
-    shut: pickAgents(whole.shut, (agent) => classOf[agent] === PEOPLE),
+    shut: pickAgents(whole.shut, (agent) => isPerson(registry, agent)),
     kind: "scatter-gather",
     plan: { ...plan, at: { kind: "now" }, hold: false },
     settings: { ...settings, timeoutMs },

@@ -138,6 +138,11 @@ export function isUsersFile(url: string): boolean {
   return url.startsWith("file:") && ![...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
 }
 
+/** Whether a module is that of a kind whose agents may be people, or replay them. */
+export function canBePeople(url: string): boolean {
+  return url === kindUrl("human") || url === kindUrl("trace");
+}
+
 function moduleUrl(agent: string | URL): string {
   if (agent instanceof URL) return agent.href;
   if (typeof agent !== "string" || agent === "") {

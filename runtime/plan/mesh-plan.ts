@@ -1,8 +1,10 @@
+import { createRegistry } from "../../coordination/registry.ts";
 import type { TopologyOptions } from "../../coordination/topology.ts";
 import type { MeshOptions } from "../api/mesh-api.ts";
 import type { TrustPlan } from "../trust/trust-plan.ts";
 import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "./memory.ts";
 import type { Settings } from "./options.ts";
+import { markPrograms } from "./programs.ts";
 
 /** What main has found in the agents' modules. */
 export interface ModuleFacts {
@@ -24,7 +26,7 @@ export function planMesh(
   const children = options.from?.belongings.flatMap((each) =>
     each.kind === "child" ? [{ child: each.child, parent: each.parent }] : [],
   );
-  return {
+  const plan: MeshPlan = {
     // Dealt once: a thread that takes over for a lost one has no time for it.
     topology: { ...topologyFrom(options), classOf: settings.topology.classOf },
     threads,
@@ -55,6 +57,9 @@ export function planMesh(
       children,
     ),
   };
+  const registry = createRegistry(plan.memory.registry, settings.topology.rows);
+  markPrograms(registry, settings, options.agent, topologyFrom(options));
+  return plan;
 }
 
 /** What the options say of the topology, or else the cut from which the mesh starts. */

@@ -3,10 +3,10 @@ import { addressOf, clusterAddress, sectorAddress } from "../../coordination/add
 import { VACANT_SEAT } from "../../coordination/agent-state.ts";
 import { FailureGrowth } from "../../coordination/failure-growth.ts";
 import { isBeating } from "../../coordination/heartbeat.ts";
-import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { FLAG_SPIKING, type Registry } from "../../coordination/registry.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { SpikeWatch } from "../../coordination/spike-watch.ts";
+import { isPerson } from "../../coordination/timing-class.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import {
   FAILURE_CLASSES,
@@ -116,7 +116,7 @@ export class FailureWatch implements FailureReport {
       const asked = new Map<number, { silent: number; all: number }>();
       for (const bit of share.bits()) {
         const agent = share.sector * topology.agentsPerSector + bit;
-        if (registry.class[agent] === PEOPLE || share.has(ProgressMap.SKIPPED, bit)) continue;
+        if (isPerson(registry, agent) || share.has(ProgressMap.SKIPPED, bit)) continue;
         if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) continue;
         const cluster = clusterOf(topology, agent);
         const counts = asked.get(cluster) ?? { silent: 0, all: 0 };
