@@ -69,7 +69,8 @@ const TOLD: Readonly<Record<string, Told>> = {
   pipeline: {
     lines: [`pipeline ${AGENT},puppet '{"do": "echo", "value": {"do": "echo", "value": 7}}'`],
   },
-  reassign: { lines: [`reassign ${AGENT}`] },
+  // Beside `delegate` the agent has a task at one call and none at the next.
+  reassign: { lines: [`reassign ${AGENT}`], alone: true },
   route: { lines: ["route", `route avoid ${AGENT}`, "route", `route allow ${AGENT}`], alone: true },
   circuits: {
     lines: ["circuits", `circuits trip ${CLUSTER}`, `circuits reset ${CLUSTER}`],
