@@ -1,8 +1,12 @@
 import type { TestProjectInlineConfiguration, ViteUserConfig } from "vitest/config";
 import { LongestFirst } from "./test/longest-first.ts";
 
-/** Where tests start threads, processes, servers, or a world of their own. */
-const WHOLE = ["test/**/*.test.ts", "bench/**/*.test.ts", "simulator/**/*.test.ts"];
+/** Slow, but need only Node. The simulator's storms take minutes. */
+const INTEGRATION = [
+  "test/integration/*.test.ts",
+  "simulator/simulation.test.ts",
+  "simulator/*-storm.test.ts",
+];
 
 const EACH: TestProjectInlineConfiguration["test"] = {
   // Processes, not threads: a test that starts worker threads then owns its process.
@@ -12,9 +16,6 @@ const EACH: TestProjectInlineConfiguration["test"] = {
   testTimeout: 60_000,
   // Servers and their thousands of files go there, on a disk that others use too.
   hookTimeout: 60_000,
-  // Threads and processes are killed for real, on a machine shared with others: what fails once is tried again there,
-  // and listed as such.
-  retry: process.env.CI ? 1 : 0,
 };
 
 const config: ViteUserConfig = {
@@ -25,17 +26,26 @@ const config: ViteUserConfig = {
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
     projects: [
-      { test: { ...EACH, name: "whole", include: WHOLE } },
       {
         test: {
           ...EACH,
           name: "units",
           include: ["**/*.test.ts"],
-          exclude: [...WHOLE, "**/node_modules/**", "dist/**"],
+          exclude: ["test/**", "simulator/**", "**/node_modules/**", "dist/**"],
           // They share nothing but modules, and to load those again for each file takes longer than its tests.
           isolate: false,
         },
       },
+      {
+        test: {
+          ...EACH,
+          name: "quick",
+          include: ["test/quick/*.test.ts", "simulator/*.test.ts"],
+          exclude: INTEGRATION,
+        },
+      },
+      { test: { ...EACH, name: "integration", include: INTEGRATION } },
+      { test: { ...EACH, name: "services", include: ["test/services/*.test.ts"] } },
     ],
   },
 };

@@ -20,7 +20,8 @@ export async function openBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: findChromium(), args: FLAGS });
 }
 
-function findChromium(): string {
+/** Path of the browser; throws an error that says how to install one. */
+export function findChromium(): string {
   const named = process.env.CHROMIUM;
   const folders = (process.env.PATH ?? "").split(delimiter);
   const found =

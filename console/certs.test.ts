@@ -1,7 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import {
   chmodSync,
-  copyFileSync,
   existsSync,
   mkdtempSync,
   readdirSync,
@@ -12,10 +11,9 @@ import {
 import Module from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, describe, test } from "vitest";
 import { TierCertificates, type TierRequest } from "../runtime/trust/tier-certificates.ts";
 import { Person } from "../test/person.ts";
-import { pingServer, startTlsServer, type TlsServer } from "../test/tls-server.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-certs-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -36,67 +34,6 @@ async function made(name: string): Promise<TierCertificates> {
   await store.init([SERVER, NODE]);
   return store;
 }
-
-describe("with a real nats-server that verifies", () => {
-  let mine: TierCertificates;
-  let foreign: TierCertificates;
-  let server: TlsServer;
-  const file = (store: TierCertificates, name: string): string => join(store.folder, `${name}.pem`);
-
-  beforeAll(async () => {
-    [mine, foreign] = await Promise.all([made("mine"), made("foreign")]);
-    server = await startTlsServer(mine.folder, root);
-  });
-  afterAll(() => server?.[Symbol.asyncDispose]());
-
-  test("a node gets in by its certificate", async () => {
-    await pingServer(server.port, { own: file(mine, "node-1"), ca: file(mine, "ca") });
-  });
-
-  test("nothing older than TLS 1.3 is spoken", async () => {
-    const shown = { own: file(mine, "node-1"), ca: file(mine, "ca"), newest: "TLSv1.2" } as const;
-    assert.match(await refusal(pingServer(server.port, shown)), /handshake failure|alert|version/);
-  });
-
-  test("nobody gets in without one, by a foreign one, or by one that vouches for itself", async () => {
-    const ca = file(mine, "ca");
-    assert.notEqual(await refusal(pingServer(server.port, { ca })), "it got in");
-    const own = file(foreign, "node-1");
-    assert.notEqual(await refusal(pingServer(server.port, { own, ca })), "it got in");
-  });
-
-  test("a node does not speak to a foreign server, nor to one under another name", async () => {
-    const own = file(mine, "node-1");
-    const other = await refusal(pingServer(server.port, { own, ca: file(foreign, "ca") }));
-    assert.match(other, /unable to verify|self-signed|signature/);
-    const wrong = pingServer(server.port, { own, ca: file(mine, "ca"), host: "elsewhere" });
-    assert.match(await refusal(wrong), /does not match/);
-  });
-
-  test("what is renewed and what was before both hold, and so through a change of the authority", async () => {
-    const ca = file(mine, "ca");
-    const old = join(root, "old-node.pem");
-    copyFileSync(file(mine, "node-1"), old);
-    await mine.rotate("all", undefined);
-    await server.reload();
-    for (const own of [old, file(mine, "node-1")]) await pingServer(server.port, { own, ca });
-    const before = join(root, "old-ca.pem");
-    copyFileSync(ca, before);
-    await mine.rotateAuthority();
-    // Handed out to the server first: it trusts both, and shows what both trust.
-    await server.reload();
-    await pingServer(server.port, { own: old, ca: before });
-    await mine.rotate("all", undefined);
-    // A node that has the new one already, at a server that has not been told yet.
-    await pingServer(server.port, { own: file(mine, "node-1"), ca });
-    await server.reload();
-    for (const own of [old, file(mine, "node-1")]) await pingServer(server.port, { own, ca });
-    assert.match(
-      await refusal(pingServer(server.port, { own: old, ca: before })),
-      /verify|self-signed/,
-    );
-  });
-});
 
 test("a certificate says who it is, for what it is, and ends in a month; keys are their owner's alone", async () => {
   const { folder } = await made("looked-at");

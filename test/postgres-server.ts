@@ -22,7 +22,7 @@ export const OWNER = "mesh_owner";
 export const OWNER_PASSWORD = "an owner's secret/1";
 
 /** Debian's folder of the programs; MESH_POSTGRES_BIN names another. Fails with what to install. */
-function programs(): string {
+export function postgresDirectory(): string {
   const named = process.env.MESH_POSTGRES_BIN;
   if (named) return named;
   const root = "/usr/lib/postgresql";
@@ -62,7 +62,7 @@ export class PostgresServer {
   private constructor(port: number, durable: boolean) {
     this.port = port;
     this.#durable = durable;
-    this.#bin = programs();
+    this.#bin = postgresDirectory();
     this.#folder = mkdtempSync(join(tmpdir(), "mesh-postgres-"));
     chmodSync(this.#folder, 0o700);
     if (this.#user) chownSync(this.#folder, this.#user.uid, this.#user.gid);

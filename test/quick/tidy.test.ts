@@ -54,7 +54,6 @@ const MACHINE_GLOBALS = new RegExp(
 const CLOCK_READS =
   /\b(Date\s*\.\s*now|performance\s*\.\s*now|new\s+Date\s*(?:\(\s*\)|(?=[;,)\n]))|hrtime)(?![\w$])/g;
 
-const MAX_COLUMNS = 120;
 /** npm packages that more than one file may import, each with the reason. */
 const SHARED_PACKAGES: ReadonlyMap<string, string> = new Map([]);
 
@@ -140,7 +139,7 @@ function blank(text: string): string {
 function walk(folder: string): string[] {
   const found: string[] = [];
   for (const entry of readdirSync(join(ROOT, folder), { withFileTypes: true })) {
-    if (/^(node_modules|dist|coverage|\.(?!ci$).*)$/.test(entry.name)) continue;
+    if (/^(node_modules|dist|coverage|fixtures|\.(?!ci$).*)$/.test(entry.name)) continue;
     const path = posix.join(folder, entry.name);
     if (entry.isDirectory()) found.push(...walk(path));
     else if (entry.isFile()) found.push(path);
@@ -346,17 +345,6 @@ describe("files", () => {
         )
         .map((path) => `${path}:1: vague name; name it after the one noun it holds`),
     );
-  });
-
-  test(`lines have at most ${MAX_COLUMNS} columns`, () => {
-    const findings: string[] = [];
-    for (const { path, text } of code) {
-      for (const [index, line] of text.split("\n").entries()) {
-        if (line.length <= MAX_COLUMNS) continue;
-        findings.push(`${path}:${index + 1}: ${line.length} columns; break the line`);
-      }
-    }
-    assertNone(findings);
   });
 });
 

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, test, vi } from "vitest";
 import { freePort } from "../../bench/nats-server.ts";
 import { type Ended, Program } from "../program.ts";
+import { testWith } from "../programs.ts";
 import { blocksOf, consoleOf, fileName } from "../snippets.ts";
 import { type Places, placed, Terminal } from "../terminal.ts";
 
@@ -71,45 +72,48 @@ function serviceFolder(): Places {
   return places;
 }
 
-test("others speak to a running service as the guide says; /dev/null does not end it, SIGTERM does", async () => {
-  const places = serviceFolder();
-  const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_HTTP: "127.0.0.1:0" };
-  for (const [name, value] of Object.entries(small)) vi.stubEnv(name, value);
-  const { typed } = consoleOf("docs/operations.md", "mesh-30k start --config mesh.yaml");
-  const mesh = begin(typed[0].split(" ").slice(1), "nothing");
-  vi.unstubAllEnvs();
-  await mesh.says(/mesh ready/);
-  const crontab = [
-    ...consoleOf("docs/operations.md", "0 8 * * *").typed,
-    ...consoleOf("docs/raspberry-pi.md", "# /etc/cron.d/mesh-30k").typed,
-  ];
-  await using terminal = new Terminal(cwd, places);
-  const said = await terminal.run(
-    // Without when, and as whom.
-    ...crontab.map((line) => line.replace(/^(?:[\d*/]+ +){5}(?:mesh +)?/, "")),
-    // At its end somebody is attached, who reads all that is typed.
-    ...consoleOf("docs/raspberry-pi.md", "sudo cp").typed,
-    "status",
-  );
-  assert.match(said, /^HEALTHY: |^mail -s mesh needs you ops$/m);
-  assert.lengthOf(readdirSync(join(cwd, ".mesh-30k/backups")), 1, said);
-  assert.match(said, /│ Agents: 100 \/ 100 active \(100\.0%\) +│/);
-  // The lines of spec 7.1 and no other, whatever a start sets up by itself: there is more only when something is wrong.
-  const named = [...said.matchAll(/^│ ([A-Za-z ()]+):/gm)].map(([, name]) => name);
-  const specified = "Agents, Sectors, Mean Impedance, Conflicts (last hour), Mode, Last cascade";
-  assert.equal(named.join(", "), specified);
-  const guest = begin(["attach", "--json"], "status\nagents --limit 2\n");
-  const { code, out } = await guest.ended;
-  assert.equal(code, 0);
-  const lines = out.trim().split("\n");
-  assert.deepEqual(
-    lines.map((line) => JSON.parse(line).command),
-    ["status", "agents"],
-  );
-  mesh.child.kill("SIGTERM");
-  assert.equal((await mesh.ended).code, 0);
-  assert.equal((await run("status")).code, 69);
-});
+testWith("systemd-analyze")(
+  "others speak to a running service as the guide says; /dev/null does not end it, SIGTERM does",
+  async () => {
+    const places = serviceFolder();
+    const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_HTTP: "127.0.0.1:0" };
+    for (const [name, value] of Object.entries(small)) vi.stubEnv(name, value);
+    const { typed } = consoleOf("docs/operations.md", "mesh-30k start --config mesh.yaml");
+    const mesh = begin(typed[0].split(" ").slice(1), "nothing");
+    vi.unstubAllEnvs();
+    await mesh.says(/mesh ready/);
+    const crontab = [
+      ...consoleOf("docs/operations.md", "0 8 * * *").typed,
+      ...consoleOf("docs/raspberry-pi.md", "# /etc/cron.d/mesh-30k").typed,
+    ];
+    await using terminal = new Terminal(cwd, places);
+    const said = await terminal.run(
+      // Without when, and as whom.
+      ...crontab.map((line) => line.replace(/^(?:[\d*/]+ +){5}(?:mesh +)?/, "")),
+      // At its end somebody is attached, who reads all that is typed.
+      ...consoleOf("docs/raspberry-pi.md", "sudo cp").typed,
+      "status",
+    );
+    assert.match(said, /^HEALTHY: |^mail -s mesh needs you ops$/m);
+    assert.lengthOf(readdirSync(join(cwd, ".mesh-30k/backups")), 1, said);
+    assert.match(said, /│ Agents: 100 \/ 100 active \(100\.0%\) +│/);
+    // The lines of spec 7.1 and no other, whatever a start sets up by itself: there is more only when something is wrong.
+    const named = [...said.matchAll(/^│ ([A-Za-z ()]+):/gm)].map(([, name]) => name);
+    const specified = "Agents, Sectors, Mean Impedance, Conflicts (last hour), Mode, Last cascade";
+    assert.equal(named.join(", "), specified);
+    const guest = begin(["attach", "--json"], "status\nagents --limit 2\n");
+    const { code, out } = await guest.ended;
+    assert.equal(code, 0);
+    const lines = out.trim().split("\n");
+    assert.deepEqual(
+      lines.map((line) => JSON.parse(line).command),
+      ["status", "agents"],
+    );
+    mesh.child.kill("SIGTERM");
+    assert.equal((await mesh.ended).code, 0);
+    assert.equal((await run("status")).code, 69);
+  },
+);
 
 test("a mesh that was killed leaves its folder to the next one", async () => {
   const mesh = await beginMesh();

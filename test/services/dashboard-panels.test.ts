@@ -1,6 +1,6 @@
 // What the dashboard shows of commands that a mesh may have or not: the inbox, conflicts, quarantine, breakers, freeze.
 import type { Browser, Page } from "playwright-core";
-import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, test } from "vitest";
+import { afterAll, afterEach, assert, beforeAll, beforeEach, describe } from "vitest";
 import { openBrowser } from "../../bench/browser.ts";
 import { type Command, meshCommand } from "../../console/command/command.ts";
 import { choice, flag, text } from "../../console/command/values.ts";
@@ -8,6 +8,9 @@ import { COMMANDS } from "../../console/commands.ts";
 import { HttpServer } from "../../console/http-server.ts";
 import { FakeMesh } from "../fake-mesh.ts";
 import { until } from "../mesh.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("chromium");
 
 const TOKEN = "t".repeat(43);
 

@@ -2,10 +2,13 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
-import { afterAll, afterEach, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, afterEach, assert, beforeAll, describe } from "vitest";
 import { openBrowser } from "../../bench/browser.ts";
 import type { Mesh, MeshServer } from "../../index.ts";
 import { createMesh, readyValue, SMALL, until } from "../mesh.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("chromium");
 
 const { serveMesh }: typeof import("../../index.ts") = await import(
   new URL("../../dist/index.js", import.meta.url).href

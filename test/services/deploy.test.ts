@@ -25,6 +25,7 @@ import { COMMANDS } from "../../console/commands.ts";
 import { openapiOf } from "../../console/http/openapi.ts";
 import { STORE_PASSWORD } from "../../runtime/plan/store-plan.ts";
 import { selfSigned } from "../certificate.ts";
+import { testWith } from "../programs.ts";
 import { blocksOf, consoleOf, PAGES } from "../snippets.ts";
 import { Terminal } from "../terminal.ts";
 
@@ -279,7 +280,7 @@ describe("the compose file", () => {
     }
   });
 
-  test("gets all that it asks for from what the guide types", async () => {
+  testWith("openssl")("gets all that it asks for from what the guide types", async () => {
     const cwd = mkdtempSync(join(folder, "typed-"));
     cpSync(join(ROOT, "deploy"), join(cwd, "deploy"), { recursive: true });
     mkdirSync(join(cwd, "deploy/certs"), { recursive: true });
@@ -405,6 +406,7 @@ describe("the Kubernetes manifest", () => {
 });
 
 describe("the unit of systemd", () => {
+  const test = testWith("systemd-analyze");
   const unit = read("docs/mesh-30k.service");
 
   /** What `systemd-analyze verify` has to say about a unit, manual pages that are not there left out. */
@@ -412,10 +414,6 @@ describe("the unit of systemd", () => {
     const file = join(folder, "mesh-30k.service");
     writeFileSync(file, text.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
     const verified = spawnSync("systemd-analyze", ["verify", file], { encoding: "utf8" });
-    if (verified.error !== undefined)
-      throw new Error(
-        `this test needs systemd-analyze: apt-get install systemd (${verified.error.message})`,
-      );
     assert.equal(verified.status, 0, verified.stderr);
     return verified.stderr.replaceAll(/^.*man(?:ual)? page.*$/gm, "").trim();
   }

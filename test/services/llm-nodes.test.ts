@@ -1,10 +1,13 @@
 // Language models behind the agents of several nodes: what they may cost, and when they wait, holds for the mesh.
-import { assert, test } from "vitest";
+import { assert } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer } from "../../index.ts";
 import { type ChatServer, startChatServer } from "../chat-server.ts";
 import { until } from "../mesh.ts";
 import { NodeProcess } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 /** Has two nodes with agents of a language model do something. */
 async function withNodes(

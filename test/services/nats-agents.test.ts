@@ -3,13 +3,16 @@ import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, beforeAll, describe } from "vitest";
 import { freePort, NatsServer, natsProgram } from "../../bench/nats-server.ts";
 import type { Mesh, NatsAgentOptions } from "../../index.ts";
 import { createMesh, readyValue, SMALL, until } from "../mesh.ts";
+import { testWith } from "../programs.ts";
 import { RawNats } from "../raw-nats.ts";
 import { consoleOf, shape } from "../snippets.ts";
 import { placed, Terminal } from "../terminal.ts";
+
+const test = testWith("nats-server", "python3");
 
 const ONE = "sector-1/cluster-1/agent-1";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));

@@ -1,7 +1,10 @@
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { openNatsBus } from "../../remote/nats-bus.ts";
 import type { NodeBus } from "../../remote/node-bus.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 const log = { debug() {}, info() {}, warn() {}, error() {} };
 

@@ -1,6 +1,9 @@
 // Three NATS servers are one cluster; they are killed, one and all of them, and lose their disks.
-import { expect, test } from "vitest";
+import { expect } from "vitest";
+import { testWith } from "../programs.ts";
 import { killServers } from "../server-kills.ts";
+
+const test = testWith("nats-server");
 
 test.each([
   ["one of three servers dies with its disk, though it leads", "one", "core"],

@@ -2,13 +2,16 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, beforeAll, describe } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { openNatsBus } from "../../remote/nats-bus.ts";
 import type { NodeOptions } from "../../runtime/api/node-api.ts";
 import { createMesh, until } from "../mesh.ts";
 import { makeOperator } from "../nats-operator.ts";
 import { Person } from "../person.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 const PASSWORD = "1234-s3cret";
 const log = { debug() {}, info() {}, warn() {}, error() {} };

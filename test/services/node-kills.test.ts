@@ -1,7 +1,10 @@
 // Nodes of one mesh that end under load and come back: their sectors go on elsewhere, with all that was promised, once.
-import { expect, test } from "vitest";
+import { expect } from "vitest";
 import { printedSeed, randomOf } from "../mesh.ts";
 import { killNodes } from "../node-kills.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 const KILLS = Number(process.env.NODE_KILLS ?? 2);
 

@@ -2,12 +2,15 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Forecast, MeshStatus, NodeStatus } from "../../index.ts";
 import { Cable } from "../cable.ts";
 import { until } from "../mesh.ts";
 import { count, NodeProcess, sectorsOf } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 /** The clock of `far` is so much behind: by that of `near` all its deadlines and leases have long passed. */
 const APART_MS = -300_000;

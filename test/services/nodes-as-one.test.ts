@@ -3,7 +3,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, beforeAll, describe } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type {
   DelegationResult,
@@ -20,6 +20,9 @@ import type {
 } from "../../index.ts";
 import { until } from "../mesh.ts";
 import { type Counted, count, NodeProcess, sectorsOf } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 const BUILD = new URL("../../dist/index.js", import.meta.url).href;
 const FIRST = "sector-1/cluster-1/agent-1";

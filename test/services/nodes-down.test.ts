@@ -4,11 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
-import { afterEach, assert, beforeEach, describe, test } from "vitest";
+import { afterEach, assert, beforeEach, describe } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { GrowResult, MeshStatus, ShrinkResult } from "../../index.ts";
 import { until } from "../mesh.ts";
 import { count, NodeProcess, sectorsOf } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 const SECTORS = [1, 2, 3, 4].map((sector) => `sector-${sector}/cluster-1/agent-1`);
 

@@ -1,7 +1,7 @@
 // Nodes whose frames go through a stream of JetStream, at a real server.
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { createMesh, type MeshStatus } from "../../index.ts";
 import { streamedSubject } from "../../remote/frame-stream.ts";
@@ -10,6 +10,9 @@ import { SILENT } from "../../simulator/simulation.ts";
 import { Cable } from "../cable.ts";
 import { until } from "../mesh.ts";
 import { count, NodeProcess } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 const STREAM = "mesh-frames";
 const MESSAGES = 600;

@@ -1,8 +1,11 @@
 // What is longer on its way to another node than on the threads of one, much at once, and what spawned children say.
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer, MeshStatus } from "../../index.ts";
 import { type Counted, count, NodeProcess } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 /** With its keys a row is thirty times as long as by its shape. */
 const KEYS = Array.from({ length: 10 }, (_, i) => `a_rather_long_name_of_a_figure_${i}`);

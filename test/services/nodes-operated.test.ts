@@ -2,13 +2,16 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { AgentImpedance } from "../../coordination/index.ts";
 import type { CircuitStatus, HealResult, Inspection, MeshStatus, Why } from "../../index.ts";
 import type { Conflict as RecordedConflict } from "../../runtime/api/conflict-log.ts";
 import { until } from "../mesh.ts";
 import { count, NodeProcess } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 const classes = { CLASS_C_PERSISTENT: 1, CLASS_F_HUMAN: 1 };
 const topology = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, classes };

@@ -3,11 +3,14 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { assert, test } from "vitest";
+import { assert } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer, ReloadResult } from "../../index.ts";
 import { until } from "../mesh.ts";
 import { NodeProcess } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 test("of two modules of one name only the one that is meant, also when a node leaves meanwhile", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-nodes-reload-"));

@@ -2,11 +2,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { assert, test } from "vitest";
+import { assert } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Mesh } from "../../index.ts";
 import { startMesh, until } from "../mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server", "postgresql");
 
 test("a conflict is resolved where it was recorded, whichever node is told to", async () => {
   const postgres = await PostgresServer.start({ durable: false });

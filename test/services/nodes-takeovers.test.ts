@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, assert, beforeEach, test } from "vitest";
+import { afterEach, assert, beforeEach } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type {
   Answer,
@@ -16,6 +16,9 @@ import type {
 import { pause, until } from "../mesh.ts";
 import { type Counted, count, NodeProcess, sectorsOf } from "../mesh-node.ts";
 import { say, startOtherSide } from "../other-side.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 const SECTORS = ["sector-1", "sector-2", "sector-3", "sector-4"];
 

@@ -4,12 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
-import { afterAll, assert, beforeAll, test } from "vitest";
+import { afterAll, assert, beforeAll } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { TierCertificates } from "../../runtime/trust/tier-certificates.ts";
 import { createMesh, startMesh } from "../mesh.ts";
 import { Person } from "../person.ts";
+import { testWith } from "../programs.ts";
 import { startTlsServer, type TlsServer } from "../tls-server.ts";
+
+const test = testWith("nats-server");
 
 const root = mkdtempSync(join(tmpdir(), "mesh-nodes-tls-"));
 let own: string;

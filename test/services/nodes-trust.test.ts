@@ -1,7 +1,7 @@
 // Somebody else at the NATS server of a mesh: hears all, says what they like, and writes into its buckets.
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, beforeAll, describe } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer, Incident, MeshStatus } from "../../index.ts";
 import { passingConductor } from "../../runtime/trust/session-office.ts";
@@ -10,7 +10,10 @@ import { nativeSignatures } from "../../trust/native-signatures.ts";
 import { signWord } from "../../trust/signed-word.ts";
 import { until } from "../mesh.ts";
 import { NodeProcess } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
 import { RevokedNodes } from "../revoked-nodes.ts";
+
+const test = testWith("nats-server");
 
 type Counted = Answer<{ readonly total: number }>;
 interface Heard {

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, beforeAll, describe } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type {
   BroadcastResult,
@@ -25,6 +25,9 @@ import type {
 import { Cable } from "../cable.ts";
 import { until } from "../mesh.ts";
 import { type Count, type Counted, count, NodeProcess, sectorsOf } from "../mesh-node.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("nats-server");
 
 /** An agent of the node a, and one of b, once they have shared the sectors. */
 let inA = "sector-1/cluster-1/agent-1";

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, BrowserContextOptions, CDPSession, Page } from "playwright-core";
-import { afterAll, afterEach, assert, beforeAll, beforeEach, test } from "vitest";
+import { afterAll, afterEach, assert, beforeAll, beforeEach } from "vitest";
 import { openBrowser } from "../../bench/browser.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { HttpServer } from "../../console/http-server.ts";
@@ -13,6 +13,9 @@ import { Gate } from "../../console/operator/gate.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { FakeMesh } from "../fake-mesh.ts";
 import { until } from "../mesh.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("chromium");
 
 const { SHOTS } = process.env;
 const PHONE = {

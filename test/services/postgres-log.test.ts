@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, beforeAll, describe } from "vitest";
 import {
   type LogExpectation,
   promised,
@@ -22,8 +22,11 @@ import { conflict, conflictLogContract, resolved } from "../conflict-log-contrac
 import { filters, groups } from "../entry-groups.ts";
 import { printedSeed } from "../mesh.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
+import { testWith } from "../programs.ts";
 import { consoleOf } from "../snippets.ts";
 import { Terminal } from "../terminal.ts";
+
+const test = testWith("postgresql");
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const root = mkdtempSync(join(tmpdir(), "mesh-store-"));

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, assert, beforeAll, test } from "vitest";
+import { afterAll, assert, beforeAll } from "vitest";
 import { Gate } from "../../console/operator/gate.ts";
 import { healthOf } from "../../console/reports/health.ts";
 import { metricsOf } from "../../console/reports/metrics.ts";
@@ -13,7 +13,10 @@ import { TierCertificates } from "../../runtime/trust/tier-certificates.ts";
 import { createMesh, printedSeed, randomOf, startMesh, until } from "../mesh.ts";
 import { Person } from "../person.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
+import { testWith } from "../programs.ts";
 import { CONFLICTING, killStore } from "../store-kills.ts";
+
+const test = testWith("postgresql");
 
 /** Kills; `STORE_KILLS=50` for more than continuous integration has time for. */
 const KILLS = Number(process.env.STORE_KILLS ?? 2);

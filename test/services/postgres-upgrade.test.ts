@@ -1,10 +1,13 @@
 // Tables of an earlier version in a real PostgreSQL, with entries in them.
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect } from "vitest";
 import { PostgresLog } from "../../runtime/conflicts/postgres-log.ts";
 import { SCHEMA_VERSION, schemaSql } from "../../runtime/conflicts/postgres-schema.ts";
 import { readStore, type StorePlan } from "../../runtime/plan/store-plan.ts";
 import { conflict } from "../conflict-log-contract.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
+import { testWith } from "../programs.ts";
+
+const test = testWith("postgresql");
 
 const DATABASE = "earlier";
 

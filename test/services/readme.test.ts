@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, assert, test } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { INITIALIZE } from "../mcp-initialize.ts";
+import { testWith } from "../programs.ts";
 import { consoleOf, shape } from "../snippets.ts";
 import { placed, Terminal } from "../terminal.ts";
 
@@ -91,30 +92,36 @@ test("an MCP client that is configured so reaches the mesh, by a command and ove
   }
 });
 
-test("two nodes that are started as it says are one mesh, and `status` shows them as it does", async () => {
-  await using server = await NatsServer.start();
-  const places = { "127.0.0.1:4222": `127.0.0.1:${server.port}`, "127.0.0.1:7301": "127.0.0.1:0" };
-  const cwd = mkdtempSync(join(folder, "nodes-"));
-  const [config = ""] = blocks("yaml\n").filter((text) => /^join: /m.test(text));
-  writeFileSync(join(cwd, "mesh.yaml"), placed(config, places));
-  const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_WORKERS: "1" };
-  await using one = new Terminal(cwd, places, small);
-  await using two = new Terminal(cwd, places, small);
-  const { typed } = consoleOf("README.md", "mesh-30k start --config mesh.yaml --node one");
-  one.type(typed[0]);
-  two.type(typed[1]);
-  await Promise.all([one.says(/mesh ready/), two.says(/mesh ready/)]);
-  const shown = blocks("\n").find((text) => text.startsWith("│ Node one: ")) ?? "";
-  // Until both have their share of the sectors.
-  const asking = setInterval(() => one.type("status"), 1_000);
-  try {
-    // Either may have come first, and is the orchestrator.
-    for (const line of shown.trim().split("\n"))
-      await one.says(shape(line.replace(/(, orchestrator)? +│$/, "… │")));
-  } finally {
-    clearInterval(asking);
-  }
-});
+testWith("nats-server")(
+  "two nodes that are started as it says are one mesh, and `status` shows them as it does",
+  async () => {
+    await using server = await NatsServer.start();
+    const places = {
+      "127.0.0.1:4222": `127.0.0.1:${server.port}`,
+      "127.0.0.1:7301": "127.0.0.1:0",
+    };
+    const cwd = mkdtempSync(join(folder, "nodes-"));
+    const [config = ""] = blocks("yaml\n").filter((text) => /^join: /m.test(text));
+    writeFileSync(join(cwd, "mesh.yaml"), placed(config, places));
+    const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_WORKERS: "1" };
+    await using one = new Terminal(cwd, places, small);
+    await using two = new Terminal(cwd, places, small);
+    const { typed } = consoleOf("README.md", "mesh-30k start --config mesh.yaml --node one");
+    one.type(typed[0]);
+    two.type(typed[1]);
+    await Promise.all([one.says(/mesh ready/), two.says(/mesh ready/)]);
+    const shown = blocks("\n").find((text) => text.startsWith("│ Node one: ")) ?? "";
+    // Until both have their share of the sectors.
+    const asking = setInterval(() => one.type("status"), 1_000);
+    try {
+      // Either may have come first, and is the orchestrator.
+      for (const line of shown.trim().split("\n"))
+        await one.says(shape(line.replace(/(, orchestrator)? +│$/, "… │")));
+    } finally {
+      clearInterval(asking);
+    }
+  },
+);
 
 test("every command of the table is one of `mesh-30k --help`, and the other way round", () => {
   const help = run(["runtime/index.js", "--help"], ROOT);

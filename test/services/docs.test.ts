@@ -21,9 +21,12 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, beforeAll, describe } from "vitest";
 import { whyNoNamespaces } from "../../remote/isolated-namespaces.ts";
+import { testWith } from "../programs.ts";
 import { type Block, blocksOf, fileName, PAGES, shape } from "../snippets.ts";
+
+const test = testWith("curl");
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const BIN = join(ROOT, "runtime/index.js");

@@ -1,10 +1,12 @@
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { beforeAll, expect, test } from "vitest";
-import { BENCHES } from "./benches.ts";
-import type { Figure } from "./harness.ts";
+import { BENCHES } from "../../bench/benches.ts";
+import { firstPaint } from "../../bench/first-paint.ts";
+import type { Figure } from "../../bench/harness.ts";
+import { type ProgramName, testWith } from "../programs.ts";
 
-const ROOT = fileURLToPath(new URL("../", import.meta.url));
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const LIMIT_MS = 60_000;
 /** Each contestant has a limit of its own. */
 const ALL_LIMIT_MS = 600_000;
@@ -30,22 +32,23 @@ async function bench(...args: string[]): Promise<Ended> {
   return { status, stdout, stderr };
 }
 
-/** Benches of several nodes have processes and servers of their own, which may take theirs down with them. */
-const TOGETHER: readonly string[] = BENCHES.map(({ name }) => name).filter(
-  (name) => !name.startsWith("link."),
-);
-/** What these have said in one process, as people run them: to load them takes longer than most of them measure. */
-const said = new Map<string, Ended>();
+function programsOf(bench: string): ProgramName[] {
+  if (bench.startsWith("link.")) return ["nats-server"];
+  return bench === firstPaint.name ? ["chromium"] : [];
+}
+
+/** These run in one process, because loading takes longer than most of them measure. The others run alone. */
+const TOGETHER = BENCHES.map(({ name }) => name).filter((name) => programsOf(name).length === 0);
+let together: Ended;
 
 beforeAll(async () => {
-  const all = await bench(...TOGETHER, "--smoke", "--json");
-  for (const name of TOGETHER) said.set(name, all);
+  together = await bench(...TOGETHER, "--smoke", "--json");
 }, ALL_LIMIT_MS);
 
-/** What a bench has printed; when its test is tried again it runs anew, alone. */
 async function figuresOf(name: string): Promise<Figure[]> {
-  const { stdout, stderr } = said.get(name) ?? (await bench(name, "--smoke", "--json"));
-  said.delete(name);
+  const { stdout, stderr } = TOGETHER.includes(name)
+    ? together
+    : await bench(name, "--smoke", "--json");
   const figures = stdout
     .split("\n")
     .filter(Boolean)
@@ -55,36 +58,37 @@ async function figuresOf(name: string): Promise<Figure[]> {
   return figures;
 }
 
-test.each(BENCHES)(
-  "$name proves its answer at a small size and prints each metric once",
-  async (subject) => {
-    const figures = await figuresOf(subject.name);
-    expect(figures.map(({ metric }) => metric)).toEqual(Object.keys(subject.metrics));
-    for (const figure of figures) {
-      expect(Object.keys(figure)).toEqual([
-        "bench",
-        "metric",
-        "value",
-        "unit",
-        "min",
-        "max",
-        "runs",
-        "peers",
-      ]);
-      expect(figure.bench).toBe(subject.name);
-      expect(figure.unit).toBe(subject.metrics[figure.metric].unit);
-      expect(figure.min).toBeLessThanOrEqual(figure.value);
-      expect(figure.value).toBeLessThanOrEqual(figure.max);
-      expect(figure.runs).toBe(1);
-      for (const theirs of Object.values(figure.peers)) expect(theirs).toBeGreaterThan(0);
-    }
-    const measured = new Set(figures.flatMap(({ peers }) => Object.keys(peers)));
-    measured.delete(OPTIONAL_PEER);
-    const peers = Object.keys(subject.peers).filter((name) => name !== OPTIONAL_PEER);
-    expect([...measured].sort()).toEqual(peers.sort());
-  },
-  LIMIT_MS,
-);
+for (const subject of BENCHES)
+  testWith(...programsOf(subject.name))(
+    `${subject.name} proves its answer at a small size and prints each metric once`,
+    async () => {
+      const figures = await figuresOf(subject.name);
+      expect(figures.map(({ metric }) => metric)).toEqual(Object.keys(subject.metrics));
+      for (const figure of figures) {
+        expect(Object.keys(figure)).toEqual([
+          "bench",
+          "metric",
+          "value",
+          "unit",
+          "min",
+          "max",
+          "runs",
+          "peers",
+        ]);
+        expect(figure.bench).toBe(subject.name);
+        expect(figure.unit).toBe(subject.metrics[figure.metric].unit);
+        expect(figure.min).toBeLessThanOrEqual(figure.value);
+        expect(figure.value).toBeLessThanOrEqual(figure.max);
+        expect(figure.runs).toBe(1);
+        for (const theirs of Object.values(figure.peers)) expect(theirs).toBeGreaterThan(0);
+      }
+      const measured = new Set(figures.flatMap(({ peers }) => Object.keys(peers)));
+      measured.delete(OPTIONAL_PEER);
+      const peers = Object.keys(subject.peers).filter((name) => name !== OPTIONAL_PEER);
+      expect([...measured].sort()).toEqual(peers.sort());
+    },
+    LIMIT_MS,
+  );
 
 test("a bench that does not exist is refused with the list of those that do", async () => {
   const { status, stdout, stderr } = await bench("heartbeat", "tell.nobody");
