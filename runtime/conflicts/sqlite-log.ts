@@ -455,10 +455,13 @@ export function adoptLog(dataDir: string, env: KeyEnvironment): void {
 /** A lock of the operating system's, which the death of its holder gives back. */
 function takeLock(dataDir: string): SqliteDatabase {
   const path = join(dataDir, LOCK_FILE);
-  closeSync(openSync(path, "a", 0o600));
+  // Its content means nothing, and SQLite would refuse a garbled file. Emptying it leaves another process's lock alone.
+  closeSync(openSync(path, "w", 0o600));
   const lock = openSqlite(path);
   try {
     lock.exec("PRAGMA busy_timeout = 0");
+    // Otherwise taking the lock needs disk space for a rollback journal.
+    lock.exec("PRAGMA journal_mode = MEMORY");
     lock.exec("BEGIN EXCLUSIVE");
     return lock;
   } catch (error) {

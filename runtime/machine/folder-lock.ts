@@ -1,22 +1,25 @@
 import {
   closeSync,
   existsSync,
+  fstatSync,
   mkdirSync,
   openSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { MeshError } from "../../actors/errors.ts";
+import { isHolderAlive, type LockHolder, ownLockText, parseLock } from "./lock-holder.ts";
 
-/** Locks that this process holds. */
+/** Real paths of the locks that this thread holds. */
 const held = new Set<string>();
 /** Times to look again at a lock whose holder died just then. */
 const ATTEMPTS = 10;
-/** Who has made a lock has so long to write its name into it, and is looked at so often meanwhile, ms. */
-const NAMELESS_MS = 2_000;
+/** How long the creator of a lock file has to write its process id into it, and the polling interval, ms. */
+const EMPTY_MS = 2_000;
 const LOOK_MS = 5;
 
 /** What a mesh keeps for itself while it runs. */
@@ -25,30 +28,45 @@ export interface FolderLock {
 }
 
 /**
- * Takes a file as the sign that this process, and no other, uses the folder that it lies in; the folder is made when
- * it is missing. What a dead process left is taken over. MESH_DATA_IN_USE, with who has it, when another lives.
+ * Creates a lock file as the sign that this process, and no other, uses the directory that it is in. The directory is
+ * created when it is missing. A lock that is empty, garbled or left by a dead process is taken over. Throws
+ * MESH_DATA_IN_USE when its holder is alive, and MESH_DATA_UNWRITABLE when the file cannot be written.
  */
 export function lockFolder(path: string): FolderLock {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  const key = join(realpathSync(dirname(path)), basename(path));
+  if (held.has(key)) throw inUse(path, process.pid);
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    if (!held.has(path) && tryTake(path)) {
-      held.add(path);
-      return {
-        release() {
-          if (held.delete(path)) rmSync(path, { force: true });
-        },
-      };
-    }
+    const file = tryCreate(path);
+    if (file !== undefined) return hold(key, file);
     const holder = awaitHolder(path);
     if (holder === undefined && !existsSync(path)) continue;
-    if (holder !== undefined && isAlive(path, holder)) throw inUse(path, holder.pid);
+    if (holder !== undefined && isHolderAlive(holder)) throw inUse(path, holder.pid);
     takeAway(path, holder);
   }
   throw inUse(path, 0);
 }
 
+/** The file stays open while the lock is held: that tells its holder from another process with the same id. */
+function hold(path: string, file: number): FolderLock {
+  let isHeld = true;
+  held.add(path);
+  return {
+    release() {
+      if (!isHeld) return;
+      isHeld = false;
+      held.delete(path);
+      try {
+        rmSync(path, { force: true });
+      } finally {
+        closeSync(file);
+      }
+    },
+  };
+}
+
 /** Removes what a dead process left, and not what another has put there meanwhile. */
-function takeAway(path: string, dead: Holder | undefined): void {
+function takeAway(path: string, dead: LockHolder | undefined): void {
   const aside = `${path}.${process.pid}`;
   try {
     renameSync(path, aside);
@@ -57,65 +75,52 @@ function takeAway(path: string, dead: Holder | undefined): void {
     throw error;
   }
   const taken = readHolder(aside);
-  if (taken?.pid === dead?.pid && taken?.began === dead?.began) rmSync(aside, { force: true });
+  const isSame = taken?.text === dead?.text && taken?.file.ino === dead?.file.ino;
+  if (isSame) rmSync(aside, { force: true });
   else renameSync(aside, path);
 }
 
-/** A process, and when it began: ids are given again. */
-interface Holder {
-  readonly pid: number;
-  readonly began: string;
-}
-
-function tryTake(path: string): boolean {
+/** The open lock file; undefined when one exists already. */
+function tryCreate(path: string): number | undefined {
+  let file: number | undefined;
   try {
-    const file = openSync(path, "wx", 0o600);
-    writeSync(file, `${process.pid} ${beganOf(process.pid)}\n`);
-    closeSync(file);
-    return true;
+    file = openSync(path, "wx", 0o600);
+    writeFileSync(file, ownLockText());
+    return file;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;
-    throw error;
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") return undefined;
+    if (file !== undefined) {
+      closeSync(file);
+      rmSync(path, { force: true });
+    }
+    throw new MeshError(
+      "MESH_DATA_UNWRITABLE",
+      `dataDir: cannot write ${path} (${(error as Error).message}); ` +
+        "free some space on its disk, or check the permissions of the directory",
+      { cause: error },
+    );
   }
 }
 
-/** An empty lock is one that is being taken just now, or one that a crash has left so. */
-function awaitHolder(path: string): Holder | undefined {
+/** An empty lock is being taken just now, or was left by a crash or a full disk. */
+function awaitHolder(path: string): LockHolder | undefined {
   const never = new Int32Array(new SharedArrayBuffer(4));
   for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
     const holder = readHolder(path);
-    if (holder?.pid !== 0 || waitedMs >= NAMELESS_MS) return holder;
+    if (holder?.text !== "" || waitedMs >= EMPTY_MS) return holder;
     Atomics.wait(never, 0, 0, LOOK_MS);
   }
 }
 
-function readHolder(path: string): Holder | undefined {
+function readHolder(path: string): LockHolder | undefined {
+  let file: number | undefined;
   try {
-    const [pid, began = ""] = readFileSync(path, "utf8").trim().split(" ");
-    return { pid: Number(pid), began };
+    file = openSync(path, "r");
+    return parseLock(readFileSync(file, "utf8"), fstatSync(file));
   } catch {
     return undefined;
-  }
-}
-
-function isAlive(path: string, { pid, began }: Holder): boolean {
-  if (!Number.isSafeInteger(pid) || pid <= 0) return false;
-  if (pid === process.pid) return held.has(path);
-  try {
-    process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
-  return began === "" || began === beganOf(pid);
-}
-
-/** When a process began, in ticks since the machine did; "" where the system does not tell. */
-function beganOf(pid: number): string {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    return stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19] ?? "";
-  } catch {
-    return "";
+  } finally {
+    if (file !== undefined) closeSync(file);
   }
 }
 

@@ -1,0 +1,100 @@
+/** Whether the process that wrote a lock file still runs. Process ids are reused, so the id alone proves nothing. */
+import { execFileSync } from "node:child_process";
+import { existsSync, readdirSync, readFileSync, type Stats, statSync } from "node:fs";
+
+/** `ps` gives start times in whole seconds, and some file systems round modification times down to two, ms. */
+const CLOCK_SLACK_MS = 2_000;
+
+/** A lock file as it was read. Its text is `pid startTicks bootId`; only Linux has the last two. */
+export interface LockHolder {
+  readonly text: string;
+  /** NaN or 0 when the text is garbled or empty. */
+  readonly pid: number;
+  readonly startTicks: string;
+  readonly bootId: string;
+  readonly file: Stats;
+}
+
+/** What this process writes into a lock file. */
+export function ownLockText(): string {
+  return `${process.pid} ${statusOf(process.pid)?.startTicks ?? ""} ${bootId()}\n`;
+}
+
+/** Reads the text of a lock file; never throws. */
+export function parseLock(text: string, file: Stats): LockHolder {
+  const [pid, startTicks = "", bootId = ""] = text.trim().split(" ");
+  return { text, pid: Number(pid), startTicks, bootId, file };
+}
+
+/** True when the process that wrote the lock is still running. */
+export function isHolderAlive(holder: LockHolder): boolean {
+  const { pid, file } = holder;
+  if (!Number.isSafeInteger(pid) || pid <= 0) return false;
+  try {
+    process.kill(pid, 0);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EPERM") return false;
+    // The id is another user's now, so that process did not write a file of ours.
+    if (file.uid === process.geteuid?.()) return false;
+  }
+  if (!existsSync("/proc/self/stat"))
+    return pid !== process.pid && !startedAfter(pid, file.mtimeMs);
+  if (holder.bootId !== "" && holder.bootId !== bootId()) return false;
+  // In a container each start has the same id, and another thread of this process may be the holder.
+  if (pid === process.pid || holder.startTicks === "") return hasOpen(pid, file);
+  const status = statusOf(pid);
+  // Hidden from this user: it must be taken for the holder.
+  if (status === undefined) return true;
+  return status.startTicks === holder.startTicks && status.state !== "Z";
+}
+
+/** State letter of a process, and when it started in clock ticks since boot; undefined without /proc. */
+function statusOf(
+  pid: number,
+): { readonly state: string; readonly startTicks: string } | undefined {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    return { state: fields[0], startTicks: fields[19] };
+  } catch {
+    return undefined;
+  }
+}
+
+function bootId(): string {
+  try {
+    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  } catch {
+    return "";
+  }
+}
+
+function hasOpen(pid: number, { dev, ino }: Stats): boolean {
+  let descriptors: string[];
+  try {
+    descriptors = readdirSync(`/proc/${pid}/fd`);
+  } catch {
+    return false;
+  }
+  return descriptors.some((descriptor) => {
+    try {
+      const open = statSync(`/proc/${pid}/fd/${descriptor}`);
+      return open.dev === dev && open.ino === ino;
+    } catch {
+      return false;
+    }
+  });
+}
+
+/** Where there is no /proc: a process that started after the lock was written did not write it. */
+function startedAfter(pid: number, writtenMs: number): boolean {
+  try {
+    const started = execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], {
+      encoding: "utf8",
+      env: { ...process.env, LC_ALL: "C", TZ: "UTC" },
+    });
+    return Date.parse(`${started.trim()} UTC`) > writtenMs + CLOCK_SLACK_MS;
+  } catch {
+    return false;
+  }
+}
