@@ -1,6 +1,7 @@
 /** The command line: `mesh-30k <command>`, which is `node runtime <command>`. */
 import { fstatSync } from "node:fs";
 import type { Mesh, MeshOptions } from "../runtime/api/mesh-api.ts";
+import { isDiskFull } from "../runtime/machine/disk-full.ts";
 import { readWords } from "./command/arguments.ts";
 import { dataFolder } from "./command/config.ts";
 import { type Face, printJson } from "./command/face.ts";
@@ -28,7 +29,7 @@ export async function main(
   surroundings: Partial<Face> = {},
 ): Promise<number> {
   const face: Face = { ...processFace(), ...surroundings };
-  const guards = surroundings.stdout === undefined ? guardProcess(face) : undefined;
+  const guards = surroundings.stdout === undefined ? guardProcess(face, argv[0]) : undefined;
   try {
     return await runLine(argv, face);
   } catch (error) {
@@ -92,8 +93,11 @@ function stdinEnds(): boolean {
   }
 }
 
-/** Keeps stacks from people, and takes a closed pipe for the wish of who reads it. */
-function guardProcess(face: Face): () => void {
+/**
+ * Keeps stacks from people, and takes a closed pipe for the wish of who reads it. Output that goes to a full disk is
+ * dropped, except the result of a command other than `start`, which then fails.
+ */
+function guardProcess(face: Face, command: string | undefined): () => void {
   const onError = (error: unknown): void => {
     report(face, new Error(`unexpected: ${sentenceOf(error)}`, { cause: error }));
     if (face.env.MESH_DEBUG === "1") process.stderr.write(`${(error as Error)?.stack ?? error}\n`);
@@ -104,9 +108,12 @@ function guardProcess(face: Face): () => void {
     if (error.code === "EPIPE") process.exit(EXIT.ok);
     else onError(error);
   };
+  const unlessFull = (error: NodeJS.ErrnoException): void => {
+    if (!isDiskFull(error)) onClosed(error);
+  };
   process.on("uncaughtException", onError);
-  process.stdout.on("error", onClosed);
-  process.stderr.on("error", onClosed);
+  process.stdout.on("error", command === "start" ? unlessFull : onClosed);
+  process.stderr.on("error", unlessFull);
   return () => {
     process.off("uncaughtException", onError);
   };

@@ -1,5 +1,8 @@
-import { assert, test } from "vitest";
-import { readableLine } from "./log.ts";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { assert, onTestFinished, test } from "vitest";
+import { createLog, droppedLinesCounter, readableLine } from "./log.ts";
 
 const line = (fields: object): string =>
   readableLine(
@@ -20,4 +23,34 @@ test("whoever words what is logged writes no line of their own, and does not mov
     "22:13:20.123Z WARN worker-1: a\\x0a22:13:20.124Z INFO main: all is well\\x1b[A " +
       '(why: "\\x9b2J")\n',
   );
+});
+
+test("a field never replaces or repeats a key of the line", () => {
+  const directory = mkdtempSync(join(tmpdir(), "mesh-log-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, "mesh.log");
+  const fields = { level: "high", time: "noon", thread: 7, msg: "mine", field_msg: "too" };
+  createLog({ level: "info", file, thread: "main" }).warn(fields, "said");
+  const text = readFileSync(file, "utf8");
+  const { time, ...rest } = JSON.parse(text);
+  assert.isNumber(time);
+  assert.deepEqual(rest, {
+    level: 40,
+    thread: "main",
+    msg: "said",
+    field_level: "high",
+    field_time: "noon",
+    field_thread: 7,
+    field_msg: "too",
+    field_field_msg: "mine",
+  });
+  assert.lengthOf(text.match(/"(level|time|thread|msg)":/g), 4);
+});
+
+test.runIf(existsSync("/dev/full"))("lines that find the disk full are dropped and counted", () => {
+  const dropped = droppedLinesCounter();
+  const log = createLog({ level: "info", file: "/dev/full", thread: "main", dropped });
+  log.info({}, "one");
+  log.error({}, "two");
+  assert.equal(dropped[0], 2);
 });

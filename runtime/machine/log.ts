@@ -3,6 +3,7 @@ import { createRequire } from "node:module";
 import { isatty } from "node:tty";
 import type { Log } from "../../actors/ports.ts";
 import { harmlessJson } from "./harmless-json.ts";
+import { LogDestination } from "./log-destination.ts";
 
 /** Where and how much a thread logs. */
 export interface LogOptions {
@@ -13,9 +14,18 @@ export interface LogOptions {
   readonly bodies?: boolean;
   /** `main`, `worker-1`, … */
   readonly thread: string;
+  /** Counts the lines that could not be written, of all threads: see {@link droppedLinesCounter}. */
+  readonly dropped?: Int32Array;
 }
 
 const STDERR = 2;
+/** Keys that every line has. A field of the same name is written as `field_level` and so on. */
+const OWN_KEYS = ["level", "time", "thread", "msg"] as const;
+
+/** A counter of dropped log lines that threads can share; its one word is read with `Atomics.load`. */
+export function droppedLinesCounter(): Int32Array {
+  return new Int32Array(new SharedArrayBuffer(4));
+}
 
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
@@ -26,15 +36,58 @@ function loadPino(): typeof import("pino") {
 
 /**
  * A log by pino. Written synchronously to its file descriptor: a worker's asynchronous output would pass
- * through main's event loop and be lost with the worker, just when it matters.
+ * through main's event loop and be lost with the worker, just when it matters. A line that cannot be written is
+ * dropped and counted, and the next line that can is followed by a warning with the count.
  */
-export function createLog({ level, file, thread }: LogOptions): Log {
+export function createLog({ level, file, thread, dropped }: LogOptions): Log {
   if (level === "silent") return SILENT;
   const { pino } = loadPino();
-  const destination = pino.destination({ dest: file ?? STDERR, sync: true });
+  const destination = new LogDestination(file);
   const isRead = file === undefined && isatty(STDERR);
   const written = isRead ? readableLine : harmlessJson;
-  return pino({ level, base: { thread } }, { write: (line) => destination.write(written(line)) });
+  let unreported = 0;
+  const write = (line: string): void => {
+    if (!destination.write(written(line))) {
+      unreported++;
+      if (dropped !== undefined) Atomics.add(dropped, 0, 1);
+    } else if (unreported > 0 && destination.write(written(gapLine(line, unreported))))
+      unreported = 0;
+  };
+  return pino(
+    {
+      level,
+      base: { thread },
+      hooks: {
+        logMethod(given, method) {
+          given[0] = withoutOwnKeys(given[0], given.length > 1) as never;
+          method.apply(this, given);
+        },
+      },
+    },
+    { write },
+  );
+}
+
+/** The warning about dropped lines, with the time and thread of the line before it. */
+function gapLine(line: string, lines: number): string {
+  const { time, thread } = JSON.parse(line) as Line;
+  const level = loadPino().levels.values.warn;
+  const msg = "log lines were dropped because the log could not be written";
+  return `${JSON.stringify({ level, time, thread, lines, msg })}\n`;
+}
+
+/** Renames fields that would repeat a key of the line. Without a message, pino takes a field `msg` for it. */
+function withoutOwnKeys(fields: unknown, hasMessage: boolean): unknown {
+  if (typeof fields !== "object" || fields === null || fields instanceof Error) return fields;
+  let renamed = fields as Record<string, unknown>;
+  for (const key of OWN_KEYS) {
+    if (!Object.hasOwn(renamed, key) || (key === "msg" && !hasMessage)) continue;
+    const { [key]: value, ...others } = renamed;
+    let name = `field_${key}`;
+    while (Object.hasOwn(others, name)) name = `field_${name}`;
+    renamed = { ...others, [name]: value };
+  }
+  return renamed;
 }
 
 /**

@@ -284,7 +284,7 @@ export class MeshCircuits implements Circuits {
     const timestamp = new Date(atMs).toISOString();
     const sentence = `circuit of ${targetId}: ${change.from} → ${to}`;
     const event = `CIRCUIT_BREAKER_${to}`;
-    log.warn({ event, level, [`${level}_id`]: targetId, timestamp, reason }, sentence);
+    log.warn({ event, scope: level, [`${level}_id`]: targetId, timestamp, reason }, sentence);
     onEvent({ type: "CIRCUIT", action: ACTIONS[to], scope: level, targetId, reason, atMs });
   }
 
