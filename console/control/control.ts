@@ -53,7 +53,14 @@ export async function openControl(options: ControlOptions): Promise<Control> {
     removeIfThere(path);
     return listen(path, options);
   });
-  writeFileSync(pidPath(data), `${process.pid}\n`, { mode: 0o600 });
+  try {
+    writeFileSync(pidPath(data), `${process.pid}\n`, { mode: 0o600 });
+  } catch (error) {
+    // A socket that listens would keep the process alive.
+    server.net.close();
+    removeIfThere(pidPath(data));
+    throw new ConsoleError("CONSOLE_SOCKET", `${pidPath(data)}: ${sentenceOf(error)}`);
+  }
   return {
     path,
     close: async () => {

@@ -1,6 +1,7 @@
 /** The token that opens the HTTP face: made anew by each start, or kept in a file. */
 import { randomBytes } from "node:crypto";
-import { closeSync, fstatSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, fstatSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { isDiskFull } from "../../runtime/machine/disk-full.ts";
 import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;
@@ -24,6 +25,8 @@ export function tokenFromFile(path: string): string {
     try {
       writeFileSync(path, `${token}\n`, { mode: 0o600, flag: "wx" });
     } catch (error) {
+      // An empty token file would stop every later start.
+      if (isDiskFull(error)) rmSync(path, { force: true });
       throw new ConsoleError("CONSOLE_TOKEN", `http-token-file: ${path}: ${sentenceOf(error)}`);
     }
     return token;

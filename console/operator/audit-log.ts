@@ -18,7 +18,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { type ChainHead, EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
@@ -27,6 +27,7 @@ import {
   readAnchor,
   readUnsignedAnchor,
 } from "../../runtime/conflicts/chain-anchor.ts";
+import { isDiskFull } from "../../runtime/machine/disk-full.ts";
 import { type FolderLock, lockFolder } from "../../runtime/machine/folder-lock.ts";
 import type { KeyEnvironment } from "../../runtime/trust/key-files.ts";
 import { logSigner } from "../../runtime/trust/log-signer.ts";
@@ -95,7 +96,9 @@ export class AuditLog implements AuditSink {
   #checked = 0;
   #syncedMs = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
-  /** Set when the disk took no more: what changes the mesh is then refused. */
+  /** The open segment does not have its first entry yet, which must be a checkpoint. */
+  #lacksCheckpoint = false;
+  /** Set when the disk has failed. A disk that is only full is tried again with each entry. */
   #broken: string | undefined;
   #closed = false;
 
@@ -161,12 +164,14 @@ export class AuditLog implements AuditSink {
 
   write(entry: AuditEntry, isUrgent: boolean): number {
     if (this.#closed || this.#broken !== undefined) this.#refuse();
+    if (this.#lacksCheckpoint) this.#checkpoint();
     if (this.#bytes >= this.#segmentBytes) this.#rotate();
     this.#append(entry);
     const { count } = this.#head;
     const nowMs = this.#nowMs();
-    if (isUrgent && nowMs - this.#syncedMs >= APART_MS) this.sync();
-    else this.#timer ??= setTimeout(() => this.#syncLater(), SYNC_MS).unref();
+    if (isUrgent && nowMs - this.#syncedMs >= APART_MS) this.#trySync();
+    else this.#syncLater();
+    if (this.#broken !== undefined) this.#refuse();
     return count;
   }
 
@@ -195,16 +200,20 @@ export class AuditLog implements AuditSink {
     }
   }
 
-  #refuse(): never {
-    const why = this.#broken ?? "it is closed";
+  #refuse(why: string = this.#broken ?? "it is closed"): never {
     throw new ConsoleError("CONSOLE_AUDIT", `audit: the log cannot be written: ${why}`);
   }
 
   #syncLater(): void {
+    this.#timer ??= setTimeout(() => this.#trySync(), SYNC_MS).unref();
+  }
+
+  /** The entries are in the file even when the checkpoint behind them finds no space. */
+  #trySync(): void {
     try {
       this.sync();
     } catch {
-      // Whoever writes next is told.
+      if (this.#broken === undefined) this.#syncLater();
     }
   }
 
@@ -213,11 +222,13 @@ export class AuditLog implements AuditSink {
     const head = extendChain(this.#head, text);
     const line = Buffer.from(writeLine(head.count, head.hash, text));
     this.#guarded(() => {
-      const written = writeSync(this.#file, line);
-      if (written === line.length) return;
-      // Half a line must not stand before the next one.
-      ftruncateSync(this.#file, this.#bytes);
-      throw new Error(`only ${written} of ${line.length} bytes could be written`);
+      try {
+        writeFileSync(this.#file, line);
+      } catch (error) {
+        // Half a line must not stand before the next one.
+        ftruncateSync(this.#file, this.#bytes);
+        throw error;
+      }
     });
     this.#bytes += line.length;
     this.#head = head;
@@ -233,6 +244,7 @@ export class AuditLog implements AuditSink {
     };
     this.#append({ atMs, kind: "log", what: "checkpoint", who: "mesh", outcome: "done", more });
     this.#checked = this.#head.count;
+    this.#lacksCheckpoint = false;
   }
 
   #note(what: string, more: Record<string, unknown>): void {
@@ -248,17 +260,22 @@ export class AuditLog implements AuditSink {
       // Only what could not be gone on with can have this name.
       if (existsSync(path)) renameSync(path, `${path}.broken`);
       const file = openSync(path, "ax", 0o600);
-      if (this.#file >= 0) {
-        fdatasyncSync(this.#file);
-        closeSync(this.#file);
+      try {
+        writeFileSync(file, head);
+        if (this.#file >= 0) fdatasyncSync(this.#file);
+      } catch (error) {
+        closeSync(file);
+        rmSync(path);
+        throw error;
       }
+      if (this.#file >= 0) closeSync(this.#file);
       this.#file = file;
-      writeSync(file, head);
+      this.#bytes = head.length;
+      this.#lacksCheckpoint = true;
       const folder = openSync(this.paths.folder, "r");
       fsyncSync(folder);
       closeSync(folder);
     });
-    this.#bytes = head.length;
     this.#checkpoint();
   }
 
@@ -277,8 +294,8 @@ export class AuditLog implements AuditSink {
     try {
       act();
     } catch (error) {
-      this.#broken = sentenceOf(error);
-      this.#refuse();
+      if (!isDiskFull(error)) this.#broken = sentenceOf(error);
+      this.#refuse(sentenceOf(error));
     }
   }
 }

@@ -12,6 +12,7 @@ import { onwardClock, wallClock } from "../../runtime/machine/clock.ts";
 import type { KeyEnvironment } from "../../runtime/trust/key-files.ts";
 import { codeOf, sentenceOf } from "../terminal/exit.ts";
 import type { AllowedMakes } from "./allowed-makes.ts";
+import { AuditBacklog } from "./audit-backlog.ts";
 import { readAudit } from "./audit-check.ts";
 import { AuditCopy, type CopiedEntry } from "./audit-copy.ts";
 import { type AuditEntry, type AuditOutcome, withoutSecrets } from "./audit-entry.ts";
@@ -38,6 +39,8 @@ const REPEATED_MS = 60_000;
 /** Looks whose repetitions are counted at once. */
 const MAX_REPEATED = 256;
 const MAX_WHY = 500;
+/** The one command that counts as a change and still runs when the audit log cannot be written: it saves the data. */
+const BACKUP = "backup";
 
 /** What a gate is told of. */
 export interface GateOptions {
@@ -91,6 +94,7 @@ export class Gate {
   /** Where people log in; set while an HTTP face listens. */
   loginOrigin: string | undefined;
   #audit: AuditSink = new MemoryAudit();
+  readonly #backlog = new AuditBacklog((entry, isUrgent) => this.#append(entry, isUrgent));
   #copy: AuditCopy | undefined;
   #entries = 0;
 
@@ -162,20 +166,20 @@ export class Gate {
 
   /** Writes down that the mesh ends, and closes the log. */
   close(): void {
-    try {
-      this.access("stop", "mesh", { more: { pid: process.pid } });
-    } catch {
-      // As below.
-    }
+    this.access("stop", "mesh", { more: { pid: process.pid } });
     this.closeLog();
   }
 
   closeLog(): void {
+    this.#flush(Number.POSITIVE_INFINITY);
     try {
-      this.#flush(Number.POSITIVE_INFINITY);
-      this.#audit.close();
+      try {
+        this.#backlog.flush();
+      } finally {
+        this.#audit.close();
+      }
     } catch {
-      // Whoever wrote to it before was told that it cannot be written.
+      // Changes were refused while it could not be written; entries that still wait are lost.
     }
     this.#audit = new MemoryAudit();
   }
@@ -198,6 +202,11 @@ export class Gate {
   /** Entries written by this process. */
   get entries(): number {
     return this.#entries;
+  }
+
+  /** Entries that wait in memory because the audit log cannot be written, and those that were dropped for it. */
+  get unwritten(): Pick<AuditBacklog, "waiting" | "dropped"> {
+    return this.#backlog;
   }
 
   /**
@@ -247,8 +256,11 @@ export class Gate {
     const run = changes ? randomBytes(6).toString("hex") : undefined;
     const atMs = this.wallMs();
     // Before it is done: whatever ends this process now, it is known who began what.
-    if (run !== undefined)
-      this.#write({ atMs, kind: "command", outcome: "begun", run, ...about }, true);
+    if (run !== undefined) {
+      const begun = { atMs, kind: "command", outcome: "begun", run, ...about } as const;
+      if (deed.command === BACKUP) this.#write(begun, true);
+      else this.#backlog.write(begun, true);
+    }
     const began = this.nowMs();
     const end = (outcome: AuditOutcome, why?: string): void => {
       const elapsedMs = Math.round(this.nowMs() - began);
@@ -324,12 +336,8 @@ export class Gate {
       why,
       ...about,
     } as const;
-    try {
-      // Whoever is refused can ask often: told once a minute, and counted.
-      this.#look(entry, true);
-    } catch {
-      // A log that cannot be written does not let anybody in.
-    }
+    // Whoever is refused can ask often: told once a minute, and counted.
+    this.#look(entry, true);
     return error;
   }
 
@@ -378,7 +386,12 @@ export class Gate {
     }
   }
 
+  /** Never throws: a full disk must not stop logins and read-only commands, or hide the result of a change. */
   #write(entry: AuditEntry, isUrgent: boolean): void {
+    this.#backlog.writeOrKeep(entry, isUrgent);
+  }
+
+  #append(entry: AuditEntry, isUrgent: boolean): void {
     const { atMs, ...rest } = entry;
     const written = { atMs: Math.floor(atMs), ...rest };
     const number = this.#audit.write(written, isUrgent);

@@ -1,6 +1,7 @@
 /** The operators of a mesh and their authenticators, in a file that only its owner can read. No secret is in it. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isDiskFull } from "../../runtime/machine/disk-full.ts";
 import { replaceFile } from "../../runtime/machine/replaced-file.ts";
 import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 import { ROLES, type Role } from "./role.ts";
@@ -111,7 +112,13 @@ export class Operators {
         each.id === id ? { ...each, counter } : each,
       ),
     }));
-    this.#write(next);
+    try {
+      this.#write(next);
+    } catch (error) {
+      // Operators must be able to log in on a full disk. The next write stores the counter.
+      if (!isDiskFull(error)) throw error;
+      this.#list = next;
+    }
   }
 
   /** Says what is usual for an operator, instead of what was said before; false when there is none of this name. */

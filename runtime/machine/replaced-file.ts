@@ -17,8 +17,7 @@ import { dirname } from "node:path";
  */
 export function replaceFile(path: string, bytes: Uint8Array): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  const part = `${path}.${process.pid}.part`;
-  writeSynced(openSync(part, "w", 0o600), bytes);
+  const part = writePart(path, bytes);
   try {
     renameSync(part, path);
   } catch (error) {
@@ -31,8 +30,7 @@ export function replaceFile(path: string, bytes: Uint8Array): void {
 /** Makes a file where there is none, for its owner alone. Of several who do so at once one succeeds, for all. */
 export function makeFile(path: string, bytes: Uint8Array): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  const part = `${path}.${process.pid}.part`;
-  writeSynced(openSync(part, "w", 0o600), bytes);
+  const part = writePart(path, bytes);
   try {
     linkSync(part, path);
   } catch (error) {
@@ -42,6 +40,18 @@ export function makeFile(path: string, bytes: Uint8Array): void {
     rmSync(part, { force: true });
   }
   syncFolder(dirname(path));
+}
+
+/** Writes the bytes to a temporary file beside `path`, and returns its name. On a full disk it leaves none. */
+function writePart(path: string, bytes: Uint8Array): string {
+  const part = `${path}.${process.pid}.part`;
+  try {
+    writeSynced(openSync(part, "w", 0o600), bytes);
+  } catch (error) {
+    rmSync(part, { force: true });
+    throw error;
+  }
+  return part;
 }
 
 /** Makes the names of new files last. */

@@ -1,0 +1,61 @@
+import type { AuditEntry } from "./audit-entry.ts";
+
+/** Entries kept in memory while the audit log cannot be written; more are only counted. */
+export const MAX_WAITING_ENTRIES = 1_000;
+
+/** Audit entries on their way to the log. Those that it does not take wait here, in order, until it does. */
+export class AuditBacklog {
+  readonly #append: (entry: AuditEntry, isUrgent: boolean) => void;
+  readonly #waiting: AuditEntry[] = [];
+  /** Entries dropped since the log last recorded a gap, and the time of the last one, ms. */
+  #gap = { entries: 0, atMs: 0 };
+  #dropped = 0;
+
+  /** `append` throws when the log cannot be written. */
+  constructor(append: (entry: AuditEntry, isUrgent: boolean) => void) {
+    this.#append = append;
+  }
+
+  /** Entries that are not in the log yet. */
+  get waiting(): number {
+    return this.#waiting.length;
+  }
+
+  /** Entries that never will be. */
+  get dropped(): number {
+    return this.#dropped;
+  }
+
+  /** Writes an entry behind those that wait; throws when the log cannot be written. */
+  write(entry: AuditEntry, isUrgent: boolean): void {
+    this.flush();
+    this.#append(entry, isUrgent);
+  }
+
+  /** The same, but an entry that cannot be written waits. */
+  writeOrKeep(entry: AuditEntry, isUrgent: boolean): void {
+    try {
+      this.write(entry, isUrgent);
+    } catch {
+      if (this.#waiting.length < MAX_WAITING_ENTRIES) {
+        this.#waiting.push(entry);
+        return;
+      }
+      this.#dropped++;
+      this.#gap = { entries: this.#gap.entries + 1, atMs: entry.atMs };
+    }
+  }
+
+  /** Writes what waits, and how many entries were dropped; throws when the log cannot be written. */
+  flush(): void {
+    while (this.#waiting.length > 0) {
+      this.#append(this.#waiting[0], false);
+      this.#waiting.shift();
+    }
+    const { entries, atMs } = this.#gap;
+    if (entries === 0) return;
+    const more = { entries };
+    this.#append({ atMs, kind: "log", what: "dropped", who: "mesh", outcome: "done", more }, false);
+    this.#gap = { entries: 0, atMs };
+  }
+}
