@@ -33,7 +33,7 @@ test("history tells how operations went, and which other node had them", async (
   });
   const { code, out } = await host.say("history");
   assert.equal(code, 0);
-  assert.match(out, /abc-def-1 +sync +wave +2\.5s +1,230 +1,234 +reported +–/);
+  assert.match(out, /abc-def-1 +sync +wave +2\.5s +1,230 +1,234 +0 +reported +–/);
   assert.match(out, /abc-def-0 .* node-2/);
   const { operations } = await host.json("history", "--limit", "7");
   assert.lengthOf(operations as unknown[], 2);

@@ -39,7 +39,7 @@ export const RouteMark = {
 export const CIRCUIT_MARKS: number =
   RouteMark.CLUSTER_CIRCUIT | RouteMark.SECTOR_CIRCUIT | RouteMark.GLOBAL_CIRCUIT;
 
-/** The marks for which operations skip who was selected, and say so. */
+/** The marks for which a sector skips an agent that was already scheduled. */
 export const SKIP_MARKS: number = CIRCUIT_MARKS | RouteMark.REVOKED;
 
 const SEALS = RouteMark.CLUSTER_SEALED | RouteMark.SECTOR_SEALED;
@@ -170,13 +170,6 @@ export class RouteMarks {
   /** Whether the keys of this row's agent are revoked. */
   isRevoked(row: number): boolean {
     return (this.marks[row] & RouteMark.REVOKED) !== 0;
-  }
-
-  /** Whether something else than a circuit or revoked keys has all traffic go around this row's agent. */
-  isAvoided(row: number): boolean {
-    return (
-      (this.marks[row] & ~SKIP_MARKS) !== 0 || (this.words[0] & (1 << this.#classes[row])) !== 0
-    );
   }
 
   /** Marks a row as revoked, or as one that was, whose words of before still do not count. The one writer's call. */

@@ -17,6 +17,7 @@ export function gatherOf(agents: number, nth: number): Omit<CascadeResult, "quor
     transit: 0,
     failed: 0,
     skipped: 0,
+    skippedBy: {},
     responseRate: 1,
     arrival: errors,
     acting: { ...errors, p50: 0.2, p90: 0.4, p99: 0.9, within50: 1 },

@@ -265,6 +265,8 @@ export class FakeMesh {
     this.#called("broadcast", message, options);
     const addressed = this.topology.agents;
     const all = {
+      selected: addressed,
+      skippedBy: {},
       addressed,
       ready: addressed,
       conflict: 0,
@@ -284,6 +286,7 @@ export class FakeMesh {
       selected: agents,
       scheduled: agents,
       skipped: 0,
+      skippedBy: {},
       expectedReady: agents * 0.95,
       expectedInWindow: agents * 0.99,
       quorumProbability: 0.982,

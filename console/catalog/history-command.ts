@@ -17,6 +17,7 @@ const COLUMNS: readonly Column[] = [
   { heading: "TOOK", align: "right" },
   { heading: "READY", align: "right" },
   { heading: "OF", align: "right" },
+  { heading: "SKIPPED", align: "right" },
   { heading: "END" },
   { heading: "NODE" },
 ];
@@ -61,6 +62,7 @@ function cells(one: RecordedOperation): string[] {
     formatDuration(one.endedMs - one.createdMs),
     formatNumber(one.ready),
     formatNumber(one.selected),
+    formatNumber(one.skipped),
     one.end,
     tame(one.elsewhere ?? "–"),
   ];

@@ -5,6 +5,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { MESSAGE, PRIORITY, TTL, tellOptions, timeoutParameter } from "../command/message.ts";
 import { SELECT } from "../command/operation-arguments.ts";
 import { share } from "../command/values.ts";
+import { skipReasons } from "../reports/operation-page.ts";
 import { formatNumber, formatShare } from "../terminal/format.ts";
 import { type Paint, paintState } from "../terminal/paint.ts";
 import { ADDRESS } from "./agent-commands.ts";
@@ -94,6 +95,10 @@ function renderBroadcast(outcome: BroadcastOutcome, paint: Paint): string {
   const { received, acknowledged, conflict, quorum, achieved } = outcome;
   const counts = `${formatNumber(received)} received, ${formatNumber(acknowledged)} acknowledged`;
   const lines = [`Broadcast complete: ${counts}`];
+  if (outcome.skipped > 0) {
+    const share = `${formatNumber(outcome.skipped)} of ${formatNumber(outcome.selected)} selected`;
+    lines.push(paint.yellow(`${share} were skipped${skipReasons(outcome.skippedBy)}`));
+  }
   if (conflict > 0) lines.push(paint.yellow(`${formatNumber(conflict)} of them in CONFLICT`));
   if (!achieved) {
     const wanted = `${formatShare(quorum, 1)} of the agents were to acknowledge`;

@@ -1,5 +1,6 @@
 /** What became of an operation, and what will probably become of one, for people. */
-import type { AgentPlan, Forecast } from "../../runtime/api/operation-api.ts";
+import type { AgentPlan, Forecast, SkipCounts } from "../../runtime/api/operation-api.ts";
+import { describeSkips } from "../../runtime/operations/skips.ts";
 import {
   formatDuration,
   formatMoment,
@@ -26,7 +27,10 @@ export function renderOperation(document: OperationDocument, paint: Paint): stri
     ["ready", `${formatNumber(ready)} (${formatShare(ready, addressed)})`],
     ["conflict", formatNumber(conflict)],
     ["transit", formatNumber(transit) + (failed > 0 ? `, ${formatNumber(failed)} failed` : "")],
-    ["skipped", `${formatNumber(skipped)} of ${formatNumber(selected)} selected`],
+    [
+      "skipped",
+      `${formatNumber(skipped)} of ${formatNumber(selected)} selected${skipReasons(document.skippedBy)}`,
+    ],
     [
       "quorum",
       achieved === 0
@@ -63,7 +67,7 @@ export function renderForecast(forecast: Forecast, paint: Paint): string {
     [
       ["T", `in ${formatDuration(availableMs)}, at ${formatMoment(arrivalMs)}`],
       ["scheduled", `${formatNumber(scheduled)} of ${formatNumber(selected)} selected`],
-      ["skipped", formatNumber(skipped)],
+      ["skipped", formatNumber(skipped) + skipReasons(forecast.skippedBy)],
       ["expected READY", ready],
       ["quorum", `${formatShare(forecast.quorumProbability, 1)} probable`],
       ["earliest quorum", earliest(earliestQuorumMs, earliestInMs)],
@@ -71,6 +75,12 @@ export function renderForecast(forecast: Forecast, paint: Paint): string {
     paint,
   );
   return skipped === 0 ? page : `${page}\n\n${skipTable(forecast.skips, paint)}`;
+}
+
+/** ` (12 avoided, 3 stopped)`, to follow a count of skipped agents; empty when there are none. */
+export function skipReasons(counts: SkipCounts = {}): string {
+  const reasons = describeSkips(counts, formatNumber);
+  return reasons === "" ? "" : ` (${reasons})`;
 }
 
 function headline(document: OperationDocument, paint: Paint): string {

@@ -12,8 +12,10 @@ import type {
   ConflictReport,
   ErrorSummary,
   GatherResult,
+  SkipCounts,
   TierReceipt,
 } from "../../runtime/api/operation-api.ts";
+import { addSkipCounts } from "../../runtime/operations/skips.ts";
 
 /** Conflicts that a document names; all of them are counted. */
 const MAX_CONFLICTS = 20;
@@ -66,6 +68,7 @@ export interface OperationDocument {
   readonly transit: number;
   readonly failed: number;
   readonly skipped: number;
+  readonly skippedBy: SkipCounts;
   /** READY ÷ addressed. */
   readonly responseRate: number;
   /**
@@ -135,6 +138,7 @@ export class OperationTally {
     agents: new TierTally(),
   };
   readonly #conflicts: ConflictReport[] = [];
+  #skippedBy: SkipCounts = {};
   #achieved = 0;
   #last: GatherResult | CascadeResult | undefined;
   #missed: GatherResult | CascadeResult | undefined;
@@ -149,6 +153,7 @@ export class OperationTally {
     if (result.quorum.achieved) this.#achieved++;
     else this.#missed = result;
     for (const name of COUNTS) this.#counts[name] += result[name];
+    this.#skippedBy = addSkipCounts([this.#skippedBy, result.skippedBy]);
     const { elapsedMs, idleMs, latency } = result;
     const { quorumMs = elapsedMs } = result;
     for (const [name, figure] of Object.entries({ elapsedMs, quorumMs, idleMs, ...latency })) {
@@ -180,6 +185,7 @@ export class OperationTally {
       operationId: told.operationId,
       quorum: told.quorum,
       ...this.#counts,
+      skippedBy: this.#skippedBy,
       responseRate: ready / addressed,
       p50Ms: quantileOf(quorumMs, 0.5),
       p95Ms: quantileOf(quorumMs, 0.95),

@@ -131,6 +131,8 @@ export interface CutGather {
   };
   /** Of a cascade by priority: the classes that are still to come. */
   readonly next?: CutClasses;
+  /** Agents that were selected and are in none of its shares, by reason; absent when there are none. */
+  readonly leftOut?: Readonly<Record<string, number>>;
   /** What its agents get, and what travels beside it, encoded. */
   readonly payload: Uint8Array;
   readonly shares: readonly CutShare[];

@@ -37,6 +37,7 @@ import type {
   PipelineOptions,
   PipelineResult,
   Routes,
+  SkipCounts,
 } from "./operation-api.ts";
 import type { ReloadOptions, ReloadResult } from "./reload-api.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "./roles-api.ts";
@@ -382,13 +383,17 @@ export interface BroadcastOptions extends SendOptions {
 }
 
 export interface BroadcastResult {
+  /** Every agent that the selection names: `addressed + skipped`. */
+  readonly selected: number;
   readonly addressed: number;
   readonly ready: number;
   readonly conflict: number;
   /** Not heard of in time; includes agents whose handler failed. */
   readonly transit: number;
-  /** Of the selection, and not addressed because their circuits are open. */
+  /** Selected and not sent to. */
   readonly skipped: number;
+  /** The same by reason. */
+  readonly skippedBy: SkipCounts;
   readonly elapsedMs: number;
 }
 

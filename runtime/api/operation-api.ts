@@ -90,6 +90,39 @@ export interface ErrorSummary {
   readonly withinWindow: number;
 }
 
+/**
+ * Why an operation was not sent to an agent of its selection.
+ *
+ * - `insufficient_lead_time`: it could not be READY by T.
+ * - `circuit_open`: the breaker of its cluster, its sector or the mesh is open.
+ * - `avoided`: traffic is routed around it, by `route.avoid`, a conflict, an impedance spike or the operating mode.
+ * - `isolated`: its cluster or sector is sealed off as compromised.
+ * - `revoked`: its keys are revoked.
+ * - `frozen`, `stopped`, `quarantined`: it is in that state.
+ * - `scaling`: it is joining or leaving the mesh.
+ * - `person`: priority-first has no phase for people; see `peopleTimeoutMs`.
+ * - `expired`: the `ttlMs` or `timeoutMs` of the operation ended before its turn, or before T.
+ * - `refused`: the operating mode did not let its phase begin.
+ * - `unavailable`: its sector skipped it, and the cause was no longer known when the operation ended.
+ */
+export type SkipReason =
+  | "insufficient_lead_time"
+  | "circuit_open"
+  | "avoided"
+  | "isolated"
+  | "revoked"
+  | "frozen"
+  | "stopped"
+  | "quarantined"
+  | "scaling"
+  | "person"
+  | "expired"
+  | "refused"
+  | "unavailable";
+
+/** Skipped agents by reason. A reason that did not occur is absent. */
+export type SkipCounts = Readonly<Partial<Record<SkipReason, number>>>;
+
 /** What was planned for one agent (spec 3.1). */
 export type AgentPlan =
   | {
@@ -110,11 +143,7 @@ export type AgentPlan =
   | {
       readonly status: "SKIP";
       readonly address: string;
-      /**
-       * The breaker of its cluster, its sector or the mesh keeps traffic from it; or its keys are revoked; or, of a
-       * `resume()` and a later class of priority-first, traffic goes around it for another reason by now.
-       */
-      readonly reason: "circuit_open" | "revoked" | "avoided";
+      readonly reason: Exclude<SkipReason, "insufficient_lead_time">;
     };
 
 /** What became of an operation at one agent. Times are relative to T, ms; negative is early. */
@@ -122,6 +151,8 @@ export interface AgentOutcome {
   readonly address: string;
   readonly state: Trinary;
   readonly skipped: boolean;
+  /** Why it was skipped; absent when it was not. */
+  readonly reason?: SkipReason;
   readonly readyErrorMs?: number;
   readonly actErrorMs?: number;
   /** The handler threw. */
@@ -143,7 +174,7 @@ export interface GatherResult {
   readonly message: MeshMessage;
   /** T, ms of the mesh clock; undefined when there was none (`at: "now"`). */
   readonly arrivalMs: number | undefined;
-  /** Agents that the selection names and that nobody has routed around; those behind open circuits included. */
+  /** Every agent that the selection names and that has the required capabilities. Of `resume()`: those not yet done. */
   readonly selected: number;
   /** Of these: those it was sent to. `addressed + skipped = selected`. */
   readonly addressed: number;
@@ -152,8 +183,10 @@ export interface GatherResult {
   /** Addressed and not heard of by the end; includes `failed`. */
   readonly transit: number;
   readonly failed: number;
-  /** Not sent to: they could not be READY by T, or are behind an open circuit. */
+  /** Selected and not sent to. */
   readonly skipped: number;
+  /** The same by reason; `outcomes()` names the agents. */
+  readonly skippedBy: SkipCounts;
   /** READY ÷ addressed. */
   readonly responseRate: number;
   /** Of priority-first: achieved when that of each class is; else the decision on the first that missed its own. */
@@ -245,8 +278,10 @@ export interface Forecast {
   /** T − now. */
   readonly availableMs: number;
   readonly selected: number;
+  /** `scheduled + skipped = selected`. */
   readonly scheduled: number;
   readonly skipped: number;
+  readonly skippedBy: SkipCounts;
   /** Expected number READY by T, of those scheduled. */
   readonly expectedReady: number;
   /** Expected number READY within the window after T, of those scheduled. */
@@ -258,7 +293,7 @@ export interface Forecast {
    * count unless nobody else is selected: they have their own deadlines.
    */
   readonly earliestQuorumMs: number;
-  /** Why agents are skipped, those behind open circuits and then those who would need longest; bounded by `limit`. */
+  /** Why agents are skipped, those that cannot be reached and then those who would need longest; bounded by `limit`. */
   readonly skips: readonly Extract<AgentPlan, { readonly status: "SKIP" }>[];
 }
 

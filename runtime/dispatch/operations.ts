@@ -108,7 +108,7 @@ export class Operations implements TimerTarget {
 
   /** Plans one agent's copy, or sends it at once where nothing is to be planned. */
   #take(part: Part, bit: number): void {
-    const { view, arrivals, heart, ledger, nowMs, releases } = this.#dispatcher;
+    const { view, arrivals, heart, nowMs, releases } = this.#dispatcher;
     const agent = part.firstAgent + bit;
     const { progress } = part;
     // What a dead thread had done, and committed, is not done again.
@@ -118,8 +118,10 @@ export class Operations implements TimerTarget {
     }
     if (progress.isSkipped(bit)) return;
     const state = view.registry.state[agent];
-    // Who has ended answers nothing: TRANSIT, and not waited for.
-    if (isOver(state)) return;
+    if (isOver(state)) {
+      this.#noteSkipped(part, bit);
+      return;
+    }
     part.waitFor(bit);
     // It may be busy with something else by now: its outcome is there all the same.
     if (this.#recall(part, bit)) return;
@@ -140,8 +142,7 @@ export class Operations implements TimerTarget {
     const sendAtMs = arrivals.plan(part, bit);
     if (sendAtMs === Number.POSITIVE_INFINITY) {
       part.waitNoMoreFor(bit);
-      progress.noteSkipped(bit, ledger.cycle);
-      this.#standings.mark(part, bit, MARK_SKIPPED);
+      this.#noteSkipped(part, bit);
     } else if (sendAtMs <= nowMs) {
       this.#release(part, bit);
     } else {
@@ -159,13 +160,19 @@ export class Operations implements TimerTarget {
     const state = registry.state[part.firstAgent + bit];
     // Its circuit has opened, or its keys were revoked, since it was chosen: nothing new goes there.
     const isShut = part.priority < 3 && (routes.marks[part.firstAgent + bit] & SKIP_MARKS) !== 0;
-    if (isShut) part.progress.noteSkipped(bit, this.#dispatcher.ledger.cycle);
+    // The agents of a sector that has left stop here, and go on at its next node.
+    if (isShut || (isOver(state) && !part.hasLeft)) this.#noteSkipped(part, bit);
     if (isShut || part.hasLeft || isOver(state) || !this.isOpen(part)) {
       part.waitNoMoreFor(bit);
       this.#settle(part);
       return;
     }
     this.#release(part, bit);
+  }
+
+  #noteSkipped(part: Part, bit: number): void {
+    part.progress.noteSkipped(bit, this.#dispatcher.ledger.cycle);
+    this.#standings.mark(part, bit, MARK_SKIPPED);
   }
 
   #release(part: Part, bit: number): void {

@@ -96,7 +96,7 @@ export class OperationRecords {
     if (record?.about === undefined) return undefined;
     const { plan, payload, about, whom, gathers, isOpen } = record;
     const { createdMs, arrivalMs, closeMs, deadlineMs, readyBy, priority, flags } = plan;
-    const { kind, windowMs, thresholds, next } = about;
+    const { kind, windowMs, thresholds, next, leftOut } = about;
     const numbers = { createdMs, arrivalMs, closeMs, deadlineMs, readyBy, priority, flags };
     return {
       nowMs,
@@ -108,6 +108,7 @@ export class OperationRecords {
         thresholds,
         threshold: isOpen ? 0 : 1,
         payload,
+        ...(leftOut !== undefined && { leftOut }),
         ...(next !== undefined && { next }),
       },
       whom,

@@ -91,6 +91,7 @@ function planOfCarried(
     threshold,
     requiresLow: bits[0],
     requiresHigh: bits[1],
+    ...(carried.leftOut !== undefined && { leftOut: carried.leftOut }),
   };
 }
 

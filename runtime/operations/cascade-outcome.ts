@@ -13,16 +13,21 @@ import type {
 import { conclude, type Ended } from "./ended.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";
+import { addSkipCounts, countSkips, type Skip } from "./skips.ts";
 
-/** The result of a cascade: the gathers of its phases as one, and how far it came on each tier. */
+/**
+ * The result of a cascade: the gathers of its phases as one, and how far it came on each tier. `unphased` are selected
+ * and in no phase.
+ */
 export function cascadeOutcome(
   strategy: CascadeStrategy,
   ended: readonly Ended[],
   phases: readonly CascadePhase[],
   people: Promise<GatherResult> | undefined,
   topology: Topology,
+  unphased: readonly Skip[] = [],
 ): CascadeResult {
-  const whole = phases.length === 0 ? ended[0].outcome : wholeOf(ended);
+  const whole = phases.length === 0 ? ended[0].outcome : wholeOf(ended, unphased);
   const tiers = ended.map((one) => tiersOf(one, topology));
   const { addressed, ready, conflict, elapsedMs } = whole;
   return withOwn(whole, {
@@ -36,20 +41,30 @@ export function cascadeOutcome(
   });
 }
 
-/** The phases of one operation as one; their times add up. A resume of it tries all that is left. */
-function wholeOf(ended: readonly Ended[]): GatherResult {
+/**
+ * The phases of one operation as one; their times add up. A resume of it tries all that is left. `blocked` are phases
+ * that a resume could not try, because traffic may go to none of their unfinished agents.
+ */
+function wholeOf(
+  ended: readonly Ended[],
+  unphased: readonly Skip[],
+  blocked: readonly Ended[] = [],
+): GatherResult {
+  const others = [...blocked.flatMap((one) => one.unreachable()), ...unphased];
   const outcomes = ended.map(({ outcome }) => outcome);
   const isAchieved = outcomes.every(({ quorumMs }) => quorumMs !== undefined);
   const whole = gatherOutcome(
     ended.map(({ gather }) => gather),
     {
       ...ended[0].facts,
-      shut: Int32Array.from(ended.flatMap(({ facts }) => [...facts.shut])),
+      leftOut: [...ended.flatMap(({ facts }) => facts.leftOut), ...others],
+      skips: ended.flatMap(({ facts }) => facts.skips),
+      skippedBy: addSkipCounts([...outcomes.map(({ skippedBy }) => skippedBy), countSkips(others)]),
       elapsedMs: outcomes.reduce((sum, { elapsedMs }) => sum + elapsedMs, 0),
       quorumMs: isAchieved
         ? outcomes.reduce((sum, { quorumMs = 0 }) => sum + quorumMs, 0)
         : undefined,
-      resume: (options) => resumeOpen(ended, options),
+      resume: (options) => resumeOpen([...ended, ...blocked], unphased, options),
     },
   );
   const quorum = quorumOf(ended, whole.quorum);
@@ -70,12 +85,12 @@ function quorumOf(ended: readonly Ended[], counts: QuorumDecision): QuorumDecisi
 }
 
 /** The class that a phase is of: that of any of its agents, also when it was sent to none. */
-function classNameOf({ shares }: Gather, { topology, shut }: OutcomeFacts): string {
+function classNameOf({ shares }: Gather, { topology, leftOut }: OutcomeFacts): string {
   const { classOf, agentsPerSector } = topology;
   for (const share of shares.values())
     for (const bit of share.bits())
       return IMPEDANCE_CLASSES[classOf[share.sector * agentsPerSector + bit]].name;
-  return IMPEDANCE_CLASSES[classOf[shut[0]]].name;
+  return IMPEDANCE_CLASSES[classOf[leftOut[0].agent]].name;
 }
 
 /** A result with members of its own in place of some. */
@@ -93,9 +108,11 @@ function withOwn<Own extends object>(
 /** Resumes the phases that have something left, one after the other; the result is of all of them. */
 async function resumeOpen(
   ended: readonly Ended[],
+  unphased: readonly Skip[],
   options: ResumeOptions | undefined,
 ): Promise<GatherResult> {
   const again: Ended[] = [];
+  const blocked: Ended[] = [];
   for (const one of ended) {
     const { ready, conflict, selected } = one.outcome;
     if (ready + conflict === selected) continue;
@@ -105,9 +122,11 @@ async function resumeOpen(
     } catch (error) {
       // What is left of a phase may all be behind open circuits: the next one is tried all the same.
       if (!(error instanceof MeshError) || error.code !== "MESH_NOTHING_LEFT") throw error;
+      blocked.push(one);
     }
   }
-  return again.length === 0 ? ended[0].outcome.resume(options) : wholeOf(conclude(again));
+  if (again.length === 0) return (blocked[0] ?? ended[0]).outcome.resume(options);
+  return wholeOf(conclude(again), unphased, blocked);
 }
 
 interface Tiers {

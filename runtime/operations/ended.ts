@@ -2,6 +2,7 @@ import type { MeshError } from "../../actors/errors.ts";
 import type { GatherResult, ResumeOptions } from "../api/operation-api.ts";
 import type { Gather, GatherEnd } from "./gather.ts";
 import type { OutcomeFacts } from "./gather-outcome.ts";
+import type { Skip } from "./skips.ts";
 
 /** How an attempt ended: what was gathered, and the tiers on the way. */
 export interface Ended {
@@ -18,19 +19,25 @@ export interface Ended {
   readonly fault: { readonly error: unknown } | undefined;
   /** Tries the rest again; `isLater` when others have had their turn at T before. */
   resume(options: ResumeOptions | undefined, isLater: boolean): Promise<Ended>;
-  /** Counts these as one operation. */
-  score(attempts: readonly Ended[]): void;
+  /** Its unfinished agents with the reason as of now, for when `resume` finds that traffic may go to none of them. */
+  unreachable(): readonly Skip[];
+  /** Counts these as one operation, which also skipped `others` agents that are in no attempt. */
+  score(attempts: readonly Ended[], others: number): void;
 }
 
 /**
  * All attempts of one operation, which is over with them and counts as one. Throws why not when none of them has
  * reached anybody, unless others were asked beside them, and what `onProgress` has thrown on the way.
  */
-export function conclude<E extends readonly Ended[]>(attempts: E, areOthersAsked = false): E {
+export function conclude<E extends readonly Ended[]>(
+  attempts: E,
+  areOthersAsked = false,
+  othersSkipped = 0,
+): E {
   const [first] = attempts;
   const isNobody = attempts.every(({ nobody }) => nobody !== undefined);
   if (isNobody && !areOthersAsked && first !== undefined) throw first.nobody;
-  if (!isNobody) first.score(attempts);
+  if (!isNobody) first.score(attempts, othersSkipped);
   for (const { fault } of attempts) if (fault !== undefined) throw fault.error;
   return attempts;
 }

@@ -1,5 +1,4 @@
 import { proportionOf, type Weighing, weightOf } from "../../actors/behavior.ts";
-import { addressOf } from "../../coordination/address.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
 import { FLAG_LATENCY_REPORTED, FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
@@ -10,11 +9,11 @@ import {
   quorumProbability,
 } from "../../coordination/schedule.ts";
 import { isPerson, timingClass } from "../../coordination/timing-class.ts";
-import type { AgentPlan, Forecast } from "../api/operation-api.ts";
+import type { Forecast } from "../api/operation-api.ts";
 import { isTried, openPredictor, outstandingWork, queuedWork } from "../dispatch/arrivals.ts";
 import type { MeshPlan, ThreadView } from "../plan/memory.ts";
-import { shutPlans } from "./gather-outcome.ts";
 import type { GatherSettings, OperationPlan } from "./operation-plan.ts";
+import { countSkips, endedReason, type Skip, skipPlan, unroutable } from "./skips.ts";
 
 /** What an operation takes on its way to agents before any lead time counts, ms; and for each agent. */
 const DISPATCH_MS = 2;
@@ -76,7 +75,7 @@ export class Forecasts {
 
   /**
    * Tells how it would go with T at `arrivalMs`; lists at most `limit` of those who would be skipped. `shut` are
-   * selected too, and behind open circuits.
+   * selected too, and the routes exclude them.
    */
   forecast(
     question: Question,
@@ -90,14 +89,26 @@ export class Forecasts {
     const atMs = arrivalMs ?? earliestQuorumMs;
     const availableMs = atMs - nowMs;
     const isInVain = question.ttlMs < availableMs;
-    const skips: { agent: number; leadMs: number }[] = [];
+    const unreachable = unroutable(this.#view, shut);
+    const slow: (Skip & { readonly wouldNeedMs: number })[] = [];
     const inWindow: number[] = [];
     let byT = 0;
     for (let i = 0; i < agents.length; i++) {
       const isLate = leads[i] > availableMs;
-      if (isInVain || (isLate && !this.#isTried(agents[i], availableMs))) {
-        // One that is over before T would have to last until then.
-        skips.push({ agent: agents[i], leadMs: isInVain ? availableMs : leads[i] });
+      const agent = agents[i];
+      const ended = endedReason(this.#view, agent);
+      if (ended !== undefined) {
+        unreachable.push({ agent, reason: ended });
+        continue;
+      }
+      if (isInVain || (isLate && !this.#isTried(agent, availableMs))) {
+        slow.push({
+          agent,
+          reason: "insufficient_lead_time",
+          // One that is over before T would have to last until then.
+          wouldNeedMs: isInVain ? availableMs : leads[i],
+          availableMs: Math.min(availableMs, question.ttlMs),
+        });
         continue;
       }
       // It is sent at its lead time, not at once, so it has that and the window.
@@ -105,38 +116,22 @@ export class Forecasts {
       byT += isLate ? this.#probabilityReady(agents[i], hasMs, question) : question.readyBy;
       inWindow.push(this.#probabilityReady(agents[i], hasMs + question.windowMs, question));
     }
-    skips.sort((a, b) => b.leadMs - a.leadMs);
-    const scheduled = agents.length - skips.length;
+    const skips = [...unreachable, ...slow.sort((a, b) => b.wouldNeedMs - a.wouldNeedMs)];
+    const scheduled = inWindow.length;
     return {
       arrivalMs: atMs,
       availableMs,
       selected: agents.length + shut.length,
       scheduled,
-      skipped: skips.length + shut.length,
+      skipped: skips.length,
+      skippedBy: countSkips(skips),
       expectedReady: byT,
       expectedInWindow: expectedReady(inWindow),
       quorumProbability:
         scheduled === 0 ? 0 : quorumProbability(inWindow, agentsFor(question.quorum, scheduled)),
       earliestQuorumMs,
-      skips: [
-        ...shutPlans(shut.subarray(0, limit), this.#view.topology, this.#view.routes),
-        ...skips
-          .slice(0, Math.max(0, limit - shut.length))
-          .map(({ agent, leadMs }) =>
-            this.#skip(agent, leadMs, Math.min(availableMs, question.ttlMs)),
-          ),
-      ],
+      skips: skips.slice(0, limit).map((skip) => skipPlan(skip, this.#view.topology)),
     };
-  }
-
-  #skip(
-    agent: number,
-    wouldNeedMs: number,
-    availableMs: number,
-  ): Extract<AgentPlan, { readonly status: "SKIP" }> {
-    const address = addressOf(this.#view.topology, agent);
-    const reason = "insufficient_lead_time";
-    return { status: "SKIP", address, reason, wouldNeedMs, availableMs };
   }
 
   /**

@@ -1,7 +1,6 @@
 import type { Compensation, MeshMessage } from "../../actors/message.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { decideQuorum, type QuorumThresholds } from "../../coordination/quorum.ts";
-import type { RouteMarks } from "../../coordination/routes.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import {
   OperationFlag,
@@ -21,19 +20,24 @@ import type {
   GatherResult,
   OperationProgress,
   ResumeOptions,
+  SkipCounts,
 } from "../api/operation-api.ts";
 import { hexOf } from "../dispatch/shared-payloads.ts";
 import { quantiles, summarizeErrors } from "./error-summary.ts";
 import type { Gather, GatherCounts, SectorShare } from "./gather.ts";
+import { type Skip, skipPlan } from "./skips.ts";
 
 /** What a result needs besides what its sectors have told. */
 export interface OutcomeFacts {
   readonly topology: Topology;
   readonly windowMs: number;
   readonly thresholds: QuorumThresholds;
-  /** Selected, and not sent to because no traffic may go to them. */
-  readonly shut: Int32Array;
-  readonly routes: RouteMarks;
+  /** Selected, and in no share of the operation. */
+  readonly leftOut: readonly Skip[];
+  /** In a share, and skipped by their sector. */
+  readonly skips: readonly Skip[];
+  /** Both by reason. Of an operation that another process began, `leftOut` is known only as these counts. */
+  readonly skippedBy: SkipCounts;
   readonly elapsedMs: number;
   /** From the start until the quorum was known to be READY, ms; undefined when it never was. */
   readonly quorumMs: number | undefined;
@@ -50,7 +54,8 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const sentTo = gathers.reduce((sum, gather) => sum + gather.selected, 0);
   const addressed = sentTo - counts.skipped;
   const { ready, conflict, failed } = counts;
-  const { shut, routes } = facts;
+  const { leftOut, skips, skippedBy } = facts;
+  const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
   // Of nobody there is no quorum, and who was skipped why is in the plan.
   const quorum = decideQuorum(
     { addressed: Math.max(1, addressed), ready, conflict },
@@ -67,19 +72,20 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
     operationId: plan.facts.messageId,
     arrivalMs: plan.arrivalMs || undefined,
-    selected: sentTo + shut.length,
+    selected: addressed + skipped,
     addressed,
     ready,
     conflict,
     transit: addressed - ready - conflict,
     failed,
-    skipped: counts.skipped + shut.length,
+    skipped,
+    skippedBy,
     responseRate: addressed === 0 ? 0 : ready / addressed,
     quorum,
     elapsedMs: facts.elapsedMs,
     quorumMs: facts.quorumMs,
     get message(): MeshMessage {
-      return makeMessage(gathers, topology);
+      return makeMessage(gathers, topology, skips);
     },
     get arrival() {
       return summarizeErrors(readyErrors(), windowMs);
@@ -102,8 +108,13 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
         conflicts.map(({ agent, detail }) => ({ address: addressOf(topology, agent), detail })),
       );
     },
-    plan: () => joined(plansOf(gathers, topology), shutPlans(shut, topology, routes)),
-    outcomes: () => joined(outcomesOf(gathers, topology), shutOutcomes(shut, topology)),
+    plan: () =>
+      joined(
+        plansOf(gathers, topology, skips),
+        leftOut.map((skip) => skipPlan(skip, topology)),
+      ),
+    outcomes: () =>
+      joined(outcomesOf(gathers, topology, skips), leftOutOutcomes(leftOut, topology)),
     resume: (options) => facts.resume(options),
   };
 }
@@ -211,25 +222,25 @@ function* agentsOf(gathers: readonly Gather[], topology: Topology): Iterable<Age
   }
 }
 
-function* plansOf(gathers: readonly Gather[], topology: Topology): Iterable<AgentPlan> {
-  for (const { gather, share, bit, address, row } of agentsOf(gathers, topology)) {
-    const { arrivalMs, createdMs } = gather.plan;
-    if (row === undefined || arrivalMs === 0 || Number.isNaN(row[ROW_LEAD])) continue;
-    const leadTimeMs = row[ROW_LEAD];
-    if (share.has(ProgressMap.SKIPPED, bit)) {
-      yield {
-        status: "SKIP",
-        address,
-        reason: "insufficient_lead_time",
-        wouldNeedMs: leadTimeMs,
-        availableMs: arrivalMs - createdMs,
-      };
-    } else {
+function byAgent(skips: readonly Skip[]): ReadonlyMap<number, Skip> {
+  return new Map(skips.map((skip) => [skip.agent, skip]));
+}
+
+function* plansOf(
+  gathers: readonly Gather[],
+  topology: Topology,
+  skips: readonly Skip[],
+): Iterable<AgentPlan> {
+  const skipOf = byAgent(skips);
+  for (const { gather, agent, address, row } of agentsOf(gathers, topology)) {
+    const skip = skipOf.get(agent);
+    if (skip !== undefined) yield skipPlan(skip, topology);
+    else if (row !== undefined && !Number.isNaN(row[ROW_LEAD])) {
       yield {
         status: "SCHEDULED",
         address,
-        sendAtMs: arrivalMs - leadTimeMs,
-        leadTimeMs,
+        sendAtMs: gather.plan.arrivalMs - row[ROW_LEAD],
+        leadTimeMs: row[ROW_LEAD],
         expectedProcessingMs: row[ROW_PROCESSING],
         confidence: row[ROW_CONFIDENCE],
       };
@@ -237,15 +248,22 @@ function* plansOf(gathers: readonly Gather[], topology: Topology): Iterable<Agen
   }
 }
 
-function* outcomesOf(gathers: readonly Gather[], topology: Topology): Iterable<AgentOutcome> {
+function* outcomesOf(
+  gathers: readonly Gather[],
+  topology: Topology,
+  skips: readonly Skip[],
+): Iterable<AgentOutcome> {
+  const skipOf = byAgent(skips);
   for (const { gather, share, bit, agent, address, row } of agentsOf(gathers, topology)) {
     const { values, plan } = gather;
+    const skip = skipOf.get(agent);
     const readyErrorMs = row?.[ROW_READY_ERROR] ?? Number.NaN;
     const actErrorMs = row?.[ROW_ACT_ERROR] ?? Number.NaN;
     yield {
       address,
       state: share.stateOf(bit),
-      skipped: share.has(ProgressMap.SKIPPED, bit),
+      skipped: skip !== undefined,
+      ...(skip !== undefined && { reason: skip.reason }),
       failed: share.has(ProgressMap.FAILED, bit),
       ...(plan.arrivalMs > 0 && !Number.isNaN(readyErrorMs) && { readyErrorMs }),
       ...(!Number.isNaN(actErrorMs) && { actErrorMs }),
@@ -259,32 +277,20 @@ function* joined<T>(first: Iterable<T>, second: Iterable<T>): Iterable<T> {
   yield* second;
 }
 
-/** The plans of agents that were selected and that no traffic may go to. */
-export function* shutPlans(
-  agents: Iterable<number>,
+function* leftOutOutcomes(skips: readonly Skip[], topology: Topology): Iterable<AgentOutcome> {
+  for (const { agent, reason } of skips)
+    yield { address: addressOf(topology, agent), state: 0, skipped: true, reason, failed: false };
+}
+
+function makeMessage(
+  gathers: readonly Gather[],
   topology: Topology,
-  routes: RouteMarks,
-): Iterable<Extract<AgentPlan, { readonly status: "SKIP" }>> {
-  for (const agent of agents) {
-    yield { status: "SKIP", address: addressOf(topology, agent), reason: whyShut(agent, routes) };
-  }
-}
-
-function whyShut(agent: number, routes: RouteMarks): "circuit_open" | "revoked" | "avoided" {
-  if (routes.isRevoked(agent)) return "revoked";
-  return routes.isAvoided(agent) ? "avoided" : "circuit_open";
-}
-
-function* shutOutcomes(agents: Iterable<number>, topology: Topology): Iterable<AgentOutcome> {
-  for (const agent of agents)
-    yield { address: addressOf(topology, agent), state: 0, skipped: true, failed: false };
-}
-
-function makeMessage(gathers: readonly Gather[], topology: Topology): MeshMessage {
+  skips: readonly Skip[],
+): MeshMessage {
   const [{ plan, digest }] = gathers;
   const { facts } = plan;
   const compensationApplied: Record<string, Compensation> = {};
-  for (const entry of plansOf(gathers, topology)) {
+  for (const entry of plansOf(gathers, topology, skips)) {
     if (entry.status === "SKIP") continue;
     const { address, leadTimeMs, expectedProcessingMs, confidence } = entry;
     compensationApplied[address] = { leadTimeMs, expectedProcessingMs, confidence };
@@ -314,6 +320,7 @@ function makeMessage(gathers: readonly Gather[], topology: Topology): MeshMessag
 export function progressOf(gather: Gather): OperationProgress {
   const { counts, addressed } = gather;
   const tier = gather.finals > 0 || counts.ready > 0 ? "agents" : "sectors";
-  const { ready, conflict, failed, skipped } = counts;
+  const { ready, conflict, failed } = counts;
+  const skipped = counts.skipped + gather.leftOut;
   return { tier, sectors: gather.finals, ready, conflict, failed, skipped, addressed };
 }

@@ -21,6 +21,7 @@ import {
   ProgressMap,
   popCount,
 } from "../../supervisors/sector-coordinator.ts";
+import type { SkipCounts, SkipReason } from "../api/operation-api.ts";
 import type { Part } from "../dispatch/part.ts";
 import type { OperationFacts } from "../dispatch/shared-payloads.ts";
 
@@ -46,6 +47,8 @@ export interface GatherPlan {
   readonly threshold: number;
   readonly requiresLow: number;
   readonly requiresHigh: number;
+  /** Agents that were selected and are in no share, because the routes exclude them; absent when there are none. */
+  readonly leftOut?: SkipCounts;
   /** Another node has begun it, and counts the whole; here is what its sectors of this node do. */
   readonly isPart?: boolean;
 }
@@ -78,6 +81,8 @@ export class SectorShare {
   carried = false;
   /** Agents that were READY and missed T: nobody had their sector then, or its thread hung. */
   readonly late: number[] = [];
+  /** Why all of its agents were skipped, where the sector was not asked. */
+  skipReason: SkipReason | undefined;
   /** The highest term of a coordinator that has reported. */
   #term = 0;
   /** Rows received so far. */
@@ -106,7 +111,8 @@ export class SectorShare {
   }
 
   /** Nobody is sent to: there is nothing to ask the sector. */
-  skipAll(): void {
+  skipAll(reason: SkipReason): void {
+    this.skipReason = reason;
     this.maps.set(this.map, ProgressMap.SKIPPED * this.map.length);
     this.final = true;
   }
@@ -246,7 +252,10 @@ export class Gather {
   readonly operation: number;
   readonly plan: GatherPlan;
   readonly shares: ReadonlyMap<number, SectorShare>;
+  /** Agents in its shares. */
   readonly selected: number;
+  /** Agents that were selected too and are in no share: the sum of `plan.leftOut`. */
+  readonly leftOut: number;
   readonly digest: Int32Array;
   /** Slot of the payload in main's custody. */
   readonly payload: number;
@@ -282,6 +291,7 @@ export class Gather {
       if (share.final) this.finals++;
     }
     this.selected = selected;
+    this.leftOut = Object.values(plan.leftOut ?? {}).reduce((sum, count) => sum + count, 0);
   }
 
   /** All sectors have told their last. */

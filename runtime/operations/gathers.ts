@@ -65,7 +65,7 @@ export interface GatherRelay {
 }
 
 /** How an operation is judged. */
-export type GatherAbout = Pick<CutGather, "kind" | "windowMs" | "thresholds" | "next">;
+export type GatherAbout = Pick<CutGather, "kind" | "windowMs" | "thresholds" | "next" | "leftOut">;
 
 /** Who keeps an eye on all operations. */
 export interface GatherWatcher {

@@ -223,26 +223,28 @@ export class LiveMesh implements Live, GatherWatcher {
       }
       if (reached > before) sectors++;
     }
-    return { sectors, expected, reached, agents: countsOfMarks(gather.selected, counts) };
+    return { sectors, expected, reached, agents: countsOfMarks(gather, counts) };
   }
 }
 
-function countsOfMarks(selected: number, counts: Uint32Array): OperationCounts {
+function countsOfMarks({ selected, leftOut }: Gather, counts: Uint32Array): OperationCounts {
   return {
-    selected,
+    selected: selected + leftOut,
     planned: counts[MARK_PLANNED],
     sent: counts[MARK_SENT],
     ready: counts[MARK_READY] + counts[MARK_ACTED],
     acted: counts[MARK_ACTED],
     conflict: counts[MARK_CONFLICT],
     failed: counts[MARK_FAILED],
-    skipped: counts[MARK_SKIPPED],
+    skipped: counts[MARK_SKIPPED] + leftOut,
   };
 }
 
 /** As its sectors have reported. */
-function countsOf({ selected, counts }: Gather): OperationCounts {
-  const { ready, acted, conflict, failed, skipped } = counts;
+function countsOf({ selected: inShares, leftOut, counts }: Gather): OperationCounts {
+  const { ready, acted, conflict, failed } = counts;
+  const selected = inShares + leftOut;
+  const skipped = counts.skipped + leftOut;
   const sent = selected - ready - conflict - failed - skipped;
   return { selected, planned: 0, sent, ready, acted, conflict, failed, skipped };
 }

@@ -72,7 +72,7 @@ export function broadcastAttempt(
   message: unknown,
   options: BroadcastOptions,
   nowMs: number,
-  selector: Pick<Selector, "routable" | "shut">,
+  selector: Pick<Selector, "split">,
 ): Attempt {
   const { priority, ttlMs, select, timeoutMs, requiresCapabilities = [] } = options;
   const plan = planOperation(
@@ -88,8 +88,7 @@ export function broadcastAttempt(
   return {
     plan,
     settings: planGather({ ...(timeoutMs !== undefined && { timeoutMs }) }, 0.95),
-    agents: selector.routable(select, requiresCapabilities),
-    shut: selector.shut(select, requiresCapabilities),
+    ...selector.split(select, requiresCapabilities),
     strategy: "broadcast",
     kind: "broadcast",
     isWave: false,
@@ -141,6 +140,18 @@ export interface AttemptWish {
   readonly signal: AbortSignal | undefined;
 }
 
+/** The agents of an attempt that were neither READY nor in CONFLICT, the skipped ones included. */
+export function unfinishedAgents({ shut }: Attempt, gather: Gather): Int32Array {
+  const undone: number[] = [];
+  for (const share of gather.shares.values()) {
+    for (const bit of share.bits()) {
+      const isDone = share.has(ProgressMap.DONE, bit) && !share.has(ProgressMap.FAILED, bit);
+      if (!isDone) undone.push(share.sector * share.agents + bit);
+    }
+  }
+  return Int32Array.from([...undone, ...shut]);
+}
+
 /**
  * The attempt for those that were neither READY nor in CONFLICT, under the id of the first one; who was READY and
  * missed T is not asked again, and acts. MeshError (MESH_NOTHING_LEFT) when there are none that traffic may go to.
@@ -155,17 +166,11 @@ export function attemptAfter(
     readonly isRoutable: (agent: number) => boolean;
   },
 ): Attempt {
-  const undone: number[] = [];
   const late: number[] = [];
-  for (const share of gather.shares.values()) {
+  for (const share of gather.shares.values())
     for (const bit of share.late) late.push(share.sector * mesh.agentsPerSector + bit);
-    for (const bit of share.bits()) {
-      const isDone = share.has(ProgressMap.DONE, bit) && !share.has(ProgressMap.FAILED, bit);
-      if (!isDone) undone.push(share.sector * mesh.agentsPerSector + bit);
-    }
-  }
   // As of now: a circuit may have opened since, or closed.
-  const left = Int32Array.from([...undone, ...attempt.shut]);
+  const left = unfinishedAgents(attempt, gather);
   const agents = pickAgents(left, mesh.isRoutable);
   const shut = pickAgents(left, (agent) => !mesh.isRoutable(agent));
   if (agents.length === 0) {

@@ -28,6 +28,8 @@ interface Remembered extends TierRecord {
   readonly verb: OperationTrace["verb"];
   readonly strategy: OperationTrace["strategy"];
   readonly state: "running" | EndedOperation["end"];
+  /** Agents that were selected and are in no share. */
+  readonly leftOut: number;
   readonly gateMs: number | undefined;
   readonly endedMs: number | undefined;
   readonly shares: readonly (ShareRecord & { rows: Float32Array | undefined })[];
@@ -92,7 +94,7 @@ export class OperationHistory implements GatherWatcher {
       ...(arrivalMs > 0 && { arrivalMs }),
       ...(gateMs !== undefined && { gateMs }),
       ...(endedMs !== undefined && { endedMs }),
-      selected: hops.reduce((sum, { agents }) => sum + agents, 0),
+      selected: hops.reduce((sum, { agents }) => sum + agents, found.leftOut),
       ready: hops.reduce((sum, { ready }) => sum + ready, 0),
       sectors: hops.length,
       clusters: tiers.reduce((sum, { clusters }) => sum + clusters.length, 0),
@@ -131,6 +133,7 @@ export class OperationHistory implements GatherWatcher {
       verb: plan.facts.verb,
       strategy,
       state,
+      leftOut: gather.leftOut,
       createdMs: plan.createdMs,
       arrivalMs: plan.arrivalMs,
       gateMs: strategy === "wave" && openedMs > 0 ? openedMs : undefined,

@@ -17,6 +17,7 @@ import type {
   GatherResult,
   Operation,
   ResumeOptions,
+  SkipCounts,
 } from "../api/operation-api.ts";
 import { readCarried } from "./carried-gather.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
@@ -25,6 +26,7 @@ import { conclude, type Ended } from "./ended.ts";
 import { type Forecasts, questionOf } from "./forecasts.ts";
 import type { Gather, GatherEnd, GatherPlan, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts, progressOf } from "./gather-outcome.ts";
+import type { GatherAbout } from "./gathers.ts";
 import {
   type Attempt,
   type AttemptWish,
@@ -33,6 +35,7 @@ import {
   broadcastAttempt,
   journaledOf,
   nobodyInTime,
+  unfinishedAgents,
 } from "./operation-attempt.ts";
 import type { UnfinishedOperation } from "./operation-journal.ts";
 import {
@@ -49,10 +52,19 @@ import {
   askPeople,
   cascadeByClass,
   laterClasses,
+  peopleOf,
   wholeAfter,
 } from "./priority-cascade.ts";
 import type { ScoreAnswers } from "./scorekeeper.ts";
 import { limitSectorTier } from "./sector-tier.ts";
+import {
+  addSkipCounts,
+  countSkips,
+  describeSkips,
+  type Skip,
+  skippedBySectors,
+  unroutable,
+} from "./skips.ts";
 
 /** Share of the sectors that must confirm before a wave goes on (spec 3.3). */
 const SECTOR_THRESHOLD = 0.98;
@@ -75,7 +87,7 @@ export interface OrchestratorPorts extends TurnPorts {
   /** These contradict their peers on a question with one right answer. */
   readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
   /** An operation has ended, with these attempts. */
-  readonly score: (kind: OperationKind, attempts: readonly Ended[]) => void;
+  readonly score: (kind: OperationKind, attempts: readonly Ended[], othersSkipped: number) => void;
   /** A broadcast has ended. */
   readonly scoreAnswers: ScoreAnswers;
 }
@@ -84,6 +96,7 @@ export interface OrchestratorPorts extends TurnPorts {
 export class Orchestrator {
   readonly #ports: OrchestratorPorts;
   readonly #tag: string;
+  readonly #skips = new WeakMap<Attempt, readonly Skip[]>();
   readonly #attempted = (attempt: Attempt): Promise<Ended> => this.#run(attempt);
 
   constructor(ports: OrchestratorPorts) {
@@ -95,10 +108,9 @@ export class Orchestrator {
     const nowMs = this.#now();
     const plan = planOperation(operation, nowMs);
     const settings = planGather(options, 0.95);
-    const agents = this.#ports.selector.routable(settings.select, plan.requiresCapabilities);
+    const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
     const question = questionOf(plan, settings, agents, nowMs);
     const arrivalMs = plan.at.kind === "time" ? plan.at.atMs : undefined;
-    const shut = this.#ports.selector.shut(settings.select, plan.requiresCapabilities);
     return this.#ports.forecasts.forecast(question, arrivalMs, options.limit ?? 100, shut);
   }
 
@@ -117,21 +129,22 @@ export class Orchestrator {
           return;
         }
         const { ready, conflict } = ended.counts;
-        const addressed = ended.selected;
+        const { addressed } = ended;
+        const skipped = ended.leftOut + ended.counts.skipped;
         const elapsedMs = dispatcher.ports.clock.nowMs() - nowMs;
         const transit = addressed - ready - conflict;
         if (end !== "mesh-stopped") {
           this.#ports.ended(ended);
-          this.#ports.scoreAnswers("broadcast", { addressed, ready, conflict }, elapsedMs);
+          this.#ports.scoreAnswers("broadcast", { addressed, ready, conflict, skipped }, elapsedMs);
         }
-        const skipped = attempt.shut.length;
-        resolve({ addressed, ready, conflict, transit, skipped, elapsedMs });
+        const selected = addressed + skipped;
+        const skippedBy = skippedByOf(ended, skippedBySectors(dispatcher.view, ended));
+        resolve({ selected, addressed, ready, conflict, transit, skipped, skippedBy, elapsedMs });
       };
       const operation = gathers.nextOperation();
       const shares = gathers.sharesOf(attempt.agents);
       const plan = { ...this.#planGather(attempt, operation, nowMs, shares.size), flags: 0 };
-      const { kind, settings } = attempt;
-      const about = { kind, windowMs: settings.windowMs, thresholds: settings.thresholds };
+      const about = aboutOf(attempt, plan);
       const gather = gathers.scatter(operation, plan, shares, { about, onEnd });
       options.signal?.addEventListener("abort", abort, { once: true });
     });
@@ -183,7 +196,10 @@ export class Orchestrator {
     const people = askPeople(whole, peopleMs, registry, this.#attempted);
     const turns = new ClassTurns(this.#ports, this.#attempted, whole, routes.mode);
     const { ended, phases } = await turns.all((take) => cascadeByClass(whole, registry, take));
-    return this.#cascadeOf("priority-first", conclude(ended, people !== undefined), phases, people);
+    const unphased = peopleOf(whole, registry);
+    // People who are asked separately are counted with their own operation.
+    conclude(ended, people !== undefined, people === undefined ? unphased.length : 0);
+    return this.#cascadeOf("priority-first", ended, phases, people, unphased);
   }
 
   /** Goes through the classes that come after `last`, which has `ended`; without one the operation is over. */
@@ -210,8 +226,16 @@ export class Orchestrator {
     ended: readonly Ended[],
     phases: readonly CascadePhase[],
     people?: Promise<GatherResult>,
+    unphased?: readonly Skip[],
   ): CascadeResult {
-    return cascadeOutcome(strategy, ended, phases, people, this.#ports.dispatcher.view.topology);
+    return cascadeOutcome(
+      strategy,
+      ended,
+      phases,
+      people,
+      this.#ports.dispatcher.view.topology,
+      unphased,
+    );
   }
 
   #now(): number {
@@ -230,8 +254,7 @@ export class Orchestrator {
   ): Attempt {
     const plan = planOperation(operation, this.#now());
     settings.signal?.throwIfAborted();
-    const agents = this.#ports.selector.routable(settings.select, plan.requiresCapabilities);
-    const shut = this.#ports.selector.shut(settings.select, plan.requiresCapabilities);
+    const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
     const strategy = kind === "cascade" ? "broadcast" : "scatter-gather";
     return { plan, settings, agents, shut, kind, isWave, strategy };
   }
@@ -290,7 +313,7 @@ export class Orchestrator {
     const plan = this.#planGather(attempt, operation, nowMs, shares.size);
     const { refusal, begun } = attempt.turn ?? {};
     if (refusal !== undefined || isInVain(plan.arrivalMs, plan.deadlineMs, nowMs))
-      for (const share of shares.values()) share.skipAll();
+      for (const share of shares.values()) share.skipAll(vainReason(refusal));
     if (journal === undefined || !changes(attempt.plan)) {
       begun?.();
       return this.#gather(attempt, operation, plan, shares);
@@ -325,6 +348,8 @@ export class Orchestrator {
     const { gathers, dispatcher, later } = this.#ports;
     const { settings } = attempt;
     const startedMs = gatherPlan.createdMs;
+    const { view } = dispatcher;
+    const leftOut = this.#leftOut(attempt);
     return new Promise<Ended>((resolve, reject) => {
       let quorumMs: number | undefined;
       let fault: { readonly error: unknown } | undefined;
@@ -355,27 +380,29 @@ export class Orchestrator {
         const { confirmed, openedMs } = gathers.gateOf(ended);
         const resume: Ended["resume"] = (options, isLater) =>
           this.#resume(attempt, ended, options, isLater);
+        const skips = skippedBySectors(view, ended);
         const facts: OutcomeFacts = {
-          topology: dispatcher.view.topology,
+          topology: view.topology,
           windowMs: settings.windowMs,
           thresholds: settings.thresholds,
-          shut: attempt.shut,
-          routes: dispatcher.view.routes,
+          leftOut,
+          skips,
+          skippedBy: skippedByOf(ended, skips),
           elapsedMs: endedMs - startedMs,
           quorumMs,
           resume: async (options) => conclude([await resume(options, false)])[0].outcome,
         };
         const outcome = gatherOutcome([ended], facts);
         const sectors = { confirmed, openedMs };
-        const nobody = isNobody ? this.#nobody(attempt, ended) : undefined;
+        const nobody = isNobody ? this.#nobody(attempt, ended, facts.skippedBy) : undefined;
         const times = { startedMs, endedMs };
-        const score: Ended["score"] = (attempts) => this.#ports.score(attempt.kind, attempts);
+        const score: Ended["score"] = (attempts, others) =>
+          this.#ports.score(attempt.kind, attempts, others);
+        const unreachable = (): Skip[] => unroutable(view, unfinishedAgents(attempt, ended));
         const told = { gather: ended, end, ...times, sectors, facts, outcome, nobody, fault };
-        resolve({ ...told, resume, score });
+        resolve({ ...told, resume, unreachable, score });
       };
-      const { windowMs, thresholds } = settings;
-      const { kind, next } = attempt;
-      const about = { kind, windowMs, thresholds, ...(next !== undefined && { next }) };
+      const about = aboutOf(attempt, gatherPlan);
       gather = gathers.scatter(operation, gatherPlan, shares, { about, onReport: look, onEnd });
       settings.signal?.addEventListener("abort", abort, { once: true });
       // A timer of the event loop, and not of the wheel: what it ends is itself only about this thread.
@@ -443,7 +470,15 @@ export class Orchestrator {
       threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
       requiresLow,
       requiresHigh,
+      ...(attempt.shut.length > 0 && { leftOut: countSkips(this.#leftOut(attempt)) }),
     };
+  }
+
+  /** The reasons are read once: routes may change while an attempt waits for the journal. */
+  #leftOut(attempt: Attempt): readonly Skip[] {
+    const skips = this.#skips.get(attempt) ?? unroutable(this.#ports.dispatcher.view, attempt.shut);
+    this.#skips.set(attempt, skips);
+    return skips;
   }
 
   #arrivalMs(attempt: Attempt, nowMs: number): number {
@@ -465,10 +500,17 @@ export class Orchestrator {
   }
 
   /** Why nobody was sent to. */
-  #nobody(attempt: Attempt, { plan }: Gather): MeshError {
+  #nobody(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
     const nowMs = this.#ports.dispatcher.ports.clock.nowMs();
     const { refusal } = attempt.turn ?? {};
-    return refusal ?? nobodyInTime(attempt, plan, this.#earliestMs(attempt, nowMs) - nowMs);
+    if (refusal !== undefined) return refusal;
+    const isTooLate = (skippedBy.insufficient_lead_time ?? skippedBy.expired) !== undefined;
+    if (isTooLate || (plan.arrivalMs > 0 && skippedBy.unavailable !== undefined))
+      return nobodyInTime(attempt, plan, this.#earliestMs(attempt, nowMs) - nowMs);
+    const why = `every agent was skipped: ${describeSkips(skippedBy)}`;
+    return attempt.root === undefined
+      ? new MeshError("MESH_NOBODY", `select: ${why}`)
+      : new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
   }
 
   /** Tries again for those that were neither READY nor in CONFLICT, under the id of the first attempt. */
@@ -496,4 +538,25 @@ export class Orchestrator {
     };
     return spans.run({ name: "mesh resume" }, () => admit(wish, spans.bound(again)));
   }
+}
+
+/** What another process needs besides the plan to finish an operation. */
+function aboutOf({ kind, next, settings }: Attempt, { leftOut }: GatherPlan): GatherAbout {
+  const { windowMs, thresholds } = settings;
+  return {
+    kind,
+    windowMs,
+    thresholds,
+    ...(next !== undefined && { next }),
+    ...(leftOut !== undefined && { leftOut }),
+  };
+}
+
+function skippedByOf({ plan }: Gather, bySectors: readonly Skip[]): SkipCounts {
+  return addSkipCounts([plan.leftOut, countSkips(bySectors)]);
+}
+
+/** Why an attempt is sent to no sector: its time is over, unless the operating mode has refused it. */
+function vainReason(refusal: MeshError | undefined): "expired" | "refused" {
+  return refusal === undefined || refusal.code === "MESH_NOBODY_IN_TIME" ? "expired" : "refused";
 }

@@ -1,12 +1,14 @@
 import { describe, expect, test } from "vitest";
 import { MeshError } from "../../actors/errors.ts";
 import { impedanceClassIndex } from "../../coordination/impedance-class.ts";
+import { createRegistry, registryBytes } from "../../coordination/registry.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { type Attempt, attemptOf, journaledOf } from "./operation-attempt.ts";
 import { planGather, planOperation } from "./operation-plan.ts";
 import { cascadeByClass, wholeAfter } from "./priority-cascade.ts";
 
-const classOf = Uint8Array.from(["CLASS_D_GPU", "CLASS_A_EDGE"] as const, impedanceClassIndex);
+const registry = createRegistry(new ArrayBuffer(registryBytes(2)), 2);
+registry.class.set((["CLASS_D_GPU", "CLASS_A_EDGE"] as const).map(impedanceClassIndex));
 const agents = Int32Array.of(0, 1);
 const score = (): void => {};
 const selector = { able: () => agents };
@@ -28,7 +30,7 @@ test("a class that is still to come when its process ends has the time and quoru
     isWave: false,
     turn: { expiresMs: 9_000 },
   };
-  await cascadeByClass(whole, classOf, run);
+  await cascadeByClass(whole, registry, run);
   const [first, second] = attempts.splice(0);
   // As the journal has it, read 10 ms before the first class is over.
   const plan = { facts: { messageId: "1" }, arrivalMs: 1_000, deadlineMs: 1_500 };
@@ -37,7 +39,7 @@ test("a class that is still to come when its process ends has the time and quoru
   expect(again.settings.timeoutMs).toBe(10);
   if (again.next === undefined) throw new Error("expected classes to come");
   const rest = wholeAfter(again, again.next, selector);
-  await cascadeByClass(rest, classOf, run, again.next.from);
+  await cascadeByClass(rest, registry, run, again.next.from);
   const { plan: planned, agents: whom, turn } = second;
   const { ttlMs: _, ...plannedAnew } = planned;
   const { timeoutMs, thresholds } = second.settings;
@@ -67,14 +69,14 @@ describe("a class that cannot be READY in time", () => {
       const why = times.length === 1 ? nobody : undefined;
       return { outcome, nobody: why, score } as unknown as Ended;
     };
-    const { phases } = await cascadeByClass(whole, classOf, run);
+    const { phases } = await cascadeByClass(whole, registry, run);
     expect(phases.map(({ degraded }) => degraded)).toEqual([true, true]);
     expect(times).toEqual([whole.plan.at, whole.plan.at]);
   });
 
   test("rejects the cascade when no other can either", async () => {
     const run = async (): Promise<Ended> => ({ outcome, nobody }) as Ended;
-    const { ended } = await cascadeByClass(whole, classOf, run);
+    const { ended } = await cascadeByClass(whole, registry, run);
     expect(() => conclude(ended)).toThrow(nobody);
     // People, who are asked beside the classes, are to be heard.
     expect(conclude(ended, true)).toBe(ended);

@@ -8,6 +8,7 @@ import type { Run } from "./class-turns.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Attempt } from "./operation-attempt.ts";
 import { pickAgents, type Selector } from "./selection.ts";
+import type { Skip } from "./skips.ts";
 
 /** Required READY share by class where nobody has chosen one, in the order in which they have their turn (spec 3.3). */
 const PHASES: readonly (readonly [ImpedanceClass, number])[] = [
@@ -120,6 +121,13 @@ export function wholeAfter(
     shut: new Int32Array(0),
     turn: { expiresMs: expiresMs ?? Number.POSITIVE_INFINITY },
   };
+}
+
+/** The people of a selection, who are in no phase. */
+export function peopleOf({ agents, shut }: Attempt, registry: Registry): Skip[] {
+  return [agents, shut]
+    .flatMap((some) => [...pickAgents(some, (agent) => isPerson(registry, agent))])
+    .map((agent) => ({ agent, reason: "person" }));
 }
 
 /** Asks the people of a selection, who have a deadline of their own. */

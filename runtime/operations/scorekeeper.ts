@@ -16,6 +16,8 @@ export interface Answered {
   readonly addressed: number;
   readonly ready: number;
   readonly conflict: number;
+  /** Selected and not addressed. Default 0. */
+  readonly skipped?: number;
 }
 
 /** Counts an operation without a T and a quorum that has just ended. */

@@ -5,8 +5,9 @@ import { bitsOf, type CapabilityTable, hasCapability } from "../../coordination/
 import { CapableAgents } from "../../coordination/capable-agents.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
 import type { Registry } from "../../coordination/registry.ts";
-import { type RouteMarks, SKIP_MARKS } from "../../coordination/routes.ts";
+import type { RouteMarks } from "../../coordination/routes.ts";
 import { clusterOf, kindOf, sectorOf, type Topology } from "../../coordination/topology.ts";
+import { countSkips, describeSkips, unroutable } from "./skips.ts";
 
 /** Indices [from, to) of agents. */
 export interface AgentRange {
@@ -63,39 +64,42 @@ export class Selector {
   }
 
   /**
-   * Those of a selection that can be routed to and have all of these capabilities; MeshError MESH_NOBODY when
-   * there is none.
+   * Splits the agents of a selection that have all of these capabilities into those that traffic may go to and the
+   * rest (`shut`). MeshError MESH_NOBODY when traffic may go to none.
    */
-  routable(selection: string | undefined, names: readonly string[]): Int32Array {
+  split(
+    selection: string | undefined,
+    names: readonly string[],
+  ): { readonly agents: Int32Array; readonly shut: Int32Array } {
     const able = this.able(selection, names);
     const bits = this.bitsFor(selection, names);
-    const routed = this.#routes.isClear
-      ? able
-      : pickAgents(able, (agent) => this.isRoutable(agent, bits));
-    if (routed.length > 0) return routed;
+    const isRoutable = (agent: number): boolean => this.isRoutable(agent, bits);
+    const agents = this.#routes.isClear ? able : pickAgents(able, isRoutable);
+    const shut =
+      agents.length === able.length ? NOBODY : pickAgents(able, (agent) => !isRoutable(agent));
+    if (agents.length > 0) return { agents, shut };
     const what = names.length === 0 ? "" : ` that can ${names.join(", ")}`;
-    const shut = this.shut(selection, names);
-    const revoked = shut.filter((agent) => this.#routes.isRevoked(agent)).length;
-    const isolated = shut.length - revoked;
-    const reasons = [
-      ...(isolated > 0 ? [`${isolated} are behind open circuits`] : []),
-      ...(revoked > 0 ? [`the keys of ${revoked} are revoked`] : []),
-    ];
-    const because = reasons.length === 0 ? "" : `: ${reasons.join(", ")}`;
     throw new MeshError(
       "MESH_NOBODY",
-      `select: expected at least one agent${what}, ${selection ?? "the mesh"} has none${because}`,
+      `select: expected at least one agent${what}, ${selection ?? "the mesh"} has none${this.#because(shut)}`,
     );
   }
 
-  /** Those of a selection, with all of these capabilities, that only circuits or revoked keys keep traffic from. */
-  shut(selection: string | undefined, names: readonly string[]): Int32Array {
-    if (this.#routes.isClear) return NOBODY;
-    const { marks } = this.#routes;
-    return pickAgents(
-      this.able(selection, names),
-      (agent) => marks[agent] !== 0 && (marks[agent] & ~SKIP_MARKS) === 0,
-    );
+  /** The `agents` of {@link split}. */
+  routable(selection: string | undefined, names: readonly string[]): Int32Array {
+    return this.split(selection, names).agents;
+  }
+
+  #because(shut: Int32Array): string {
+    if (shut.length === 0) return "";
+    const view = { topology: this.#topology, registry: this.#registry, routes: this.#routes };
+    const { circuit_open: open, revoked, ...others } = countSkips(unroutable(view, shut));
+    const reasons = [
+      open === undefined ? "" : `${open} are behind open circuits`,
+      revoked === undefined ? "" : `the keys of ${revoked} are revoked`,
+      describeSkips(others),
+    ];
+    return `: ${reasons.filter((reason) => reason !== "").join(", ")}`;
   }
 
   /** Those of a selection that have all of these capabilities, whether or not they can be routed to. */

@@ -81,6 +81,7 @@ describe("cascades", () => {
       ["CLASS_B_SERVERLESS", 0.95, false],
       ["CLASS_A_EDGE", 0.9, false],
       ["CLASS_E_LOCAL", 0.85, false],
+      ["CLASS_F_HUMAN", 0.85, false],
     ]);
     expect(result.status).toBe("PARTIAL");
     expect(result.conflict).toBe(gpus.length);
