@@ -12,6 +12,7 @@ import { type Explored, explored } from "./interleavings.ts";
 import { randomOf } from "./mesh.ts";
 import { killNodes } from "./node-kills.ts";
 import { PLAYBOOKS, play, watchDays } from "./operator-trials.ts";
+import { ordinaryDay } from "./ordinary-day.ts";
 import { cutAgain, cutPower, killWriter, whyNoDisks } from "./power-cut.ts";
 import { count, number, type Proof, type Row, type Trial } from "./proof.ts";
 import { type HeardAfter, RevokedNodes } from "./revoked-nodes.ts";
@@ -438,6 +439,7 @@ const journalStorms: Proof = {
 };
 
 export const proofs: readonly Proof[] = [
+  ordinaryDay,
   interleavings,
   workerKills,
   powerCuts,
