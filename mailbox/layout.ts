@@ -54,8 +54,10 @@ export const RING_CELLS = 96;
  *   word 0            32                    64             96                128            160
  *        ├─ anyone ───┼─ its own thread ────┼─ main only ──────┼─ counts, even ─┼─ counts, odd ─┤
  *         PARKED       STATE EPOCH TURNS …   COMMAND FREEZE …   f64              f64
+ *
+ * From word 160 on, the thread logs its stalls (`runtime/dispatch/stalls.ts`).
  */
-export const CONTROL_WORDS = 160;
+export const CONTROL_WORDS = 448;
 /** 1 while the thread sleeps or is about to; whoever sets it back to 0 must notify. */
 export const CONTROL_PARKED = 0;
 /** A {@link ThreadState}. */
@@ -102,6 +104,15 @@ export const CONTROL_STOOD_F64 = 33;
 /** Float64 index of the counts of even cycles; those of odd ones stand {@link COUNTS_STRIDE} further. */
 export const CONTROL_COUNTS_F64 = 48;
 export const COUNTS_STRIDE = 16;
+/** Float64 index: since when a worker has had work without catching up, ms of the mesh clock; 0 when it has. */
+export const CONTROL_BUSY_SINCE_F64 = 80;
+/** Float64 index: when the main thread last showed that it runs, ms of the mesh clock; 0 before, and on workers. */
+export const CONTROL_PULSE_F64 = 81;
+/** Float64 index: stalls logged so far. */
+export const CONTROL_STALL_COUNT_F64 = 82;
+/** Float64 index of a ring with the start and end of the last {@link STALLS_KEPT} stalls, ms of the mesh clock. */
+export const CONTROL_STALLS_F64 = 96;
+export const STALLS_KEPT = 64;
 
 export const ThreadState = { STARTING: 0, RUNNING: 1, STOPPING: 2, STOPPED: 3, LOST: 4 } as const;
 export const Command = { RUN: 0, FREEZE: 1, STOP: 2 } as const;
