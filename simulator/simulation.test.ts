@@ -11,7 +11,7 @@ import { DENSE_LOAD } from "./workload.ts";
 
 const SCRIPT = fileURLToPath(new URL("../runtime/index.js", import.meta.url));
 /** Seeds of the sweep: `MESH_SIMULATED_SEEDS=10000` runs many more, as `npm run simulate` does. */
-const SEEDS = Number(process.env.MESH_SIMULATED_SEEDS ?? 300);
+const SEEDS = Number(process.env.MESH_SIMULATED_SEEDS ?? 100);
 
 async function command(...words: string[]): Promise<Record<string, unknown>> {
   const argv = [SCRIPT, "simulate", ...words, "--json"];

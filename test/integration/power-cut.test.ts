@@ -1,12 +1,11 @@
-// Power cuts and kills of what promises to be on disk; `npm run prove -- --full power-cuts` has the large numbers.
+// Power cuts; `npm run prove -- --full power-cuts` has the large numbers. For kill -9 of the same writers see
+// durable-kills, conflict-kills and freeze-kill.
 import { describe, expect, test } from "vitest";
-import { journal } from "../durable-kills.ts";
 import { conflictLog, durableSubjects, hastyLog } from "../durable-subjects.ts";
 import { printedSeed, randomOf } from "../mesh.ts";
-import { cutAgain, cutPower, killWriter, whyNoDisks } from "../power-cut.ts";
+import { cutAgain, cutPower, whyNoDisks } from "../power-cut.ts";
 
 const CUTS = 2;
-const KILLS = 4;
 
 const why = await whyNoDisks();
 if (why !== undefined) process.stdout.write(`no power is cut: ${why}\n`);
@@ -14,15 +13,6 @@ if (why !== undefined) process.stdout.write(`no power is cut: ${why}\n`);
 describe.each(durableSubjects)("$name", (subject) => {
   test.skipIf(why !== undefined)("loses nothing that it acknowledged to a power cut", async () => {
     const { acked, lost, faults } = await cutPower(subject, CUTS, randomOf(printedSeed()));
-    expect({ lost, faults }).toEqual({ lost: 0, faults: [] });
-    expect(acked).toBeGreaterThan(0);
-  });
-});
-
-// Of the journal `durable-kills.test.ts` does more: it is killed over and over in one folder.
-describe.each(durableSubjects.filter((subject) => subject !== journal))("$name", (subject) => {
-  test("loses nothing that it acknowledged to kill -9", async () => {
-    const { acked, lost, faults } = await killWriter(subject, KILLS, randomOf(printedSeed()));
     expect({ lost, faults }).toEqual({ lost: 0, faults: [] });
     expect(acked).toBeGreaterThan(0);
   });

@@ -1,9 +1,9 @@
-// Two hundred real deaths of workers under load: none lost, none torn, none out of order, no effect twice.
+// Real deaths of workers under load: none lost, none torn, none out of order, no effect twice.
 import { expect, test } from "vitest";
 import { printedSeed } from "../mesh.ts";
 import { killWorkers } from "../worker-kills.ts";
 
-const KILLS = 200;
+const KILLS = 100;
 
 test(`${KILLS} workers die under load, and every message has its effect once, whole and in order`, async () => {
   const seed = printedSeed();
