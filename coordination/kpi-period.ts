@@ -8,6 +8,7 @@ import {
   shareAtLeast,
   shareAtMost,
   timeAtMost,
+  withSkipped,
 } from "./kpi.ts";
 import type { OperationRecord } from "./operation-record.ts";
 
@@ -30,6 +31,48 @@ export interface KpiSet {
   readonly arrivalErrorMs: ArrivalErrors;
 }
 
+/** The indicators of the last 60 minutes. */
+export interface LastHourKpis extends KpiSet {
+  /**
+   * Keys of the indicators that miss their target through a fault of the mesh or its agents. Two causes are excused:
+   * the warm-up of the predictor, and waiting for a T that the caller chose.
+   */
+  readonly missed: readonly KpiKey[];
+}
+
+/** The key of an indicator in a {@link KpiSet}. */
+export type KpiKey = Exclude<keyof KpiSet, "arrivalErrorMs">;
+
+const CASCADE_TARGET_MS = 1000;
+const CASCADE_QUANTILE = 0.95;
+
+/** What a period counts, in the order of `KpiPeriodJson.counts`. Nodes exchange that list: only append to it. */
+const COUNTS = [
+  // Operations with a quorum, and those that achieved it.
+  "operations",
+  "achieved",
+  // Agents with a T; those READY within the window; those within 50 ms.
+  "timed",
+  "hits",
+  "within50",
+  "answers",
+  "conflicts",
+  // Agents selected and skipped: by all operations, by those with a quorum, by those with a T.
+  "selected",
+  "skipped",
+  "quorumSelected",
+  "quorumSkipped",
+  "timedSelected",
+  "timedSkipped",
+  // Without warm-up operations: agents with a T and within 50 ms; cascades, and those too slow beyond a chosen T.
+  "warmTimed",
+  "warmWithin50",
+  "warmCascades",
+  "slowCascades",
+] as const;
+
+type Counts = Record<(typeof COUNTS)[number], number>;
+
 /** |READY − T| over agents, ms; undefined over none. */
 export interface ArrivalErrors {
   readonly count: number;
@@ -51,7 +94,7 @@ export interface RecoveryTimes {
 
 /** The tallies of a span as JSON. */
 export interface KpiPeriodJson {
-  /** Operations, those that achieved their quorum, agents with a T, hits, within 50 ms; answers, conflicts. */
+  /** In the order of `COUNTS`; an older node sends fewer. */
   readonly counts: readonly number[];
   readonly availability: readonly [measuredMs: number, availableMs: number];
   readonly errors: HistogramJson | null;
@@ -62,13 +105,7 @@ export interface KpiPeriodJson {
 
 /** Counts what happened in a span of time. */
 export class KpiPeriod {
-  #operations = 0;
-  #achieved = 0;
-  #timed = 0;
-  #hits = 0;
-  #within50 = 0;
-  #answers = 0;
-  #conflicts = 0;
+  readonly #counts = Object.fromEntries(COUNTS.map((name) => [name, 0])) as Counts;
   #measuredMs = 0;
   #availableMs = 0;
   /** Of the last change, in the book that it belongs to. */
@@ -85,22 +122,38 @@ export class KpiPeriod {
     };
 
   addOperation(record: OperationRecord, errors: Histogram): void {
+    const counts = this.#counts;
+    const { skipped = 0, chosenWaitMs = 0, isWarmUp = false } = record;
+    const selected = record.addressed + skipped;
+    counts.selected += selected;
+    counts.skipped += skipped;
     if (record.kind === "scatter-gather" || record.kind === "cascade") {
-      this.#operations++;
-      if (record.achieved) this.#achieved++;
+      counts.operations++;
+      if (record.achieved) counts.achieved++;
+      counts.quorumSelected += selected;
+      counts.quorumSkipped += skipped;
     }
-    this.#timed += record.timed;
-    this.#hits += record.hits;
-    this.#within50 += record.within50;
-    this.#answers += record.ready + record.conflict;
-    this.#conflicts += record.conflict;
-    if (errors.count > 0) {
-      this.#errors ??= new Histogram();
-      this.#errors.merge(errors);
+    if (record.timed > 0) {
+      counts.timedSelected += selected;
+      counts.timedSkipped += skipped;
     }
+    counts.timed += record.timed;
+    counts.hits += record.hits;
+    counts.within50 += record.within50;
+    counts.answers += record.ready + record.conflict;
+    counts.conflicts += record.conflict;
+    if (!isWarmUp) {
+      counts.warmTimed += record.timed;
+      counts.warmWithin50 += record.within50;
+    }
+    if (errors.count > 0) this.#errors = merged(this.#errors, errors);
     if (record.kind === "cascade") {
       this.#cascades ??= new Histogram();
-      this.#cascades.add(record.quorumMs ?? record.elapsedMs);
+      const latencyMs = record.quorumMs ?? record.elapsedMs;
+      this.#cascades.add(latencyMs);
+      if (isWarmUp) return;
+      counts.warmCascades++;
+      if (latencyMs - chosenWaitMs > CASCADE_TARGET_MS) counts.slowCascades++;
     }
   }
 
@@ -115,10 +168,14 @@ export class KpiPeriod {
   }
 
   addRecovery(scope: RecoveryScope, ms: number): void {
+    this.#addRecoveries(scope, 1, ms, ms);
+  }
+
+  #addRecoveries(scope: RecoveryScope, count: number, sumMs: number, longestMs: number): void {
     const times = this.#recoveries[scope];
-    times.count++;
-    times.sumMs += ms;
-    times.longestMs = Math.max(times.longestMs, ms);
+    times.count += count;
+    times.sumMs += sumMs;
+    times.longestMs = Math.max(times.longestMs, longestMs);
   }
 
   /**
@@ -126,42 +183,34 @@ export class KpiPeriod {
    * it takes that of whoever has measured longest.
    */
   merge({ counts, availability, errors, cascades, recoveries }: KpiPeriodJson): void {
-    const [operations, achieved, timed, hits, within50, answers, conflicts] = counts;
-    this.#operations += operations;
-    this.#achieved += achieved;
-    this.#timed += timed;
-    this.#hits += hits;
-    this.#within50 += within50;
-    this.#answers += answers;
-    this.#conflicts += conflicts;
+    for (const [i, name] of COUNTS.entries()) this.#counts[name] += counts[i] ?? 0;
     if (availability[0] > this.#measuredMs) [this.#measuredMs, this.#availableMs] = availability;
-    if (errors !== null) {
-      this.#errors ??= new Histogram();
-      this.#errors.merge(Histogram.fromJSON(errors));
+    if (errors !== null) this.#errors = merged(this.#errors, Histogram.fromJSON(errors));
+    if (cascades !== null) this.#cascades = merged(this.#cascades, Histogram.fromJSON(cascades));
+    for (const [i, [count, sumMs, longestMs]] of recoveries.entries())
+      this.#addRecoveries(RECOVERY_SCOPES[i], count, sumMs, longestMs);
+  }
+
+  /** The tallies of several spans that do not overlap, as one. */
+  static sum(periods: Iterable<KpiPeriod>): KpiPeriod {
+    const sum = new KpiPeriod();
+    for (const period of periods) {
+      for (const name of COUNTS) sum.#counts[name] += period.#counts[name];
+      sum.#measuredMs += period.#measuredMs;
+      sum.#availableMs += period.#availableMs;
+      if (period.#errors !== undefined) sum.#errors = merged(sum.#errors, period.#errors);
+      if (period.#cascades !== undefined) sum.#cascades = merged(sum.#cascades, period.#cascades);
+      for (const scope of RECOVERY_SCOPES) {
+        const { count, sumMs, longestMs } = period.#recoveries[scope];
+        sum.#addRecoveries(scope, count, sumMs, longestMs);
+      }
     }
-    if (cascades !== null) {
-      this.#cascades ??= new Histogram();
-      this.#cascades.merge(Histogram.fromJSON(cascades));
-    }
-    for (const [i, [count, sumMs, longestMs]] of recoveries.entries()) {
-      const times = this.#recoveries[RECOVERY_SCOPES[i]];
-      times.count += count;
-      times.sumMs += sumMs;
-      times.longestMs = Math.max(times.longestMs, longestMs);
-    }
+    return sum;
   }
 
   toJSON(): KpiPeriodJson {
     return {
-      counts: [
-        this.#operations,
-        this.#achieved,
-        this.#timed,
-        this.#hits,
-        this.#within50,
-        this.#answers,
-        this.#conflicts,
-      ],
+      counts: COUNTS.map((name) => this.#counts[name]),
       availability: [this.#measuredMs, this.#availableMs],
       errors: this.#errors?.toJSON() ?? null,
       cascades: this.#cascades?.toJSON() ?? null,
@@ -173,33 +222,52 @@ export class KpiPeriod {
   }
 
   kpis(): KpiSet {
-    const cascadeMs = this.#cascades?.quantile(0.95) ?? 0;
+    const cascadeMs = this.#cascades?.quantile(CASCADE_QUANTILE) ?? 0;
     const cascades = this.#cascades?.count ?? 0;
+    const counts = this.#counts;
+    const ofTimed = (name: string, target: number, part: number): Kpi =>
+      withSkipped(
+        shareAtLeast(name, target, part, counts.timed),
+        counts.timedSkipped,
+        counts.timedSelected,
+      );
     return {
-      coordinationSuccessRate: shareAtLeast(
-        "coordination_success_rate",
-        0.99,
-        this.#achieved,
-        this.#operations,
+      coordinationSuccessRate: withSkipped(
+        shareAtLeast("coordination_success_rate", 0.99, counts.achieved, counts.operations),
+        counts.quorumSkipped,
+        counts.quorumSelected,
       ),
-      arrivalWindowHitRate: shareAtLeast("arrival_window_hit_rate", 0.95, this.#hits, this.#timed),
-      impedancePredictionAccuracy: shareAtLeast(
-        "impedance_prediction_accuracy",
-        0.9,
-        this.#within50,
-        this.#timed,
+      arrivalWindowHitRate: ofTimed("arrival_window_hit_rate", 0.95, counts.hits),
+      impedancePredictionAccuracy: ofTimed("impedance_prediction_accuracy", 0.9, counts.within50),
+      conflictRate: withSkipped(
+        shareAtMost("conflict_rate", 0.01, counts.conflicts, counts.answers),
+        counts.skipped,
+        counts.selected,
       ),
-      conflictRate: shareAtMost("conflict_rate", 0.01, this.#conflicts, this.#answers),
       meshAvailability: shareAtLeast(
         "mesh_availability",
         0.999,
         this.#availableMs,
         this.#measuredMs,
       ),
-      cascadeLatencyP95: timeAtMost("cascade_latency_p95", 1000, cascadeMs, cascades),
+      cascadeLatencyP95: timeAtMost("cascade_latency_p95", CASCADE_TARGET_MS, cascadeMs, cascades),
       recoveryTime: this.#recoveryTime(),
       arrivalErrorMs: this.#arrivalErrors(),
     };
+  }
+
+  /** The indicators, with those that are missed and not excused. */
+  judged(): LastHourKpis {
+    const kpis = this.kpis();
+    const { warmTimed, warmWithin50, warmCascades, slowCascades } = this.#counts;
+    const excused: Partial<Record<KpiKey, boolean>> = {
+      impedancePredictionAccuracy:
+        warmWithin50 >= kpis.impedancePredictionAccuracy.target * warmTimed,
+      cascadeLatencyP95: warmCascades - slowCascades >= CASCADE_QUANTILE * warmCascades,
+    };
+    const { arrivalErrorMs: _, ...indicators } = kpis;
+    const keys = Object.keys(indicators) as KpiKey[];
+    return { ...kpis, missed: keys.filter((key) => kpis[key].met === false && !excused[key]) };
   }
 
   recoveries(): Readonly<Record<RecoveryScope, RecoveryTimes>> {
@@ -243,4 +311,10 @@ export class KpiPeriod {
       p99: errors?.quantile(0.99),
     };
   }
+}
+
+function merged(into: Histogram | undefined, other: Histogram): Histogram {
+  const sum = into ?? new Histogram();
+  sum.merge(other);
+  return sum;
 }

@@ -1,9 +1,9 @@
 /** What several nodes have measured of one mesh, added up to its indicators. */
 import { KpiPeriod, type KpiPeriodJson } from "./kpi-period.ts";
-import { DAYS, HOURS, type Kpis, type OperationKpis, type PeriodKpis } from "./kpis.ts";
+import { DAYS, HOURS, type Kpis, MINUTES, type OperationKpis, type PeriodKpis } from "./kpis.ts";
 
-/** Spans of time that a book keeps: all its life, hours, days. */
-export type KpiSpan = "all" | "hour" | "day";
+/** Spans of time that a book keeps: all its life, minutes, hours, days. */
+export type KpiSpan = "all" | "minute" | "hour" | "day";
 
 /** One span as it stands in a book. */
 export interface SpanTally {
@@ -25,8 +25,13 @@ export interface KpiChanges {
 /** Operations that are kept of all together, as many as a book lists. */
 const MAX_OPERATIONS = 100;
 
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
+/** For how long spans are kept, ms. */
+const KEPT_MS: Readonly<Record<KpiSpan, number>> = {
+  all: Number.POSITIVE_INFINITY,
+  minute: MINUTES * 60_000,
+  hour: HOURS * 3_600_000,
+  day: DAYS * 86_400_000,
+};
 
 /** The books of others as they tell them, change by change. */
 export class KpiShares {
@@ -61,9 +66,15 @@ export class KpiShares {
       }
     }
     const all = sums.get("all 0")?.period ?? new KpiPeriod();
+    // Every running node samples its availability, so the newest minute is the present one.
+    const newestMs = Math.max(...Array.from(sums.values(), ({ fromMs }) => fromMs));
+    const minutes = [...sums.values()].filter(
+      (sum) => sum.span === "minute" && !isOver(sum, newestMs),
+    );
     return {
       ...all.kpis(),
       recoveries: all.recoveries(),
+      lastHour: KpiPeriod.sum(minutes.map(({ period }) => period)).judged(),
       operations: [own, ...others]
         .flatMap(({ operations }) => operations)
         .sort((one, other) => other.endedMs - one.endedMs)
@@ -85,9 +96,8 @@ interface Sum {
   readonly period: KpiPeriod;
 }
 
-function isOver({ span, fromMs }: SpanTally, newestMs: number): boolean {
-  if (span === "all") return false;
-  return fromMs <= newestMs - (span === "hour" ? HOURS * HOUR_MS : DAYS * DAY_MS);
+function isOver({ span, fromMs }: Pick<SpanTally, "span" | "fromMs">, newestMs: number): boolean {
+  return fromMs <= newestMs - KEPT_MS[span];
 }
 
 /** Oldest first. */

@@ -14,6 +14,11 @@ export interface Kpi {
   readonly count: number;
   /** Undefined while nothing has been measured. */
   readonly met: boolean | undefined;
+  /**
+   * Of a rate over operations or agents: the share, 0 to 1, of the selected agents that those operations skipped. The
+   * rate says nothing about them. Absent while nothing has been measured.
+   */
+  readonly skippedShare?: number;
 }
 
 /** Where something recovered. */
@@ -52,6 +57,11 @@ export function shareAtMost(name: string, target: number, part: number, whole: n
   const value = whole > 0 ? part / whole : undefined;
   const met = value === undefined ? undefined : value <= target;
   return { name, value, target, sense: "at-most", unit: "share", count: whole, met };
+}
+
+/** The rate with the share of `selected` agents that were `skipped`. */
+export function withSkipped(rate: Kpi, skipped: number, selected: number): Kpi {
+  return selected > 0 ? { ...rate, skippedShare: skipped / selected } : rate;
 }
 
 /** An indicator of a time that shall be short, ms; of nothing when `count` is 0. */

@@ -5,14 +5,16 @@
 import { instant, share, wholeNumber } from "./check.ts";
 import { Histogram } from "./histogram.ts";
 import { AVAILABLE_SHARE, RECOVERY_SCOPES, type RecoveryScope } from "./kpi.ts";
-import { KpiPeriod, type KpiSet, type RecoveryTimes } from "./kpi-period.ts";
+import { KpiPeriod, type KpiSet, type LastHourKpis, type RecoveryTimes } from "./kpi-period.ts";
 import type { KpiChanges } from "./kpi-shares.ts";
 import { checkRecord, type OperationKind, type OperationRecord } from "./operation-record.ts";
 import { TimeSlots } from "./time-slots.ts";
 
-const HOUR_MS = 3_600_000;
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
-/** Hours and days that are kept. */
+/** Minutes, hours and days that are kept. */
+export const MINUTES = 60;
 export const HOURS = 48;
 export const DAYS = 90;
 
@@ -33,6 +35,8 @@ export interface OperationKpis extends KpiSet {
 /** The indicators since the mesh began, and their history. */
 export interface Kpis extends KpiSet {
   readonly recoveries: Readonly<Record<RecoveryScope, RecoveryTimes>>;
+  /** The last 60 minutes, the running one included. */
+  readonly lastHour: LastHourKpis;
   /** The last operations, newest first; bounded. */
   readonly operations: readonly OperationKpis[];
   /** The last 48 hours in which anything was measured, oldest first. */
@@ -60,9 +64,10 @@ export interface KpiBookOptions {
   readonly sampleHoldsMs?: number;
 }
 
-/** Keeps the indicators. Its memory is bounded: about 20 kB an hour and a day in which there were cascades. */
+/** Keeps the indicators. Its memory is bounded: about 20 kB a minute, hour and day with cascades. */
 export class KpiBook {
   readonly #overall = new KpiPeriod();
+  readonly #minutes = new TimeSlots(MINUTE_MS, MINUTES, () => new KpiPeriod());
   readonly #hours = new TimeSlots(HOUR_MS, HOURS, () => new KpiPeriod());
   readonly #days = new TimeSlots(DAY_MS, DAYS, () => new KpiPeriod());
   readonly #operations: (OperationKpis & { readonly version: number })[] = [];
@@ -108,9 +113,9 @@ export class KpiBook {
     share("activeShare", activeShare);
     if (instant("nowMs", nowMs) < this.#sampledMs) return;
     const untilMs = Math.min(nowMs, this.#sampledMs + this.#sampleHoldsMs);
-    // By whole hours, which are whole days too.
+    // By whole minutes, none of which spans two hours or days.
     for (let fromMs = this.#sampledMs; fromMs < untilMs; ) {
-      const toMs = Math.min(untilMs, (Math.floor(fromMs / HOUR_MS) + 1) * HOUR_MS);
+      const toMs = Math.min(untilMs, (Math.floor(fromMs / MINUTE_MS) + 1) * MINUTE_MS);
       for (const period of this.#periodsAt(fromMs))
         period.addAvailability(toMs - fromMs, this.#wasAvailable);
       fromMs = toMs;
@@ -143,6 +148,7 @@ export class KpiBook {
     return {
       ...this.#overall.kpis(),
       recoveries: this.#overall.recoveries(),
+      lastHour: KpiPeriod.sum(this.#minutes.until(nowMs).map(({ value }) => value)).judged(),
       operations: this.#operations.toReversed().map(withoutVersion),
       hourly: this.#hours.until(nowMs).map(periodKpis),
       daily: this.#days.until(nowMs).map(periodKpis),
@@ -153,6 +159,7 @@ export class KpiBook {
   changes(since: number, nowMs: number, most: number = Number.POSITIVE_INFINITY): KpiChanges {
     const changed = [
       { span: "all" as const, fromMs: 0, value: this.#overall },
+      ...this.#minutes.until(nowMs).map((slot) => ({ span: "minute" as const, ...slot })),
       ...this.#hours.until(nowMs).map((slot) => ({ span: "hour" as const, ...slot })),
       ...this.#days.until(nowMs).map((slot) => ({ span: "day" as const, ...slot })),
     ]
@@ -171,9 +178,12 @@ export class KpiBook {
 
   /** Those that a change at this time belongs to. */
   #periodsAt(timeMs: number): KpiPeriod[] {
-    const periods = [this.#overall, this.#hours.at(timeMs), this.#days.at(timeMs)].filter(
-      (period) => period !== undefined,
-    );
+    const periods = [
+      this.#overall,
+      this.#minutes.at(timeMs),
+      this.#hours.at(timeMs),
+      this.#days.at(timeMs),
+    ].filter((period) => period !== undefined);
     for (const period of periods) period.version = ++this.#version;
     return periods;
   }

@@ -17,6 +17,8 @@ export interface OperationRecord {
   readonly ready: number;
   readonly conflict: number;
   readonly transit: number;
+  /** Selected and not addressed. Default 0. */
+  readonly skipped?: number;
   /** Those addressed that had a T to be READY at. */
   readonly timed: number;
   /** Of these: READY by T or within the window after it. */
@@ -26,6 +28,10 @@ export interface OperationRecord {
   readonly elapsedMs: number;
   /** From the start until the quorum was READY; undefined when it never was. */
   readonly quorumMs?: number | undefined;
+  /** How much of that was the wait for a T that the caller chose. Default 0. */
+  readonly chosenWaitMs?: number;
+  /** It was planned for agents whose timing had hardly been measured yet. */
+  readonly isWarmUp?: boolean;
 }
 
 /** Returns the record; RangeError naming the field that cannot be. */
@@ -37,6 +43,7 @@ export function checkRecord(record: OperationRecord): OperationRecord {
   atMost("elapsedMs", record.elapsedMs, Number.MAX_VALUE);
   if (quorumMs !== undefined) atMost("quorumMs", quorumMs, Number.MAX_VALUE);
   atMost("addressed", addressed, Number.MAX_SAFE_INTEGER);
+  atMost("skipped", record.skipped ?? 0, Number.MAX_SAFE_INTEGER);
   atMost("ready", record.ready, addressed);
   atMost("conflict", record.conflict, addressed);
   const counted = record.ready + record.conflict + record.transit;

@@ -45,6 +45,8 @@ export const OperationFlag = {
   CARRIED: 128,
   /** Another node has begun it, which may hear too late how it ended here. */
   RELAYED: 256,
+  /** The mesh chose T (`earliest-quorum`), not the caller. */
+  EARLIEST: 512,
 } as const;
 
 /*

@@ -14,6 +14,8 @@ interface Indicator {
   readonly unit: "share" | "ms";
   /** How many operations, agents, answers or incidents it is of; of an availability, ms. */
   readonly count: number;
+  /** Of a rate: the share of the selected agents that were skipped. */
+  readonly skippedShare?: number;
 }
 
 /** Indicators by name, among other members. */
@@ -35,6 +37,7 @@ const COLUMNS: readonly Column[] = [
   { heading: "TARGET", align: "right" },
   { heading: "MET" },
   { heading: "MEASURED", align: "right" },
+  { heading: "SKIPPED", align: "right" },
 ];
 
 /** `kpis [--by hour|day|operation]`. */
@@ -42,8 +45,8 @@ export const kpisCommand: MeshCommand = meshCommand({
   name: "kpis",
   help: "Show the key performance indicators: success, arrival, prediction, conflicts, recovery.",
   details:
-    "Those of the whole life of the mesh, against their targets; with --by their history. What has " +
-    "not been measured yet has a dash. In JSON there is always all of it.",
+    "Shows them since the start and for the last hour, against their targets; with --by, their history. SKIPPED is " +
+    "the share of the selected agents that a rate leaves out. A dash means not measured yet. JSON always has all of it.",
   parameters: {
     by: {
       schema: choice(SPANS).optional(),
@@ -66,9 +69,21 @@ function renderKpis(kpis: Indicators, paint: Paint): string {
   const { by } = kpis as { by?: (typeof SPANS)[number] };
   const page =
     by === undefined
-      ? kpiTable(kpis, paint)
+      ? renderPresent(kpis, paint)
       : renderHistory((kpis[MEMBERS[by]] ?? []) as readonly Span[], by, paint);
   return renderSilence(page, kpis as Silence, paint);
+}
+
+function renderPresent(kpis: Indicators, paint: Paint): string {
+  // A mesh of an earlier version has no last hour.
+  if (kpis.lastHour === undefined) return kpiTable(kpis, paint);
+  const lastHour = kpiTable(kpis.lastHour as Indicators, paint);
+  return `Since the start\n${kpiTable(kpis, paint)}\n\nLast hour\n${lastHour}`;
+}
+
+/** An indicator and its target in words: `conflict rate 2.50% (target ≤ 1%)`. */
+export function describeKpi(name: string, indicator: Indicator): string {
+  return `${wordsOf(name)} ${figure(indicator)} (target ${target(indicator)})`;
 }
 
 /** All indicators against their targets. */
@@ -79,6 +94,7 @@ export function kpiTable(kpis: Indicators, paint: Paint): string {
     target(indicator),
     met(indicator, paint),
     measured(name, indicator),
+    skipped(indicator),
   ]);
   return table(COLUMNS, rows, "this mesh measures nothing", paint);
 }
@@ -89,11 +105,14 @@ function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], paint
     { heading: by === "operation" ? "ENDED" : "FROM" },
     ...(by === "operation" ? [{ heading: "KIND" }] : []),
     ...names.map((name) => ({ heading: wordsOf(name).toUpperCase(), align: "right" as const })),
+    { heading: "SKIPPED", align: "right" },
   ];
   const rows = spans.map((span) => [
     moment(span.fromMs ?? span.endedMs),
     ...(by === "operation" ? [span.kind ?? "–"] : []),
     ...names.map((name) => coloured(span[name] as Indicator, paint)),
+    // The conflict rate is over every kind of operation.
+    skipped(span.conflictRate as Indicator | undefined),
   ]);
   return table(columns, rows, "nothing has been measured yet", paint);
 }
@@ -125,6 +144,11 @@ function figure({ unit, value }: Indicator): string {
   if (!isMeasured(value)) return "–";
   // Targets such as 99.9% lie where tenths of a per cent decide.
   return unit === "share" ? `${(value * 100).toFixed(2)}%` : formatMs(value);
+}
+
+function skipped(indicator: Indicator | undefined): string {
+  const share = indicator?.skippedShare;
+  return isMeasured(share) ? `${(share * 100).toFixed(2)}%` : "–";
 }
 
 function target({ unit, sense, target: wanted }: Indicator): string {

@@ -231,7 +231,9 @@ function writeSectors(text: MetricsText, mesh: Mesh): void {
 }
 
 function writeKpis(text: MetricsText, mesh: Mesh): void {
-  const indicators = Object.values(mesh.kpis()).filter(isIndicator);
+  const kpis = mesh.kpis();
+  const indicators = Object.values(kpis).filter(isIndicator);
+  const lastHour = Object.values(kpis.lastHour).filter(isIndicator);
   text.family(
     "mesh_kpi",
     "gauge",
@@ -252,6 +254,18 @@ function writeKpis(text: MetricsText, mesh: Mesh): void {
       { kpi: kpi.name },
       kpi.met === undefined ? undefined : Number(kpi.met),
     ]),
+  );
+  text.family(
+    "mesh_kpi_last_hour",
+    "gauge",
+    "The same indicators over the last hour.",
+    lastHour.map((kpi) => [{ kpi: kpi.name, unit: unitOf(kpi) }, inUnit(kpi, kpi.value)]),
+  );
+  text.family(
+    "mesh_kpi_skipped_share",
+    "gauge",
+    "Share of the selected agents that a rate leaves out, over the last hour.",
+    lastHour.map((kpi) => [{ kpi: kpi.name }, kpi.skippedShare]),
   );
   text.one(
     "mesh_operations_out",

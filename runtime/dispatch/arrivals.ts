@@ -7,7 +7,11 @@ import {
   type Observation,
   type Predictor,
 } from "../../coordination/prediction.ts";
-import { FLAG_PROCESSING_MEASURED, type Registry } from "../../coordination/registry.ts";
+import {
+  FLAG_LATENCY_REPORTED,
+  FLAG_PROCESSING_MEASURED,
+  type Registry,
+} from "../../coordination/registry.ts";
 import { ReleaseCalendar } from "../../coordination/release-calendar.ts";
 import { StallAllowance } from "../../coordination/stall-allowance.ts";
 import { timingClass } from "../../coordination/timing-class.ts";
@@ -20,6 +24,7 @@ import {
 } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
+  OperationFlag,
   ROW_CONFIDENCE,
   ROW_LEAD,
   ROW_PROCESSING,
@@ -71,6 +76,21 @@ const KNOWN = 3;
  */
 export function isTried(samples: number, classIndex: number, availableMs: number): boolean {
   return samples < KNOWN && classIndex !== PEOPLE && availableMs > 0;
+}
+
+/**
+ * Whether an agent in this process needs less than `availableMs` for its own work. If its lead time is longer all the
+ * same, the rest is time spent waiting for its worker. The earliest T of a quorum always leaves out the agents that
+ * were last in their worker's queue, so they are sent to at once instead of being skipped.
+ */
+export function waitsOnlyForWorker(
+  registry: Registry,
+  agent: number,
+  availableMs: number,
+): boolean {
+  const flags = registry.flags[agent] & (FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED);
+  if (flags !== FLAG_PROCESSING_MEASURED) return false;
+  return registry.processingMs[agent] * (1 + outstandingWork(registry, agent)) < availableMs;
 }
 
 /** Messages that an agent has to finish before it begins with one more, as its row has it. */
@@ -153,7 +173,9 @@ export class Arrivals {
     // out for that, all agents of the thread would be, and nothing would ever be seen of its lateness again.
     if (ownMs > availableMs) {
       const samples = this.#predictor?.samples(agent - this.#firstAgent) ?? 0;
-      if (!isTried(samples, timingClass(view.registry, agent), availableMs))
+      const isHeldUp =
+        part.has(OperationFlag.EARLIEST) && waitsOnlyForWorker(view.registry, agent, availableMs);
+      if (!isHeldUp && !isTried(samples, timingClass(view.registry, agent), availableMs))
         return Number.POSITIVE_INFINITY;
       const leftMs = part.arrivalMs - nowMs;
       part.row(bit, ROW_LEAD, leftMs);

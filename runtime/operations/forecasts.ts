@@ -10,7 +10,13 @@ import {
 } from "../../coordination/schedule.ts";
 import { isPerson, timingClass } from "../../coordination/timing-class.ts";
 import type { Forecast } from "../api/operation-api.ts";
-import { isTried, openPredictor, outstandingWork, queuedWork } from "../dispatch/arrivals.ts";
+import {
+  isTried,
+  openPredictor,
+  outstandingWork,
+  queuedWork,
+  waitsOnlyForWorker,
+} from "../dispatch/arrivals.ts";
 import type { MeshPlan, ThreadView } from "../plan/memory.ts";
 import type { GatherSettings, OperationPlan } from "./operation-plan.ts";
 import { countSkips, endedReason, type Skip, skipPlan, unroutable } from "./skips.ts";
@@ -101,7 +107,9 @@ export class Forecasts {
         unreachable.push({ agent, reason: ended });
         continue;
       }
-      if (isInVain || (isLate && !this.#isTried(agent, availableMs))) {
+      const isHeldUp =
+        arrivalMs === undefined && waitsOnlyForWorker(this.#view.registry, agent, availableMs);
+      if (isInVain || (isLate && !isHeldUp && !this.#isTried(agent, availableMs))) {
         slow.push({
           agent,
           reason: "insufficient_lead_time",

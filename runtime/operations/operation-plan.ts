@@ -121,6 +121,7 @@ export function flagsOf(plan: OperationPlan, settings: GatherSettings, isWave: b
   return (
     OperationFlag.ROWS |
     (plan.hold ? OperationFlag.HOLD : 0) |
+    (plan.at.kind === "earliest-quorum" ? OperationFlag.EARLIEST : 0) |
     (isWave ? OperationFlag.WAVE : 0) |
     (settings.answers ? OperationFlag.ANSWERS : 0) |
     (plan.idempotent ? OperationFlag.HEDGE : 0) |

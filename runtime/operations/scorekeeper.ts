@@ -2,6 +2,7 @@ import type { RecoveryScope } from "../../coordination/kpi.ts";
 import type { KpiChanges } from "../../coordination/kpi-shares.ts";
 import { type ArrivalErrorCounts, KpiBook, type Kpis } from "../../coordination/kpis.ts";
 import type { OperationKind } from "../../coordination/operation-record.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Ended } from "./ended.ts";
 import { punctualityOf } from "./gather-outcome.ts";
 
@@ -10,6 +11,8 @@ const SAMPLE_MS = 60_000;
 const SAMPLES = 60;
 /** How near to T is near (spec 11.1). */
 const CLOSE_MS = 50;
+/** Operations with a T that the predictor of a sector needs before its accuracy says anything about the mesh. */
+const WARM_UP_OPERATIONS = 5;
 
 /** What agents have answered; the rest is TRANSIT. */
 export interface Answered {
@@ -32,6 +35,8 @@ export class Scorekeeper {
   readonly #book = new KpiBook();
   /** Conflicts since the start, as of each of the last minutes; the oldest first. */
   readonly #conflicts: number[] = [0];
+  /** Operations with a T so far, by sector. */
+  readonly #timedBySector = new Map<number, number>();
   #sampledMs: number;
   #cascadeMs: number | undefined;
 
@@ -39,15 +44,27 @@ export class Scorekeeper {
     this.#sampledMs = nowMs;
   }
 
-  /** An operation of many agents has ended, after one attempt or several, each after the other. */
-  operation(kind: OperationKind, attempts: readonly Ended[]): void {
-    const sum = { addressed: 0, ready: 0, conflict: 0, transit: 0, timed: 0, hits: 0, within50: 0 };
+  /**
+   * An operation of many agents has ended, after one attempt or several, each after the other. `othersSkipped` agents
+   * were selected and in none of them.
+   */
+  operation(kind: OperationKind, attempts: readonly Ended[], othersSkipped = 0): void {
+    const sum = {
+      skipped: othersSkipped,
+      addressed: 0,
+      ready: 0,
+      conflict: 0,
+      transit: 0,
+      timed: 0,
+      hits: 0,
+      within50: 0,
+    };
     const errors: number[] = [];
     let elapsedMs = 0;
     let quorumMs: number | undefined = 0;
     let endedMs = 0;
     for (const { outcome, gather, facts, ...attempt } of attempts) {
-      for (const key of ["addressed", "ready", "conflict", "transit"] as const)
+      for (const key of ["addressed", "ready", "conflict", "transit", "skipped"] as const)
         sum[key] += outcome[key];
       if (outcome.arrivalMs !== undefined) sum.timed += outcome.addressed;
       const { ready, arrival } = punctualityOf(gather);
@@ -62,14 +79,28 @@ export class Scorekeeper {
       endedMs = Math.max(endedMs, attempt.endedMs);
     }
     const achieved = attempts.every(({ outcome }) => outcome.quorum.achieved);
-    this.#book.addOperation({ endedMs, kind, achieved, ...sum, elapsedMs, quorumMs }, errors);
+    const times = { elapsedMs, quorumMs, chosenWaitMs: chosenWaitMs(attempts) };
+    const isWarmUp = this.#countWarmUp(attempts);
+    this.#book.addOperation({ endedMs, kind, achieved, ...sum, ...times, isWarmUp }, errors);
     if (kind === "cascade") this.#cascadeMs = endedMs;
+  }
+
+  /** Counts an operation at its sectors; true when it had a T and is among the first ones of any of them. */
+  #countWarmUp(attempts: readonly Ended[]): boolean {
+    const timed = attempts.filter(({ gather }) => gather.plan.arrivalMs > 0);
+    let isWarmUp = false;
+    for (const sector of new Set(timed.flatMap(({ gather }) => [...gather.shares.keys()]))) {
+      const before = this.#timedBySector.get(sector) ?? 0;
+      this.#timedBySector.set(sector, before + 1);
+      if (before < WARM_UP_OPERATIONS) isWarmUp = true;
+    }
+    return isWarmUp;
   }
 
   /** Agents were told or asked something, from outside, without a T and a quorum; it was over at `endedMs`. */
   answers(
     kind: "broadcast" | "ask" | "delegate",
-    { addressed, ready, conflict }: Answered,
+    { addressed, ready, conflict, skipped = 0 }: Answered,
     endedMs: number,
     elapsedMs: number,
   ): void {
@@ -81,6 +112,7 @@ export class Scorekeeper {
       ready,
       conflict,
       transit: addressed - ready - conflict,
+      skipped,
       timed: 0,
       hits: 0,
       within50: 0,
@@ -124,4 +156,11 @@ export class Scorekeeper {
   kpis(nowMs: number): Kpis {
     return this.#book.kpis(nowMs);
   }
+}
+
+/** How long an operation waited for a T that its caller chose, ms. Only the first phase that reaches anybody has it. */
+function chosenWaitMs(attempts: readonly Ended[]): number {
+  const plan = attempts.find(({ nobody }) => nobody === undefined)?.gather.plan;
+  if (plan === undefined || (plan.flags & OperationFlag.EARLIEST) !== 0) return 0;
+  return Math.max(0, plan.arrivalMs - plan.createdMs);
 }
