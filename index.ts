@@ -48,6 +48,7 @@ export {
 export type { Clock, Log, Random } from "./actors/ports.ts";
 export type { Receipt, ReceiptStatus } from "./actors/receipt.ts";
 export type { ActorRef, Target } from "./actors/ref.ts";
+export { RefusalError, type RefusalReason, refuse } from "./actors/refusal.ts";
 export {
   type Answer,
   type Conflict,
@@ -96,6 +97,7 @@ export type {
 } from "./runtime/api/node-api.ts";
 export type * from "./runtime/api/operation-api.ts";
 export type * from "./runtime/api/reload-api.ts";
+export type * from "./runtime/api/restart-api.ts";
 export type * from "./runtime/api/roles-api.ts";
 export type * from "./runtime/api/scale-api.ts";
 export type * from "./runtime/api/store-api.ts";

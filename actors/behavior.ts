@@ -1,15 +1,18 @@
 import type { ActorContext } from "./context.ts";
+import type { RefusalError } from "./refusal.ts";
 import type { Conflict, Ready, Result } from "./result.ts";
 import type { Signal } from "./signal.ts";
 
-/** What `receive` may give back: a result, a promise of one, or nothing (which is READY without a value). */
+/** What `receive` may give back: a result, a refusal, nothing (which is READY without a value), or a promise of one. */
+export type Received<Answer> = Outcome<Answer> | Promise<Outcome<Answer>>;
+
 // biome-ignore lint/suspicious/noConfusingVoidType: a handler without a return statement returns void
-export type Received<Answer> = Result<Answer> | void | Promise<Result<Answer> | void>;
+type Outcome<Answer> = Result<Answer> | RefusalError | void;
 
 /**
  * What an actor is: the user's code, apart from its state. One behavior object serves every agent of a
- * shard, so it must keep nothing of its own; what an agent remembers lives in `State`, and a restart is a
- * new state (OTP's callback module against its loop).
+ * shard, so it must keep nothing of its own; what an agent remembers lives in `State`
+ * (OTP's callback module against its loop).
  */
 export interface Behavior<State = unknown, Message = unknown, Answer = unknown> {
   /** What this agent can do; at most 64 distinct names in a mesh. Used for routing and checked before it. */
@@ -27,11 +30,17 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    * `checkpointMs`.
    */
   readonly durable?: boolean;
-  /** Makes a new state: at start, after a restart, after the death of the worker. */
+  /**
+   * What the agent restarts with after it has failed. `restore`: its last snapshot, so only the failed turn's changes
+   * are dropped; needs `snapshot` and `restore`. `init`: a new state, and the stored one is deleted. Default `restore`
+   * in a mesh with a `dataDir`, `init` without one.
+   */
+  readonly onFailure?: "restore" | "init";
+  /** Makes a new state, whenever the agent starts without a snapshot. */
   init(ctx: ActorContext<Message>): State | Promise<State>;
   /**
-   * Handles one message; never called again before it has settled. Return {@link ready} or
-   * {@link conflict}; throwing is a failure and goes to the supervisor.
+   * Handles one message; never called again before it has settled. Return {@link ready},
+   * {@link conflict} or {@link refuse}; throwing anything but a refusal is a failure and goes to the supervisor.
    */
   receive(state: State, message: Message, ctx: ActorContext<Message>): Received<Answer>;
   /**
@@ -49,7 +58,10 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    * survives the death of the worker, and each message has its effect on it exactly once.
    */
   snapshot?(state: State): unknown;
-  /** The inverse of {@link snapshot}; without it a snapshot is never taken. */
+  /**
+   * The inverse of {@link snapshot}. It runs instead of `init`, so it also starts the agent's timers and children. If
+   * it throws, the agent is stopped and its snapshot is kept.
+   */
   restore?(snapshot: unknown, ctx: ActorContext<Message>): State;
   /**
    * What this agent would make of `message` if `context` were its context: one branch of two that a conflict of
@@ -77,13 +89,13 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   /**
    * What the agent has loaded and works from, and no turn changes (msgpack-encodable): instructions, a catalogue, the
    * digest of a model. Its hash is looked at with every heartbeat; an agent whose context is no longer what it was is
-   * loaded again by {@link init}, and quarantined if that does not bring it back (spec 6.1).
+   * restarted, and quarantined if that does not bring it back (spec 6.1).
    */
   context?(state: State): unknown;
   /**
    * Takes over the context of a healthy agent of the same module, where `init` does not bring it back: called by
    * `mesh.heal` after `init` and before the first turn. Returns the state to go on with, whose `context` is then the
-   * same.
+   * same. The result is dropped if it would change a stored snapshot.
    */
   adoptContext?(state: State, context: unknown, ctx: ActorContext<Message>): State;
   /**
@@ -164,7 +176,20 @@ export function defineAgent<State, Message, Answer>(
   if (behavior.durable === true && behavior.snapshot === undefined) {
     throw new TypeError("defineAgent: `durable` needs `snapshot` and `restore`");
   }
+  checkOnFailure(behavior);
   return behavior;
+}
+
+/** Throws TypeError when `onFailure` is not one of its two values, or is `restore` without a snapshot to restore. */
+export function checkOnFailure(behavior: Pick<Behavior<never>, "onFailure" | "snapshot">): void {
+  const { onFailure } = behavior;
+  if (onFailure !== undefined && onFailure !== "restore" && onFailure !== "init") {
+    throw new TypeError(
+      `defineAgent: onFailure: expected "restore" or "init", got ${JSON.stringify(onFailure)}`,
+    );
+  }
+  if (onFailure === "restore" && behavior.snapshot === undefined)
+    throw new TypeError('defineAgent: `onFailure: "restore"` needs `snapshot` and `restore`');
 }
 
 export type { Conflict, Ready, Result };

@@ -3,6 +3,8 @@
  * order is chosen so that "has a score" and "takes work" are single comparisons in the heartbeat.
  */
 
+import { FLAG_UNRESTORED, type Registry } from "./registry.ts";
+
 /** No thread has made this agent yet. */
 export const NOT_STARTED = 0;
 /** Ended in good order, and not to come back by itself. */
@@ -57,6 +59,16 @@ export const AGENT_STATES: readonly AgentState[] = Object.freeze([
 /** Whether whoever was in this state does not come back by itself, or nobody ever was. */
 export function isOver(code: number): boolean {
   return code === STOPPED || code === QUARANTINED || code === VACANT_SEAT;
+}
+
+/** Whether an agent of the topology is stopped, with its snapshot kept, because that could not be restored. */
+export function isUnrestored({ state, flags }: Registry, agent: number): boolean {
+  return state[agent] === STOPPED && (flags[agent] & FLAG_UNRESTORED) !== 0;
+}
+
+/** Whether an agent of the topology is left down when its worker or sector starts; a failed restore is tried again. */
+export function staysDown(registry: Registry, agent: number): boolean {
+  return isOver(registry.state[agent]) && !isUnrestored(registry, agent);
 }
 
 /** The four words of spec 2.3. */

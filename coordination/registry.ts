@@ -79,6 +79,8 @@ export const FLAG_LATENCY_MEASURED = 8;
 export const FLAG_PROCESSING_MEASURED = 16;
 /** A spawned child that died with its worker and does not come back. */
 export const FLAG_LOST = 32;
+/** An agent of the topology is stopped because its snapshot could not be restored. Shares the bit that only children use. */
+export const FLAG_UNRESTORED: number = FLAG_LOST;
 /** Its latency is that of what it stands for elsewhere: hops within the process say nothing of it. */
 export const FLAG_LATENCY_REPORTED = 64;
 /** It has something to do at T: its behavior has an `act`. */

@@ -1,13 +1,19 @@
 import type { AskOptions, TellOptions } from "../actors/context.ts";
 import { type Receipt, WaitingReceipt } from "../actors/receipt.ts";
+import { isRefusal, RefusalError, type RefusalReason, reasonOf } from "../actors/refusal.ts";
 import type { Answer } from "../actors/result.ts";
 import type { Inspection } from "./api/mesh-api.ts";
+import type { RestartOptions, RestartResult } from "./api/restart-api.ts";
 import type { Headquarters } from "./headquarters.ts";
 import type { NodeAnswers, OtherNodes } from "./nodes/node-questions.ts";
 
 /** How long an answer is waited for unless somebody says so, ms, and how much longer its node is. */
 const ASK_MS = 5_000;
 const MORE_MS = 1_000;
+
+interface Refused {
+  readonly refusal: RefusalReason;
+}
 
 /** A child as whoever is at another node calls it. */
 const ELSEWHERE = /^([^/]+)\/(spawned-\d+)$/;
@@ -30,11 +36,16 @@ export class NodesChildren {
     const { entrance, interventions, incidents } = this.#headquarters;
     return {
       "child.ask": async (address: string, message: unknown, options: AskOptions) =>
-        entrance.ask(address, message, options),
+        entrance.ask(address, message, options).catch((error: unknown): Refused => {
+          // As a value, because an error loses its class between nodes.
+          if (isRefusal(error)) return { refusal: reasonOf(error) };
+          throw error;
+        }),
       "child.tell": async (address: string, message: unknown, options: TellOptions) =>
         this.#headquarters.tell(address, message, options),
       "child.inspect": (address: string) => interventions.inspect(address, incidents.of(address)),
-      "child.restart": (address: string) => interventions.restart(address),
+      "child.restart": (address: string, options?: RestartOptions) =>
+        interventions.restart(address, options),
       "child.kill": async (address: string) => interventions.kill(address),
     };
   }
@@ -44,7 +55,11 @@ export class NodesChildren {
     const { signal, ...rest } = options;
     signal?.throwIfAborted();
     const patienceMs = (options.timeoutMs ?? ASK_MS) + MORE_MS;
-    return this.#at<Answer>(target, "child.ask", [message, rest], patienceMs);
+    const answer = this.#at<Answer | Refused>(target, "child.ask", [message, rest], patienceMs);
+    return answer?.then((outcome) => {
+      if (!("refusal" in outcome)) return outcome;
+      throw new RefusalError(outcome.refusal.code, outcome.refusal.message, String(target));
+    });
   }
 
   tell(target: unknown, message: unknown, options: TellOptions = {}): Receipt | undefined {
@@ -58,8 +73,8 @@ export class NodesChildren {
     return receipt;
   }
 
-  restart(target: string): Promise<{ readonly restarted: number }> | undefined {
-    return this.#at(target, "child.restart", []);
+  restart(target: string, options: RestartOptions = {}): Promise<RestartResult> | undefined {
+    return this.#at(target, "child.restart", [options]);
   }
 
   kill(target: string): Promise<void> | undefined {

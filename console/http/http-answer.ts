@@ -1,5 +1,6 @@
 /** What goes back over HTTP: JSON, and errors as JSON with the field that is wrong. */
 import type { ServerResponse } from "node:http";
+import { isRefusal } from "../../actors/refusal.ts";
 import { RefusedError } from "../operator/role.ts";
 import { codeOf, sentenceOf, UNEXPECTED_CODE } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";
@@ -85,6 +86,8 @@ const STATUSES: Readonly<Record<string, number>> = {
 /** The status that an error of any kind means. */
 export function statusOf(error: unknown): number {
   if (error instanceof HttpError) return error.status;
+  // Its code is the agent's own, and may look like any of ours.
+  if (isRefusal(error)) return 422;
   const code = codeOf(error);
   const known = STATUSES[code];
   if (known !== undefined) return known;

@@ -56,6 +56,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     breakerLine(mesh),
     ...nodeLines(mesh),
     ...storeLines(mesh, nowMs),
+    ...storedStateLines(mesh, nowMs),
     ...keyLines(mesh, nowMs),
     conflictTrend(mesh, nowMs),
     ...(await unresolvedLines(mesh)),
@@ -176,6 +177,23 @@ function storeLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
     `out of reach for ${formatDuration(nowMs - trouble.sinceMs)}, ` +
     `${formatNumber(waiting)} entries wait, ${formatNumber(lost)} did not find room: ${trouble.error}`;
   return [line("store", "critical", found, "status --json")];
+}
+
+/** Nothing while every snapshot can be saved and restored. */
+function storedStateLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
+  const { unrestored } = mesh.status();
+  if (unrestored !== undefined) {
+    const { count, addresses } = unrestored;
+    const found = `${formatNumber(count)} could not be restored; their agents are stopped: ${addresses.join(", ")}`;
+    return [line("stored states", "critical", found, `inspect ${addresses[0]}`)];
+  }
+  const unsaved = mesh
+    .incidents()
+    .filter(({ atMs, decision }) => decision === "rollback" && atMs > nowMs - HOUR_MS);
+  if (unsaved.length === 0) return [];
+  const [{ subject, error }] = unsaved;
+  const found = `${formatNumber(unsaved.length)} could not be saved in the last hour; last: ${firstLine(error)}`;
+  return [line("stored states", "attention", found, `inspect ${subject}`)];
 }
 
 /** Nothing where the keys are not kept: those of a process are renewed as long as it lives. */

@@ -15,6 +15,10 @@ export interface Incident {
     | "quarantine"
     | "escalate"
     | "replace-worker"
+    /** The turn's snapshot could not be saved: the turn failed, and the agent continues with its previous state. */
+    | "rollback"
+    /** The snapshot could not be restored: the agent is stopped, and the snapshot is kept. */
+    | "keep-state"
     /** It is asked again after a while. */
     | "retry"
     /** Nothing yet: several of these make the subject a rogue agent. */

@@ -40,6 +40,7 @@ import type {
   SkipCounts,
 } from "./operation-api.ts";
 import type { ReloadOptions, ReloadResult } from "./reload-api.ts";
+import type { RestartOptions, RestartResult } from "./restart-api.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "./roles-api.ts";
 import type { Scale } from "./scale-api.ts";
 import type { AuditStore, StoreOptions, StoreStatus } from "./store-api.ts";
@@ -98,6 +99,8 @@ export interface MeshStatus {
   readonly threats?: ThreatStatus;
   /** Agents behind these count as active, and get no traffic or little; absent when all are CLOSED. */
   readonly openCircuits?: OpenCircuits;
+  /** Agents that are stopped because their snapshots could not be restored, and the first few; absent when there are none. */
+  readonly unrestored?: { readonly count: number; readonly addresses: readonly string[] };
   /** What is frozen, the mesh or parts of it; absent when nothing is. */
   readonly frozen?: readonly Frozen[];
   /** The nodes that run the mesh; absent where it is alone by itself. */
@@ -171,7 +174,9 @@ export type DeadLetterReason =
   /** Its sender is revoked, or does not live where it was sent from (see {@link MeshOptions.trust}). */
   | "untrusted"
   /** It was for an agent whose keys are revoked. */
-  | "revoked";
+  | "revoked"
+  /** Its agent called `refuse`, and there was no caller to tell. */
+  | "refused";
 
 export interface DeadLetter {
   readonly id: number;
@@ -329,8 +334,11 @@ export interface Mesh extends AsyncDisposable {
   readonly nodes: Nodes | undefined;
   /** Recent incidents, newest first; bounded. */
   incidents(): readonly Incident[];
-  /** Restarts an agent, a cluster, a sector (new state, same mailbox). Resolves when it is ready again. */
-  restart(address: string): Promise<{ readonly restarted: number }>;
+  /**
+   * Restarts an agent, a cluster or a sector with the same mailbox and, unless `keepState` is set, a new state: stored
+   * states are reset. Resolves when the agents are ready again.
+   */
+  restart(address: string, options?: RestartOptions): Promise<RestartResult>;
   /**
    * Ends an agent's incarnation at once (its supervisor decides what follows), the holder of a role (`sector-1` its
    * coordinator, `sector-1/cluster-2` its lead: another takes over), or a worker (`worker-1`, of another node

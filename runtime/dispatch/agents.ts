@@ -2,11 +2,12 @@ import type { Behavior } from "../../actors/behavior.ts";
 import { MeshError } from "../../actors/errors.ts";
 import {
   ACTIVE,
-  isOver,
+  isUnrestored,
   OFFLINE,
   QUARANTINED,
   STARTING,
   STOPPED,
+  staysDown,
   VACANT_SEAT,
 } from "../../coordination/agent-state.ts";
 import {
@@ -15,7 +16,7 @@ import {
   setCapabilities,
 } from "../../coordination/capability.ts";
 import { seedProfile } from "../../coordination/profile.ts";
-import { FLAG_LOST } from "../../coordination/registry.ts";
+import { FLAG_LOST, FLAG_UNRESTORED } from "../../coordination/registry.ts";
 import type { ChildBelonging } from "../../mailbox/belonging.ts";
 import {
   CONTROL_BOOTED,
@@ -118,7 +119,7 @@ export class Agents {
       // Another node has it.
       if (view.placement[agent] !== view.thread) continue;
       // What was quarantined, had stopped or was vacant under a predecessor stays so.
-      if (isOver(view.registry.state[agent])) continue;
+      if (staysDown(view.registry, agent)) continue;
       if (view.registry.generation[agent] === 0)
         seedProfile(view.registry, agent, view.topology.classOf[agent]);
       const starting = this.#start(agent, this.#behaviorOf(agent));
@@ -201,6 +202,13 @@ export class Agents {
   change(module: number, behavior: Behavior, swap: (agents: Iterable<number>) => number): number {
     const changed = swap(this.#agentsOf(module));
     this.#behaviors[module] = behavior;
+    // This version may be able to read what the other could not.
+    for (const agent of this.#agentsOf(module)) {
+      const { registry, placement, thread } = this.#dispatcher.view;
+      if (placement[agent] !== thread || !isUnrestored(registry, agent)) continue;
+      this.failures.forgive(agent);
+      this.restart(agent);
+    }
     this.#dispatcher.nudge();
     return changed;
   }
@@ -233,15 +241,14 @@ export class Agents {
     registry.currentSinceMs[agent] = 0;
     registry.waitsOn[agent] = -1;
     registry.state[agent] = STARTING;
+    if (parent < 0) registry.flags[agent] &= ~FLAG_UNRESTORED;
     noteActs(registry, agent, behavior);
     if (behavior.capabilities !== undefined)
       setCapabilities(registry, agent, this.capabilities, behavior.capabilities);
     let state: unknown;
     const named = this.#name(agent);
     try {
-      const saved = behavior.restore !== undefined && this.checkpoints.has(agent);
-      if (this.swap.isOwed(agent)) state = this.swap.owed(cell);
-      else state = saved ? this.checkpoints.restore(cell) : behavior.init(cell);
+      state = this.swap.isOwed(agent) ? this.swap.owed(cell) : this.#load(cell);
     } catch (error) {
       if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
       this.#failedToStart(cell, error);
@@ -252,6 +259,45 @@ export class Agents {
     cell.state = state;
     this.#ready(cell);
     return undefined;
+  }
+
+  #load(cell: AgentCell): unknown {
+    return this.#hasSnapshot(cell) ? this.checkpoints.restore(cell) : cell.behavior.init(cell);
+  }
+
+  #hasSnapshot({ behavior, self }: AgentCell): boolean {
+    return behavior.restore !== undefined && this.checkpoints.has(self);
+  }
+
+  /**
+   * Replaces the state of a running agent, between turns, by its last snapshot, or by `init` before the first one. The
+   * incarnation continues: its timers and children stay, unless the hook starts new ones in their place.
+   */
+  reloadState(cell: AgentCell): void {
+    const lastTimer = cell.extras?.timers?.last ?? 0;
+    const children = this.childrenOf(cell.self);
+    const finish = (state: unknown): void => {
+      cell.state = state;
+      cell.extras?.timers?.replace(lastTimer);
+      const [youngest] = this.childrenOf(cell.self);
+      if (youngest === undefined || children.includes(youngest)) return;
+      for (const child of children)
+        if (this.cellOf(child)?.parent === cell.self) this.stopIndex(child, "stopped");
+    };
+    const named = this.#name(cell.self);
+    try {
+      const state = this.#load(cell);
+      if (!(state instanceof Promise)) finish(state);
+      else
+        this.#await(cell, state, (value) => {
+          finish(value);
+          this.swap.late(cell);
+          this.#dispatcher.turns.wake(cell.self);
+        });
+    } catch (error) {
+      this.#failedToLoad(cell, error);
+    }
+    if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
   }
 
   /**
@@ -268,14 +314,21 @@ export class Agents {
   }
 
   #startLater(cell: AgentCell, state: Promise<unknown>): Promise<void> {
+    return this.#await(cell, state, (value) => {
+      cell.state = value;
+      this.swap.late(cell);
+      this.#ready(cell);
+    });
+  }
+
+  /** Keeps the agent from turns until its `init` or `restore` has settled. */
+  #await(cell: AgentCell, state: Promise<unknown>, then: (value: unknown) => void): Promise<void> {
     cell.busy = true;
     return state.then(
       (value) => {
         if (!cell.alive) return;
         cell.busy = false;
-        cell.state = value;
-        this.swap.late(cell);
-        this.#ready(cell);
+        then(value);
         this.#dispatcher.nudge();
       },
       (error) => {
@@ -298,7 +351,29 @@ export class Agents {
 
   #failedToStart(cell: AgentCell, error: unknown): void {
     this.#dispatcher.view.control[CONTROL_BOOTED]++;
-    this.failures.fail(cell, error);
+    this.#failedToLoad(cell, error);
+  }
+
+  /** A snapshot that cannot be restored is kept and its agent stopped; a child's failure is for its parent to handle. */
+  #failedToLoad(cell: AgentCell, error: unknown): void {
+    if (cell.parent >= 0 || !this.#hasSnapshot(cell)) {
+      this.failures.fail(cell, error);
+      return;
+    }
+    this.end(cell, "stopped");
+    this.#dispatcher.view.registry.flags[cell.self] |= FLAG_UNRESTORED;
+    this.#close(cell, STOPPED, DeadLetterCode.STOPPED, "failed");
+    this.failures.restoreFailed(cell, error);
+    this.#dispatcher.nudge();
+  }
+
+  /** Whether the snapshot of an agent that is not running waits for its next start. */
+  #keepsSnapshot(agent: number, behavior: Behavior): boolean {
+    const { registry, topology } = this.#dispatcher.view;
+    if (agent < topology.agents)
+      return this.checkpoints.isKept(behavior) || isUnrestored(registry, agent);
+    // The next child in this place must not find it.
+    return registry.state[agent] !== STOPPED && this.checkpoints.isKept(behavior);
   }
 
   /** See {@link Failures.fail}. */
@@ -316,21 +391,22 @@ export class Agents {
   }
 
   /**
-   * Ends the incarnation, if there is one, and begins the next with a new state and the same mailbox. The
-   * promise, if there is one, is that of its `init`.
+   * Ends the incarnation, if there is one, and begins the next with the same mailbox. A stored snapshot is restored;
+   * `state` says `keep` to restore any snapshot, or `reset` to delete it. The promise, if any, is that of the start.
    */
-  restart(agent: number): Promise<void> | undefined {
+  restart(agent: number, state?: "keep" | "reset"): Promise<void> | undefined {
     const cell = this.cellOf(agent);
     const isOfTopology = agent >= this.#range.from && agent < this.#range.to;
     if (cell === undefined && !isOfTopology) return undefined;
     const { ledger, view } = this.#dispatcher;
     if (view.registry.state[agent] === VACANT_SEAT) return undefined;
     if (cell !== undefined) this.end(cell, "restarted");
-    this.checkpoints.forget(agent);
+    const behavior = isOfTopology ? this.#behaviorOf(agent) : (cell as AgentCell).origin;
+    const keeps = state === undefined ? this.#keepsSnapshot(agent, behavior) : state === "keep";
+    if (!keeps) this.checkpoints.forget(agent);
     view.registry.restarts[agent]++;
     ledger.counts[Count.RESTARTS]++;
     this.#dispatcher.touch();
-    const behavior = isOfTopology ? this.#behaviorOf(agent) : (cell as AgentCell).origin;
     return this.#start(agent, behavior, cell?.parent, cell?.bornIn);
   }
 
@@ -380,6 +456,8 @@ export class Agents {
     const { extras } = cell;
     // With its turn the cell forgets it.
     const controller = extras?.controller;
+    // A pending reload would convert, and might save, the half-changed state of the turn that is cut short.
+    if (extras?.nextBehavior !== undefined) delete extras.nextBehavior;
     // The running turn's message was begun: it counts as failed, and whoever asked is told.
     turns.spend(cell, reason);
     cell.alive = false;
@@ -427,7 +505,7 @@ export class Agents {
     view.registry.state[cell.self] = state;
     // With the mesh its agents stop, and begin at its next start where they were.
     if (this.#stopping) this.checkpoints.leave(cell.self);
-    else this.checkpoints.forget(cell.self);
+    else if (!this.#keepsSnapshot(cell.self, cell.behavior)) this.checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
       if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
       else if (isElsewhere) this.#dispatcher.inbox.passOn(slot);
@@ -459,6 +537,7 @@ export class Agents {
     const { view } = this.#dispatcher;
     const index = this.#places.take();
     this.#siblings.add(parent.self, index);
+    parent.recordEffects()?.children.push(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
     this.#start(index, behavior, parent.self, parent.turn);
     return index;

@@ -1,4 +1,5 @@
 import { AgentFailedError, PayloadTooLargeError, UndeliverableError } from "../../actors/errors.ts";
+import { RefusalError, type RefusalReason } from "../../actors/refusal.ts";
 import type { Answer, ConflictDetail, Result } from "../../actors/result.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { RouteMark } from "../../coordination/routes.ts";
@@ -47,10 +48,23 @@ export class Answers implements AskEnd {
     const value = result.state === 1 ? result.value : result.conflict;
     const { journal } = this.#dispatcher;
     if (!durably || journal === undefined) this.#answer(slot, result.state, 0, value);
-    else this.#answerLater(slot, result.state, this.copyOf(value), journal);
+    else this.#answerLater(slot, result.state, 0, this.copyOf(value), journal);
   }
 
-  #answerLater(slot: number, trinary: number, value: unknown, journal: ThreadJournal): void {
+  /** Answers the ASK in `slot` with its handler's refusal: a FAILED answer whose payload is the reason, not text. */
+  answerRefusal(slot: number, reason: RefusalReason, durably: boolean): void {
+    const { journal } = this.#dispatcher;
+    if (!durably || journal === undefined) this.#answer(slot, 0, FrameFlag.FAILED, reason);
+    else this.#answerLater(slot, 0, FrameFlag.FAILED, this.copyOf(reason), journal);
+  }
+
+  #answerLater(
+    slot: number,
+    trinary: number,
+    flag: number,
+    value: unknown,
+    journal: ThreadJournal,
+  ): void {
     const { words, doubles } = this.#dispatcher.view.custody;
     const at = slot + SLOT_FRAME;
     const asker = words[at + FRAME_SOURCE];
@@ -60,7 +74,9 @@ export class Answers implements AskEnd {
     const urgency = framePriority(words[at + FRAME_TYPE]) === 3 ? 3 : 0;
     // By then the slot is another message's.
     const beganMs = this.#dispatcher.spans.beganMs(slot);
-    journal.onDisk(() => this.#send(agent, asker, id, edge, urgency, trinary, 0, value, beganMs));
+    journal.onDisk(() =>
+      this.#send(agent, asker, id, edge, urgency, trinary, flag, value, beganMs),
+    );
   }
 
   /** Answers the ASK in `slot` with why it was not handled. */
@@ -180,9 +196,11 @@ export class Answers implements AskEnd {
 
   #refusal(agent: number, flag: number, reason: unknown): Error {
     const address = addressOf(this.#dispatcher.view.topology, agent);
-    return (flag & FrameFlag.FAILED) !== 0
-      ? new AgentFailedError(address, String(reason))
-      : new UndeliverableError(address, String(reason));
+    if ((flag & FrameFlag.FAILED) === 0) return new UndeliverableError(address, String(reason));
+    if (typeof reason !== "object" || reason === null)
+      return new AgentFailedError(address, String(reason));
+    const { code, message } = reason as RefusalReason;
+    return new RefusalError(String(code), String(message), address);
   }
 
   onAskEnd(asker: number, edge: number): void {

@@ -149,7 +149,7 @@ export class BehaviorSwap {
     const cell = this.#dispatcher.agents.cellOf(agent);
     if (cell?.extras !== undefined) delete cell.extras.nextBehavior;
     if (cell === undefined || !cell.alive) {
-      if (before !== undefined) this.#owe(agent, before);
+      if (before !== undefined && !this.#continues(agent, cell, before)) this.#owe(agent, before);
       return;
     }
     if (cell.behavior === (before?.behavior ?? old)) return;
@@ -165,7 +165,15 @@ export class BehaviorSwap {
 
   /** Whether what the agent has become is of no use: it has begun anew since, or the older version cannot read it. */
   #isSpoilt(cell: AgentCell, before: Before): boolean {
-    return cell !== before.cell || !this.#isReadable;
+    if (!this.#isReadable) return true;
+    return cell !== before.cell && !this.#continues(cell.self, cell, before);
+  }
+
+  /** Whether an agent that has failed since the change has kept its state, in a form that the older version reads. */
+  #continues(agent: number, cell: AgentCell | undefined, before: Before): boolean {
+    const { checkpoints } = this.#dispatcher.agents;
+    if (!this.#isReadable || cell === undefined || before.cell === undefined) return false;
+    return checkpoints.has(agent) && checkpoints.survivesFailure(cell.behavior);
   }
 
   /** The agent is to begin with what it was; so it is in custody, too, should the thread die before. */

@@ -158,6 +158,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   #start(delayMs: number, periodMs: number, message: unknown): Timer {
     const { wheel, ports } = this.#cell.dispatcher;
+    this.#cell.recordEffects();
     const key = ++this.#key;
     const dueMs = ports.clock.nowMs() + delayMs;
     this.#entries ??= new Map();

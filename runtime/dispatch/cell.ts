@@ -50,6 +50,16 @@ export interface CellExtras {
   sends?: TurnSends | undefined;
   /** The version that the agent changes over to when the current turn is over. */
   nextBehavior?: Behavior;
+  effects?: TurnEffects | undefined;
+}
+
+/** What a rollback of the open turn has to undo besides the state. */
+export interface TurnEffects {
+  /** The behavior, and the number of the last timer, before the turn. */
+  readonly behavior: Behavior;
+  readonly lastTimer: number;
+  /** Spawned by the turn. */
+  readonly children: number[];
 }
 
 const NO_DESK = "tokens are passed on by the keys of the mesh, which this thread cannot ask for";
@@ -61,6 +71,7 @@ const NO_DESK = "tokens are passed on by the keys of the mesh, which this thread
 export function forgetTurn(extras: CellExtras): void {
   if (extras.deadlineTimer !== undefined) extras.deadlineTimer = 0;
   if (extras.controller !== undefined) extras.controller = undefined;
+  if (extras.effects !== undefined) extras.effects = undefined;
   if (extras.envelope !== undefined) extras.envelope = undefined;
   if (extras.measured !== undefined) extras.measured = undefined;
   if (extras.waitsFor !== undefined) extras.waitsFor = undefined;
@@ -256,6 +267,7 @@ export class AgentCell implements ActorContext {
 
   become(behavior: Pick<Behavior<never, never, unknown>, "receive">): void {
     const receive = behavior.receive as Behavior["receive"];
+    this.recordEffects();
     this.behavior = {
       ...this.behavior,
       receive: (state, message, ctx) => receive.call(behavior, state, message, ctx),
@@ -277,6 +289,14 @@ export class AgentCell implements ActorContext {
 
   measured(rttMs: number, processingMs: number): void {
     this.more.measured = { rttMs, processingMs };
+  }
+
+  /** Call before the open turn starts a timer, spawns or changes behavior. Undefined where nothing is rolled back. */
+  recordEffects(): TurnEffects | undefined {
+    if (this.slot === 0 || this.behavior.snapshot === undefined) return undefined;
+    const { more, behavior } = this;
+    more.effects ??= { behavior, lastTimer: more.timers?.last ?? 0, children: [] };
+    return more.effects;
   }
 
   #mustLive(): void {

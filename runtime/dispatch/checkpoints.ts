@@ -1,3 +1,4 @@
+import type { Behavior } from "../../actors/behavior.ts";
 import { MeshError } from "../../actors/errors.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { FRAME_BYTES, FRAME_DATA } from "../../mailbox/frame.ts";
@@ -6,6 +7,9 @@ import { FULL } from "../../mailbox/ring.ts";
 import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { SavedState } from "./requests.ts";
+
+/** A snapshot could not be saved. It fails one turn, and is no crash of the agent. */
+export class SnapshotError extends MeshError {}
 
 /**
  * Snapshots of the agents that offer them, in custody. One is taken as part of each turn and becomes true
@@ -42,38 +46,113 @@ export class Checkpoints {
     return this.#slots[agent] !== 0;
   }
 
-  /**
-   * Writes the agent's snapshot; `durably` says that what made it is promised by the journal. Throws when it cannot
-   * be encoded, or no custody is left for it.
-   */
-  take(cell: AgentCell, durably = false): void {
-    this.#keep(cell.self, cell.behavior.snapshot?.(cell.state), durably);
+  /** Whether snapshots of this behavior outlive every restart, stop and quarantine that is not a requested reset. */
+  isKept({ onFailure }: Behavior): boolean {
+    return this.#dispatcher.journal !== undefined || onFailure === "restore";
   }
 
-  #keep(agent: number, snapshot: unknown, durably: boolean): void {
-    const { codec, view, ledger, plan } = this.#dispatcher;
-    const { custody } = view;
-    const length = codec.encode(snapshot);
-    if (length > plan.maxPayloadBytes) {
-      throw new MeshError(
-        "MESH_SNAPSHOT_TOO_LARGE",
-        `snapshot of ${addressOf(view.topology, agent)} is ${length} bytes, ` +
-          `at most ${plan.maxPayloadBytes} (maxPayloadBytes)`,
-      );
+  /** Whether an agent of this behavior continues from its snapshot after a failure of its own. */
+  survivesFailure(behavior: Behavior): boolean {
+    return behavior.onFailure !== "init" && this.isKept(behavior);
+  }
+
+  /** Saves the agent's snapshot: {@link prepare} and {@link commit} in one. */
+  take(cell: AgentCell, durably = false): void {
+    this.commit(cell.self, this.prepare(cell), durably);
+  }
+
+  /**
+   * Writes the agent's snapshot into a slot that does not count until {@link commit}; {@link discard} frees it.
+   * Throws SnapshotError when it cannot be saved, and whatever the behavior's `snapshot` throws.
+   */
+  prepare(cell: AgentCell): number {
+    return this.#write(cell.self, cell.behavior.snapshot?.(cell.state));
+  }
+
+  /** Makes a prepared snapshot the agent's newest; `durably` says that what made it is promised by the journal. */
+  commit(agent: number, slot: number, durably: boolean): void {
+    const { view, ledger, journal } = this.#dispatcher;
+    if (slot !== this.#slots[agent]) {
+      view.custody.stamp(slot, SlotState.CHECKPOINT, ledger.cycle);
+      this.leave(agent);
+      this.#put(agent, slot);
     }
+    journal?.saved(agent, slot, durably);
+    this.#dispatcher.touch();
+  }
+
+  /** Frees a prepared snapshot whose turn has failed after all. */
+  discard(agent: number, slot: number): void {
+    if (slot !== this.#slots[agent]) this.#dispatcher.view.custody.free(slot);
+  }
+
+  /** Whether the newest snapshot is that of the agent's present state. */
+  isCurrent(cell: AgentCell): boolean {
+    if (!this.has(cell.self)) return false;
+    try {
+      const length = this.#dispatcher.codec.encode(cell.behavior.snapshot?.(cell.state));
+      return this.#equalsScratch(cell.self, length);
+    } catch {
+      return false;
+    }
+  }
+
+  #write(agent: number, snapshot: unknown): number {
+    const { codec, plan } = this.#dispatcher;
+    let length: number;
+    try {
+      length = codec.encode(snapshot);
+    } catch (cause) {
+      throw this.#error("MESH_SNAPSHOT_UNENCODABLE", agent, `cannot be encoded: ${textOf(cause)}`);
+    }
+    if (length > plan.maxPayloadBytes) {
+      const problem = `is ${length} bytes, at most ${plan.maxPayloadBytes} (maxPayloadBytes, --max-payload)`;
+      throw this.#error("MESH_SNAPSHOT_TOO_LARGE", agent, problem);
+    }
+    return this.#store(agent, length);
+  }
+
+  /** Copies `length` bytes of the codec's scratch into custody. */
+  #store(agent: number, length: number): number {
+    const { codec, view } = this.#dispatcher;
+    const { custody } = view;
     const slot = custody.allocate(FRAME_BYTES + length, true);
     if (slot === FULL) {
-      const address = addressOf(view.topology, agent);
-      throw new MeshError("MESH_CUSTODY_FULL", `no custody left for a snapshot of ${address}`);
+      // A turn that has only read needs no room.
+      if (this.has(agent) && this.#equalsScratch(agent, length)) return this.#slots[agent];
+      const problem =
+        `(${length} bytes) does not fit: the worker's ${custody.bytes.length} bytes of shared memory ` +
+        "are full (custodyBytes, --custody)";
+      throw this.#error("MESH_CUSTODY_FULL", agent, problem);
     }
     codec.copyTo(custody, slot + SLOT_FRAME + FRAME_DATA, length);
     custody.describe(slot, agent, -1, 0);
     custody.words[slot + SLOT_AUX] = length;
-    custody.stamp(slot, SlotState.CHECKPOINT, ledger.cycle);
-    this.leave(agent);
-    this.#put(agent, slot);
-    this.#dispatcher.journal?.saved(agent, slot, durably);
-    this.#dispatcher.touch();
+    return slot;
+  }
+
+  #equalsScratch(agent: number, length: number): boolean {
+    const encoded = this.#dispatcher.codec.bytes.subarray(0, length);
+    return Buffer.compare(this.bytesOf(agent), encoded) === 0;
+  }
+
+  #error(code: string, agent: number, problem: string): SnapshotError {
+    const address = addressOf(this.#dispatcher.view.topology, agent);
+    return new SnapshotError(code, `snapshot of ${address} ${problem}`);
+  }
+
+  /** The encoded snapshot of an agent that has one: a view of custody, valid until the next one is saved. */
+  bytesOf(agent: number): Uint8Array {
+    const { custody } = this.#dispatcher.view;
+    const slot = this.#slots[agent];
+    const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
+    return custody.bytes.subarray(from, from + custody.words[slot + SLOT_AUX]);
+  }
+
+  /** Makes a copy of what {@link bytesOf} gave the agent's snapshot again. Throws SnapshotError when custody is full. */
+  putBack(agent: number, bytes: Uint8Array): void {
+    this.#dispatcher.codec.adopt(bytes, bytes.length);
+    this.commit(agent, this.#store(agent, bytes.length), true);
   }
 
   /** The states of those of a range that can be given to another node: what their snapshots say. */
@@ -87,7 +166,7 @@ export class Checkpoints {
   /** Takes over from another node what its agents of a range were; nothing else counts for these any more. */
   adoptStates(from: number, to: number, states: readonly SavedState[]): { adopted: number } {
     for (let agent = from; agent < to; agent++) this.forget(agent);
-    for (const [agent, snapshot] of states) this.#keep(agent, snapshot, true);
+    for (const [agent, snapshot] of states) this.commit(agent, this.#write(agent, snapshot), true);
     return { adopted: states.length };
   }
 
@@ -108,7 +187,7 @@ export class Checkpoints {
     );
   }
 
-  /** A restart is a new state: the old snapshot no longer counts. */
+  /** Deletes an agent's snapshot, also from the journal. */
   forget(agent: number): void {
     if (!this.has(agent)) return;
     this.leave(agent);
@@ -128,4 +207,8 @@ export class Checkpoints {
     this.#slots[agent] = slot;
     this.#words += this.#dispatcher.view.custody.wordsOf(slot);
   }
+}
+
+function textOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
 }

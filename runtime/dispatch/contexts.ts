@@ -3,7 +3,7 @@ import type { Dispatcher } from "./dispatcher.ts";
 
 /**
  * The contexts that this thread's agents have loaded (spec 6.1 CONTEXT_CORRUPTION): hashed when an agent is first
- * ready, and looked at again at each heartbeat and each start. Whose hash differs is loaded anew by `init`; should it
+ * ready, and looked at again at each heartbeat and each start. Whose hash differs is restarted; should it
  * differ then too, what it is loaded from is not what it was, and the agent is quarantined.
  */
 export class Contexts {

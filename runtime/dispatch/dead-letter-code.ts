@@ -16,6 +16,7 @@ export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
   "volatile",
   "untrusted",
   "revoked",
+  "refused",
 ];
 
 export const DeadLetterCode = {
@@ -33,4 +34,5 @@ export const DeadLetterCode = {
   VOLATILE: 11,
   UNTRUSTED: 12,
   REVOKED: 13,
+  REFUSED: 14,
 } as const;

@@ -15,6 +15,8 @@ export interface ShardIncident extends Omit<Incident, "subject"> {
   readonly subject: number;
 }
 
+/** Failed restores that a thread logs as errors; all of them are incidents. */
+const LOGGED_RESTORES = 10;
 /** First lines of a failure that are kept. */
 const MAX_ERROR_TEXT = 500;
 /** Encoded bytes of an incident at most: every character of the text may take three. */
@@ -35,6 +37,7 @@ export class Failures {
   #unreported: ShardIncident[] = [];
   readonly #agentSpecs: readonly ChildSpec[];
   readonly #leadSpecs: readonly ChildSpec[];
+  #failedRestores = 0;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
@@ -49,6 +52,24 @@ export class Failures {
   /** The agent's behavior threw. */
   fail(cell: AgentCell, error: unknown): void {
     this.#end(cell, "failed", describe(error), error);
+  }
+
+  /** Reports an agent that was stopped because its snapshot could not be restored. */
+  restoreFailed(cell: AgentCell, error: unknown): void {
+    const text = `its snapshot could not be restored: ${describe(error)}`;
+    if (++this.#failedRestores <= LOGGED_RESTORES) {
+      const stack = error instanceof Error ? error.stack : undefined;
+      this.#dispatcher.ports.log.error(
+        { actor: cell.address, error: describe(error), stack },
+        "restore failed: the agent is stopped and its snapshot is kept",
+      );
+    }
+    this.#report(cell.self, text, "keep-state", 0);
+  }
+
+  /** Reports a turn that was rolled back because its snapshot could not be saved. */
+  rolledBack(agent: number, error: Error): void {
+    this.#report(agent, error.message.slice(0, MAX_ERROR_TEXT), "rollback", 0);
   }
 
   /** The operator ends the incarnation; whether another follows is the supervisor's decision. */
@@ -132,8 +153,11 @@ export class Failures {
   /** `reason` is what watchers hear if no restart follows; of the supervisor a kill is a failure. */
   #end(cell: AgentCell, reason: EndReason, text: string, error: unknown): void {
     if (!cell.alive) return;
-    const { nowMs, view } = this.#dispatcher;
+    const { nowMs, view, agents } = this.#dispatcher;
     const agent = cell.self;
+    // Now, not at the restart: a back-off, a quarantine or the death of the worker may come between.
+    if (reason !== "stopped" && !agents.checkpoints.survivesFailure(cell.behavior))
+      agents.checkpoints.forget(agent);
     const cluster = clusterOf(view.topology, agent);
     if (cluster < 0) {
       this.#endChild(cell, reason, text, error);

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { addressOf } from "../../coordination/address.ts";
-import { isOver, OFFLINE, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { OFFLINE, staysDown } from "../../coordination/agent-state.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
 import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -10,6 +10,7 @@ import type { FailureClass } from "../../supervisors/failure-classes.ts";
 import { BY_OPERATOR } from "../api/incident-api.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { outsideAsk } from "./inbox.ts";
+import { OperatorRestarts, type RestartRequest } from "./operator-restarts.ts";
 import { type HealRequest, Treatments } from "./treatments.ts";
 
 /** A hook of a behavior that only looks, and what it is given. */
@@ -42,7 +43,7 @@ interface StatesRequest {
 export type Request =
   | { readonly verb: "watch" | "unwatch"; readonly watcher: number }
   | { readonly verb: "inspect" }
-  | { readonly verb: "restart"; readonly from: number; readonly to: number }
+  | RestartRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
   | MoveRequest
   | StatesRequest
@@ -90,10 +91,12 @@ function isOwnWatch(request: Request, asker: number): boolean {
 export class Requests {
   readonly #dispatcher: Dispatcher;
   readonly #treatments: Treatments;
+  readonly #restarts: OperatorRestarts;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
     this.#treatments = new Treatments(dispatcher);
+    this.#restarts = new OperatorRestarts(dispatcher);
   }
 
   onControl(ring: FrameMemory, word: number): void {
@@ -147,7 +150,9 @@ export class Requests {
       case "inspect":
         return this.#inspect(target);
       case "restart":
-        return this.#restart(request.from, request.to);
+      case "restart-keeping-state":
+      case "undo-restart":
+        return this.#restarts.carryOut(request);
       case "join":
         return this.#join(request.from, request.to);
       case "leave":
@@ -266,11 +271,10 @@ export class Requests {
     const starting: Promise<void>[] = [];
     if (states !== "cut") belongings.forget(from, to);
     for (let agent = from; agent < to; agent++) {
-      const state = view.registry.state[agent];
-      // As the cut has it, or isolated for a threat where it was before.
-      if (isOver(state)) continue;
       if (states === "none" && agents.cellOf(agent)?.alive !== true)
         agents.checkpoints.forget(agent);
+      // As the cut has it, or isolated for a threat where it was before.
+      if (staysDown(view.registry, agent)) continue;
       const ready = states === "cut" ? agents.begin(agent) : agents.join(agent);
       if (ready !== undefined) starting.push(ready);
     }
@@ -280,35 +284,6 @@ export class Requests {
       return {};
     };
     return starting.length === 0 ? begun() : Promise.all(starting).then(begun);
-  }
-
-  /** A promise when some of them take their time; `init` that fails is the supervisor's business. */
-  #restart(from: number, to: number): unknown {
-    const { agents, view } = this.#dispatcher;
-    const starting: Promise<void>[] = [];
-    let vacant = 0;
-    for (let agent = from; agent < to; agent++) {
-      if (view.registry.state[agent] === VACANT_SEAT) {
-        vacant++;
-        continue;
-      }
-      agents.failures.forgive(agent);
-      agents.contexts.forget(agent);
-      const ready = agents.restart(agent);
-      if (ready !== undefined) starting.push(ready);
-    }
-    this.#bringHome(from, to);
-    const answer = { restarted: to - from - vacant };
-    return starting.length === 0 ? answer : Promise.all(starting).then(() => answer);
-  }
-
-  /** Clusters that begin anew as a whole have leads of their own again. */
-  #bringHome(from: number, to: number): void {
-    const { roles, view } = this.#dispatcher;
-    const { agentsPerCluster, agents } = view.topology;
-    const first = Math.ceil(from / agentsPerCluster);
-    for (let cluster = first; (cluster + 1) * agentsPerCluster <= Math.min(to, agents); cluster++)
-      roles.bringHome(cluster);
   }
 
   #inspect(agent: number): InspectReply {

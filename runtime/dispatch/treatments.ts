@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { serialize } from "node:v8";
 import {
   ACTIVE,
@@ -66,11 +67,12 @@ export class Treatments {
       if (state[agent] === VACANT_SEAT) continue;
       (state[agent] === QUARANTINED ? treated.replaced : treated.restarted).push(agent - from);
       agents.failures.forgive(agent);
+      const expectedHash = view.registry.contextHash[agent];
       // Whatever it loads or is lent now is what it is to have.
       agents.contexts.forget(agent);
       const ready = agents.restart(agent);
       // Before its first turn: requests are answered between turns, and this follows its `init` at once.
-      const inform = (): void => this.#inform(agent, shared, agent - from, treated);
+      const inform = (): void => this.#inform(agent, shared, expectedHash, agent - from, treated);
       if (ready === undefined) inform();
       else starting.push(ready.then(inform));
     }
@@ -94,27 +96,48 @@ export class Treatments {
     return { context, hash: hashOf(context) };
   }
 
-  #inform(agent: number, shared: SharedContext | undefined, place: number, treated: Places): void {
-    const cell = this.#dispatcher.agents.cellOf(agent);
+  #inform(
+    agent: number,
+    shared: SharedContext | undefined,
+    expectedHash: number,
+    place: number,
+    treated: Places,
+  ): void {
+    const { agents, view } = this.#dispatcher;
+    const cell = agents.cellOf(agent);
     if (shared === undefined || cell?.behavior.adoptContext === undefined || !cell.alive) return;
     try {
-      (this.#adopt(cell, shared) ? treated.informed : treated.misinformed).push(place);
+      const outcome = this.#adopt(cell, shared);
+      if (outcome !== "kept") treated[outcome].push(place);
+      // It keeps its own context, which is a problem only if that is not the one it should have.
+      else if (expectedHash !== 0 && view.registry.contextHash[agent] !== expectedHash)
+        treated.misinformed.push(place);
     } catch (error) {
-      this.#dispatcher.agents.fail(cell, error);
+      agents.fail(cell, error);
       treated.misinformed.push(place);
     }
   }
 
-  /** False when the context that the agent then has is not the one that it was given. */
-  #adopt(cell: AgentCell, { context, hash }: SharedContext): boolean {
+  /**
+   * `misinformed` when the context that the agent then has is not the one that it was given; `kept` when adopting it
+   * would have overwritten stored state, and was undone.
+   */
+  #adopt(cell: AgentCell, { context, hash }: SharedContext): "informed" | "misinformed" | "kept" {
     const { answers, agents } = this.#dispatcher;
     const { behavior } = cell;
+    const isRestored = agents.checkpoints.has(cell.self);
+    const snapshot = (): unknown => answers.copyOf(behavior.snapshot?.(cell.state));
+    const stored = isRestored ? snapshot() : undefined;
     // Each has a copy of its own.
     cell.state = behavior.adoptContext?.(cell.state, answers.copyOf(context), cell);
+    if (isRestored && !isDeepStrictEqual(snapshot(), stored)) {
+      agents.reloadState(cell);
+      return "kept";
+    }
     const held = hashOf(answers.copyOf(behavior.context?.(cell.state)));
     agents.contexts.forget(cell.self);
     if (behavior.snapshot !== undefined) agents.checkpoint(cell, false);
-    return held === hash;
+    return held === hash ? "informed" : "misinformed";
   }
 }
 

@@ -1,11 +1,10 @@
-import { MeshError } from "../../actors/errors.ts";
+import { isRefusal, type RefusalError, reasonOf } from "../../actors/refusal.ts";
 import { asResult, type Result, ready } from "../../actors/result.ts";
 import type { Signal } from "../../actors/signal.ts";
 import { observeOutcome, observeProcessing } from "../../coordination/profile.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { EnclosedMessage } from "../../mailbox/enclosed-message.ts";
 import {
-  FRAME_DEADLINE_F64,
   FRAME_LENGTH,
   FRAME_SEQUENCE_F64,
   FRAME_TYPE,
@@ -25,12 +24,15 @@ import {
 } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { type AgentCell, forgetTurn } from "./cell.ts";
+import { SnapshotError } from "./checkpoints.ts";
 import { turnsMsACommit } from "./commit-size.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { rollBackTurn } from "./rollback.ts";
 import { isTraced } from "./spans.ts";
 import { unstashRunning } from "./stashes.ts";
 import { isThenable, Suspensions } from "./suspensions.ts";
+import { isTimeoutError } from "./timeout-error.ts";
 import { barOf, isShunned, NO_BAR, PROBE } from "./turn-bars.ts";
 
 /** Turns of one agent before the next one gets its own: what fairness costs and gives. */
@@ -338,16 +340,31 @@ export class Turns {
       if (extras?.stopping === true) agents.failures.ended(cell);
       return;
     }
-    let result: Result;
+    // Undefined for a refusal. Results have a state, so they are spared the slower look.
+    let result: Result | undefined;
+    // Saving and answering can both fail, and neither may count unless both succeed.
+    let snapshot = 0;
     try {
-      result = kind === FrameKind.SIGNAL ? ready() : asResult(returned);
-      if (kind === FrameKind.ASK) answers.answer(slot, result, cell.behavior.durable === true);
-      else if (kind === FrameKind.OPERATION) operations.respond(slot, cell.self, result);
+      if (kind === FrameKind.SIGNAL) result = ready();
+      else if ((returned as Result | undefined)?.state === 1 || !isRefusal(returned))
+        result = asResult(returned);
       const onlyLooks = kind === FrameKind.OPERATION && operations.onlyLooks(slot);
       if (cell.behavior.snapshot !== undefined && !onlyLooks)
-        agents.checkpoint(cell, this.#isPromised(cell, slot));
+        snapshot = agents.checkpoints.prepare(cell);
+      if (result !== undefined) {
+        if (kind === FrameKind.ASK) answers.answer(slot, result, cell.behavior.durable === true);
+        else if (kind === FrameKind.OPERATION) operations.respond(slot, cell.self, result);
+      }
     } catch (error) {
+      if (snapshot !== 0) agents.checkpoints.discard(cell.self, snapshot);
       this.fail(cell, error);
+      return;
+    }
+    if (snapshot !== 0)
+      agents.checkpoints.commit(cell.self, snapshot, this.#isPromised(cell, slot));
+    if (result === undefined) {
+      this.#refuse(cell, returned as RefusalError);
+      if (extras?.stopping === true) agents.failures.ended(cell);
       return;
     }
     const { registry } = view;
@@ -369,12 +386,29 @@ export class Turns {
     if (extras?.stopping === true) agents.failures.ended(cell);
   }
 
-  /** The handler of the current turn threw: its message is spent, the supervisor decides on the agent. */
+  /**
+   * The current turn threw. A refusal, a snapshot that cannot be saved and a timeout end just this turn. Anything else
+   * is a failure: the message is spent, and the supervisor decides on the agent.
+   */
   fail(cell: AgentCell, error: unknown): void {
     const { view, agents } = this.#dispatcher;
     const slot = cell.slot;
-    const deadlineMs = view.custody.doubles[((slot + SLOT_FRAME) >>> 1) + FRAME_DEADLINE_F64];
-    if (deadlineMs !== 0 && deadlineMs <= this.#dispatcher.nowMs && isDeadline(error)) {
+    if (isRefusal(error)) {
+      const refuse = (): void => this.#refuse(cell, error);
+      if (cell.behavior.snapshot === undefined) refuse();
+      else rollBackTurn(this.#dispatcher, cell, refuse);
+      if (cell.extras?.stopping === true) agents.failures.ended(cell);
+      return;
+    }
+    if (error instanceof SnapshotError) {
+      agents.failures.rolledBack(cell.self, error);
+      const reason = `${error.message}; its previous state is kept`;
+      rollBackTurn(this.#dispatcher, cell, () => this.spend(cell, reason));
+      return;
+    }
+    const isAborted = cell.extras?.controller?.signal.aborted === true;
+    const isLate = isAborted || cell.deadlineMs <= this.#dispatcher.nowMs;
+    if (isLate && isTimeoutError(error, isAborted)) {
       this.#expireRunning(cell);
       return;
     }
@@ -387,6 +421,25 @@ export class Turns {
     control[CONTROL_CURRENT] = cell.self + 1;
     agents.fail(cell, error);
     control[CONTROL_CURRENT] = 0;
+  }
+
+  /** Ends the turn with its handler's refusal. The agent has worked as it should, so its reliability does not fall. */
+  #refuse(cell: AgentCell, refusal: RefusalError): void {
+    const { view, answers, operations, burials, ledger } = this.#dispatcher;
+    const { slot } = cell;
+    unstashRunning(cell);
+    observeOutcome(view.registry, cell.self, true);
+    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    if (kind === FrameKind.OPERATION) {
+      operations.note(slot, cell.self, 0);
+    } else if (kind === FrameKind.ASK) {
+      answers.answerRefusal(slot, reasonOf(refusal), cell.behavior.durable === true);
+      ledger.counts[Count.HANDLED]++;
+      this.#dispatcher.finish(slot, true);
+    } else {
+      burials.bury(slot, DeadLetterCode.REFUSED);
+    }
+    this.#endTurn(cell);
   }
 
   /** The handler gave up because its message's deadline passed: no failure of the agent. */
@@ -476,8 +529,4 @@ function ignore(): void {}
 
 function nothing(): undefined {
   return undefined;
-}
-
-function isDeadline(error: unknown): boolean {
-  return error instanceof MeshError && error.code === "MESH_DEADLINE";
 }

@@ -79,7 +79,9 @@ export class Watches {
       case VACANT_SEAT:
         return "stopped";
       case STOPPED:
-        return (registry.flags[watched] & FLAG_LOST) === 0 ? "stopped" : "lost";
+        if ((registry.flags[watched] & FLAG_LOST) === 0) return "stopped";
+        // On an agent of the topology the bit is FLAG_UNRESTORED.
+        return watched < topology.agents ? "failed" : "lost";
       case QUARANTINED:
         return "failed";
       case NOT_STARTED:

@@ -3,6 +3,7 @@ import type { AskOptions } from "../../actors/context.ts";
 import { InvalidOptionError, MeshStoppedError } from "../../actors/errors.ts";
 import type { Random } from "../../actors/ports.ts";
 import type { ActorRef, Target } from "../../actors/ref.ts";
+import { isRefusal } from "../../actors/refusal.ts";
 import type { Answer } from "../../actors/result.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { contradicting } from "../../coordination/disagreement.ts";
@@ -123,7 +124,7 @@ export class Delegations {
         const outcome = await this.ask<V>(agent as ActorRef<unknown, V>, message, each).catch(
           (error: Error) => {
             if (options.signal?.aborted === true) throw error;
-            return { error: error.message };
+            return { error: error.message, ...(isRefusal(error) && { code: error.code }) };
           },
         );
         if ("state" in outcome && outcome.state !== 0) responses++;
@@ -234,6 +235,8 @@ export class Delegations {
       } catch (error) {
         race.abort(error);
         options.signal?.throwIfAborted();
+        // An answer, like CONFLICT: the task is not offered to others.
+        if (isRefusal(error)) throw error;
         if (error instanceof LacksCapability) mismatched = error.won;
         // By order, and no fault of the agent: it is not one of its tries.
         else if (moved >= 0) attempt--;

@@ -81,6 +81,8 @@ export class FailureWatch implements FailureReport {
     const { subject, atMs, error, decision } = incident;
     const whole = { ...incident, subject: addressOf(topology, subject) };
     if (error === BY_OPERATOR || decision === "watch") return whole;
+    // A snapshot that cannot be saved or restored says nothing about the agent's neighbours.
+    if (decision === "rollback" || decision === "keep-state") return whole;
     const failure = incident.class ?? "AGENT_CRASH";
     // A lead that fails is the last of its agents' failures, which have all been counted.
     const isAgent = subject < topology.agents || subject >= topology.spawnBase;

@@ -1,4 +1,4 @@
-import { MeshError, UnknownActorError } from "../../actors/errors.ts";
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../actors/errors.ts";
 import { addressOf, indexOfAddress } from "../../coordination/address.ts";
 import { VACANT_SEAT } from "../../coordination/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/capability.ts";
@@ -6,9 +6,11 @@ import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import type { HealOptions, HealResult } from "../api/heal-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/incident-api.ts";
 import type { Inspection } from "../api/mesh-api.ts";
+import type { RestartOptions, RestartResult } from "../api/restart-api.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "../api/roles-api.ts";
 import { resolve } from "../dispatch/cell.ts";
 import { MeshRoles } from "../dispatch/mesh-roles.ts";
+import type { RestartReply } from "../dispatch/operator-restarts.ts";
 import type { InspectReply, Request } from "../dispatch/requests.ts";
 import { REQUEST_MS, ShardRequests } from "../dispatch/shard-requests.ts";
 import type { StatusReader } from "../inspection/status.ts";
@@ -34,6 +36,7 @@ export class Interventions {
   readonly roles: Roles;
   readonly #requests: ShardRequests;
   readonly #healer: Healer;
+  #restarts = 0;
 
   constructor(ports: InterventionPorts) {
     this.#ports = ports;
@@ -93,20 +96,44 @@ export class Interventions {
     return { lead: this.roles.lead(address), coordinator };
   }
 
-  async restart(address: string): Promise<{ readonly restarted: number }> {
+  /** See `Mesh.restart`. */
+  async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
     const { dispatcher, status, mustGo } = this.#ports;
+    const order = restartOrder(options);
     mustGo("restart");
+    const resetId = `reset-${Math.round(dispatcher.ports.clock.nowMs()).toString(36)}-${++this.#restarts}`;
     let restarted = 0;
+    let statesReset: number | undefined;
+    const unknown = new Set<string>();
     for (const range of selectRange(dispatcher.view.topology, address)) {
-      const reply = await this.request(range.from, { verb: "restart", ...range }, REQUEST_MS);
-      if (reply === undefined)
+      const request = { ...order, ...range, resetId };
+      const reply = (await this.request(range.from, request, REQUEST_MS)) as
+        | RestartReply
+        | undefined;
+      if (reply === undefined) {
+        const undo = order.verb === "restart" ? `; the reset id is ${resetId}` : "";
         throw new MeshError(
           "MESH_NO_ANSWER",
-          `${status.workerOf(range.from)} did not restart ${address} within 10 s`,
+          `${status.workerOf(range.from)} did not restart ${address} within 10 s${undo}`,
         );
-      restarted += (reply as { readonly restarted: number }).restarted;
+      }
+      if (reply.isUnknown) unknown.add(status.workerOf(range.from));
+      restarted += reply.restarted;
+      if (reply.statesReset !== undefined) statesReset = (statesReset ?? 0) + reply.statesReset;
     }
-    return { restarted };
+    if (unknown.size > 0) {
+      throw new MeshError(
+        "MESH_NO_RESET",
+        `restore: no states of ${JSON.stringify(options.restore)} are kept on ${[...unknown].join(", ")}: ` +
+          `the id is wrong, or the copies are gone. ${restarted} states were brought back; use a backup for the rest`,
+      );
+    }
+    return {
+      restarted,
+      ...(statesReset !== undefined && { statesReset }),
+      ...((statesReset ?? 0) > 0 && { resetId }),
+      ...(order.verb === "undo-restart" && { statesRestored: restarted }),
+    };
   }
 
   async kill(target: string): Promise<void> {
@@ -143,4 +170,21 @@ export class Interventions {
     const index = indexOfAddress(topology, address);
     return index >= topology.leadBase && index < topology.orchestrator ? index : undefined;
   }
+}
+
+type RestartOrder =
+  | { readonly verb: "restart" | "restart-keeping-state" }
+  | { readonly verb: "undo-restart"; readonly restore: string };
+
+/** Strict, because an option that is misspelt and ignored would reset stored states. */
+function restartOrder({ keepState = false, restore, ...rest }: RestartOptions): RestartOrder {
+  const [other] = Object.keys(rest);
+  if (other !== undefined) throw new InvalidOptionError("options", other, "keepState or restore");
+  if (typeof keepState !== "boolean")
+    throw new InvalidOptionError("keepState", keepState, "true or false");
+  if (restore === undefined) return { verb: keepState ? "restart-keeping-state" : "restart" };
+  if (typeof restore !== "string")
+    throw new InvalidOptionError("restore", restore, "the resetId of an earlier restart");
+  if (keepState) throw new InvalidOptionError("keepState", keepState, "it or restore, not both");
+  return { verb: "undo-restart", restore };
 }

@@ -1,4 +1,4 @@
-import type { Behavior } from "../../actors/behavior.ts";
+import { type Behavior, checkOnFailure } from "../../actors/behavior.ts";
 import { MeshError } from "../../actors/errors.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import type { AgentHost, AgentModule } from "../api/agent-api.ts";
@@ -133,6 +133,8 @@ function behaviorOf(url: string, module: AgentModule, options: unknown, host: Ag
       `agent: expected ${url} to export a behavior by default (defineAgent({ init, receive }))`,
     );
   }
+  // A module need not use `defineAgent`.
+  checkOnFailure(behavior);
   return behavior;
 }
 

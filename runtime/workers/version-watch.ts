@@ -73,7 +73,9 @@ export class VersionWatch {
   }
 
   #isOfIts({ subject, class: failure, decision }: Incident): boolean {
-    if (failure !== "AGENT_CRASH" && decision !== "replace-worker") return false;
+    const hasFailed =
+      failure === "AGENT_CRASH" || decision === "replace-worker" || decision === "rollback";
+    if (!hasFailed) return false;
     const agent = indexOfAddress(this.#topology, subject);
     if (agent < 0 || agent >= this.#topology.agents) return false;
     return (this.#plan.moduleOf?.[agent] ?? 0) === this.#place;

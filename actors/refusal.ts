@@ -1,0 +1,55 @@
+import { InvalidOptionError, MeshError } from "./errors.ts";
+
+/** Identifies a refusal even when an agent module has imported another copy of this package. */
+const BRAND = Symbol.for("mesh-30k.refusal");
+const MAX_CODE_LENGTH = 100;
+const MAX_MESSAGE_LENGTH = 1000;
+
+/** Why an agent refused a message. */
+export interface RefusalReason {
+  readonly code: string;
+  readonly message: string;
+}
+
+/** An agent refused a message; `code` and `message` are the agent's own. An ask rejects with it. See {@link refuse}. */
+export class RefusalError extends MeshError implements RefusalReason {
+  /** Address of the agent that refused; undefined until the refusal has reached the caller. */
+  readonly address: string | undefined;
+
+  constructor(code: string, message: string, address?: string) {
+    super(code, message);
+    this.address = address;
+  }
+}
+Object.defineProperty(RefusalError.prototype, BRAND, { value: true });
+
+/**
+ * Rejects the current message without failing the agent: no restart, no conflict, nothing for a circuit breaker.
+ * Return it to keep what the turn has changed. Throw it to roll an agent that has `snapshot` back to its last one.
+ *
+ * An ask rejects with a {@link RefusalError}, a tell becomes a dead letter, and an operation counts the agent in
+ * `refused`. `message` is cut at 1,000 characters. Throws InvalidOptionError unless `code` has 1 to 100 characters.
+ *
+ * @example
+ * if (amount > state.balance) return refuse("INSUFFICIENT_FUNDS", `the balance is ${state.balance}`);
+ */
+export function refuse(code: string, message: string = code): RefusalError {
+  if (typeof code !== "string" || code.length === 0 || code.length > MAX_CODE_LENGTH) {
+    const expected = `a string of 1 to ${MAX_CODE_LENGTH} characters, such as "NOT_FOUND"`;
+    throw new InvalidOptionError("refuse: code", code, expected);
+  }
+  return new RefusalError(code, String(message).slice(0, MAX_MESSAGE_LENGTH));
+}
+
+/** Whether a handler's return value or exception is a refusal. */
+export function isRefusal(value: unknown): value is RefusalError {
+  return typeof value === "object" && value !== null && BRAND in value;
+}
+
+/** The part of a refusal that is sent to the caller, within the limits of {@link refuse}. */
+export function reasonOf({ code, message }: RefusalReason): RefusalReason {
+  return {
+    code: String(code).slice(0, MAX_CODE_LENGTH),
+    message: String(message).slice(0, MAX_MESSAGE_LENGTH),
+  };
+}

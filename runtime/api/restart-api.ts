@@ -1,0 +1,22 @@
+/** Options of `mesh.restart`. Without any, the agents start again with `init` and their stored states are reset. */
+export interface RestartOptions {
+  /** Restart from the last snapshot instead; agents without one start with `init`. */
+  readonly keepState?: boolean;
+  /**
+   * Undo a restart of the same address, by its `resetId`: the agents that it reset restart with the states they had
+   * before. The copies are in the workers' memory, so they end with the worker; each worker keeps those of its last
+   * 100 restarts, up to `custodyBytes` in all. Rejects with MESH_NO_RESET when they are gone.
+   */
+  readonly restore?: string;
+}
+
+/** What `mesh.restart` did. */
+export interface RestartResult {
+  readonly restarted: number;
+  /** Stored states that were deleted, or replaced by `restore`. Absent in a mesh without a `dataDir`. */
+  readonly statesReset?: number;
+  /** Pass it as {@link RestartOptions.restore} to bring those states back. Absent when there were none. */
+  readonly resetId?: string;
+  /** Stored states that `restore` brought back. */
+  readonly statesRestored?: number;
+}
