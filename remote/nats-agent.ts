@@ -39,7 +39,7 @@ const MAX_POLLS = 1000;
 /** A probe speaks for all agents of a thread for so long, ms. */
 const PROBE_MS = 1000;
 const HOUR_MS = 3_600_000;
-const SERVER = /^(?:nats|tls|ws|wss):\/\/[^\s,]+$/;
+const SERVER = /^(?:nats|tls|ws|wss):\/\/[^\s,]+$/i;
 const PREFIX = /^[\w-]+(?:\.[\w-]+)*$/;
 
 /** What an attempt came to. */

@@ -1,7 +1,8 @@
 /** Connections to NATS servers: the one place that knows their client, which is an optional package. */
 import { readFileSync } from "node:fs";
+import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { InvalidOptionError, MeshError } from "../actors/errors.ts";
-import { loginOf, type NatsLogin, withoutLogin } from "./nats-login.ts";
+import { loginOf, type NatsLogin, requiresTls, withoutLogin } from "./nats-login.ts";
 
 type Transport = typeof import("@nats-io/transport-node");
 
@@ -25,6 +26,9 @@ export type NatsConnectionOptions = Parameters<Transport["connect"]>[0] & object
  * Connects to one of `servers`, for good: what is lost comes back by itself. MeshError MESH_NO_NATS when the client is
  * not installed, InvalidOptionError when a file of `access` cannot be read; rejects as the client does otherwise.
  * `field` names the options in errors, `packages` what to install. A login may stand in `servers`, too.
+ *
+ * With `access.tls` or a `tls://` URL every connection uses TLS, including reconnects and servers that a cluster
+ * announces. A server without TLS is sent nothing.
  */
 export async function connectNats(
   field: string,
@@ -39,13 +43,15 @@ export async function connectNats(
   } catch (error) {
     throw noClient(field, packages, error);
   }
+  // The client ignores a URL's scheme.
+  const tls = access.tls ?? (requiresTls(servers) ? {} : undefined);
   return transport.connect({
     // To the client a password of digits in a URL is a port.
     servers: servers.map(withoutLogin),
     maxReconnectAttempts: -1,
     pingInterval: 5_000,
     ...options,
-    ...securityOf(field, { ...loginOf(servers, access), tls: access.tls }, transport),
+    ...securityOf(field, { ...loginOf(servers, access), tls }, transport),
   });
 }
 
@@ -69,20 +75,47 @@ function securityOf(
   { credentials, user, password, token, tls }: NatsAccess,
   { credsAuthenticator }: Transport,
 ): NatsConnectionOptions {
+  const guard = tls && handshakeGuard();
+  const authenticator = [
+    ...(guard === undefined ? [] : [guard.authenticator]),
+    ...(credentials === undefined
+      ? []
+      : [renewedLogin(`${field}.credentials`, credentials, credsAuthenticator)]),
+  ];
   return {
-    ...(credentials !== undefined && {
-      authenticator: renewedLogin(`${field}.credentials`, credentials, credsAuthenticator),
-    }),
+    authenticator,
     ...(user !== undefined && { user }),
     ...(password !== undefined && { pass: password }),
     ...(token !== undefined && { token }),
     ...(tls !== undefined && {
       tls: {
+        ...guard?.tlsOptions,
         ...(tls.ca !== undefined && { caFile: tls.ca }),
         ...(tls.cert !== undefined && { certFile: tls.cert }),
         ...(tls.key !== undefined && { keyFile: tls.key }),
       },
     }),
+  };
+}
+
+/**
+ * Refuses to log in unless a TLS handshake has just succeeded. The client's own check is not enough: a greeting with
+ * `"tls_available": 1` passes it, yet only `true` starts the handshake.
+ */
+function handshakeGuard(): { readonly tlsOptions: object; readonly authenticator: Authenticator } {
+  let isVerified = false;
+  return {
+    tlsOptions: {
+      checkServerIdentity(host: string, certificate: PeerCertificate): Error | undefined {
+        const error = checkServerIdentity(host, certificate);
+        isVerified = error === undefined;
+        return error;
+      },
+    },
+    authenticator() {
+      if (!isVerified) throw new Error("TLS is required, and the server did not start it");
+      isVerified = false;
+    },
   };
 }
 
