@@ -103,6 +103,11 @@ export const FrameFlag = {
   NAMED: 8192,
   /** The journal has it, or is about to: `operation` is the origin that it has there (`journal-entry.ts`). */
   DURABLE: 128,
+  /**
+   * A durable message that will be sent again if this node loses its lease before the server has the journal entry:
+   * the turn of a durable message sent it, or (with NAMED) another node did. See `remote/fenced-turns.ts`.
+   */
+  PROVISIONAL: 16384,
 } as const;
 
 /** Source of a frame that comes from outside the mesh. */

@@ -71,6 +71,10 @@ export class SendMarks {
       this.#digest = sends.digest(header, length);
       // It is on its way, whatever has become of the disk meanwhile.
       if (sends.repeats(this.#turn, this.#digest)) return this.#journal.receipt();
+      // The key of an operation's turn is negative; a deadline may keep that turn from being repeated.
+      const isOfDurableMessage = this.#turn.key !== undefined && this.#turn.key[0] >= 0;
+      if (isOfDurableMessage && this.#dispatcher.plan.hasNodes === true)
+        header.flags |= FrameFlag.PROVISIONAL;
     }
     const { fault } = this.#journal;
     if (fault === undefined) return undefined;
@@ -93,8 +97,15 @@ export class SendMarks {
     entry.digest = this.#digest;
   }
 
-  /** Refuses a durable message that waits while nothing durable can be promised; false for all others. */
-  refuse({ header, receipt, slot }: WaitingSend): boolean {
+  /**
+   * Refuses a waiting durable message while nothing durable can be promised, or when its turn was cut off and will
+   * send it again; false for all others.
+   */
+  refuse({ header, receipt, slot, turn }: WaitingSend): boolean {
+    if (turn?.isCutOff === true && slot === 0) {
+      receipt?.settle("dropped");
+      return true;
+    }
     // What is in custody was handed to the journal with its turn: it is written when the disk can be again.
     const fault = isDurable(header) && slot === 0 ? this.#journal.fault : undefined;
     if (fault !== undefined) receipt?.fail(fault);

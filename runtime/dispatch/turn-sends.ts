@@ -37,6 +37,8 @@ export interface TurnSends {
   readonly slots: number[];
   place: number;
   isOver: boolean;
+  /** It ended unfinished, and will be repeated. */
+  isCutOff: boolean;
 }
 
 /** What a predecessor's turn had sent: notes in custody. */
@@ -122,7 +124,9 @@ export class OpenSends {
     this.write();
     if (cell.extras?.sends === undefined && this.#left.size === 0) return;
     const { custody } = this.#dispatcher.view;
-    for (const slot of this.of(cell)?.slots.splice(0) ?? [])
+    const turn = this.of(cell);
+    if (turn !== undefined) turn.isCutOff = true;
+    for (const slot of turn?.slots.splice(0) ?? [])
       this.adopt(slot, belongingIn(custody, slot) as SentBelonging);
   }
 
@@ -206,6 +210,7 @@ export class OpenSends {
       slots: notes.map(({ slot }) => slot),
       place: notes.reduce((next, { note }) => Math.max(next, note.place + 1), brought.length),
       isOver: false,
+      isCutOff: false,
     };
   }
 
