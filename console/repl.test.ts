@@ -195,7 +195,7 @@ describe("a session at a terminal", () => {
     const person = new Person({ cwd, terminal: true });
     const running = session(person).run();
     person.type("top");
-    await person.hears(/IMPEDANCE▼/);
+    await person.hears(/TOTAL▼/);
     person.stdin.write("u");
     await person.hears(/QUEUE▼/);
     person.stdin.write("q");

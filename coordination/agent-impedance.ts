@@ -1,9 +1,9 @@
 /** The row of an agent as an object for people and for machines outside (spec 2.3). */
 import { addressOf, clusterAddress, sectorAddress } from "./address.ts";
-import { type OperationalState, operationalState } from "./agent-state.ts";
+import { ACTIVE, type OperationalState, operationalState } from "./agent-state.ts";
 import { type CapabilityTable, capabilitiesOf } from "./capability.ts";
 import { type ImpedanceClass, impedanceClassName } from "./impedance-class.ts";
-import type { Registry } from "./registry.ts";
+import { FLAG_DEGRADED, type Registry } from "./registry.ts";
 import { clusterOf, sectorOf, type Topology } from "./topology.ts";
 
 /** Spec 2.3's `AgentImpedance`, its names in camelCase. A copy: it does not follow the row. */
@@ -29,6 +29,7 @@ export interface AgentImpedance {
   readonly reliabilityScore: number;
   /** Spread of the latency in proportion to itself. */
   readonly driftCoefficient: number;
+  /** `degraded` also for an agent that works but is slow or failing: one that `status` counts as degraded. */
   readonly operationalState: OperationalState;
   /** Eight hexadecimal digits; empty when no context is loaded. */
   readonly currentContextHash: string;
@@ -47,6 +48,8 @@ export function readRow(
   const cluster = clusterOf(topology, index);
   const sector = sectorOf(topology, index);
   const contextHash = registry.contextHash[index];
+  const isFlagged =
+    registry.state[index] === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
   return {
     agentId,
     agentClass: impedanceClassName(registry.class[index]),
@@ -60,10 +63,24 @@ export function readRow(
     lastingScore,
     reliabilityScore: registry.reliability[index],
     driftCoefficient: registry.drift[index],
-    operationalState: operationalState(registry.state[index]),
+    operationalState: isFlagged ? "degraded" : operationalState(registry.state[index]),
     currentContextHash: contextHash === 0 ? "" : contextHash.toString(16).padStart(8, "0"),
     capabilities: capabilitiesOf(registry, index, capabilities),
   };
+}
+
+/**
+ * The time until a message sent now would be handled, in ms. Unlike the score, it has no ceiling and does not depend on
+ * the agent's class, so it can rank slow agents.
+ */
+export function totalDelayMs(latencyMs: number, processingMs: number, queueDepth: number): number {
+  return latencyMs + (queueDepth + 1) * processingMs;
+}
+
+/** {@link totalDelayMs} of a row of the registry. */
+export function totalDelayOf(registry: Registry, index: number): number {
+  const { latencyMs, processingMs, queueDepth } = registry;
+  return totalDelayMs(latencyMs[index], processingMs[index], queueDepth[index]);
 }
 
 /** ISO 8601 of a time in ms since the epoch; null for 0, which stands for "never". */

@@ -63,6 +63,7 @@ export class FakeLive implements Live {
       bytes: 100 * group,
       handledPerS: 0,
       meanImpedance: 100,
+      meanDelayMs: 100,
       ...this.load(group),
     }));
   }

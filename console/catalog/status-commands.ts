@@ -72,6 +72,7 @@ export const topCommand: MeshCommand = meshCommand({
     "Keys: g for the next list (agents, clusters, sectors), space to hold, q to leave, and a letter " +
     "for each column to sort by, which the last line names. " +
     `Agents are sorted by ${sortsOf("agent").join(", ")}; clusters and sectors by ${sortsOf("sector").join(", ")}. ` +
+    "TOTAL is the time until a new message would be handled: latency, queued work and processing. " +
     "Where the output is not a terminal, and with --json, it prints one picture.",
   parameters: {
     per: {
@@ -82,7 +83,7 @@ export const topCommand: MeshCommand = meshCommand({
     },
     sort: {
       schema: choice(TOP_SORTS).optional(),
-      help: "the column whose worst come first, such as queue (default: impedance)",
+      help: "the column whose worst come first, such as queue (default: total)",
       value: "key",
       complete: TOP_SORTS,
     },

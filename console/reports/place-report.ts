@@ -63,8 +63,9 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
     total === 0 ? 0 : sum(({ agentCount, meanImpedance: mean }) => agentCount * mean) / total;
   const slow = mesh
     // Of those that work: who is in quarantine or away is told of by itself, and no traffic goes there.
-    .agents({ within: target, state: "active", slow: true, limit: MOST_SLOW })
-    .filter(({ impedanceScore }) => impedanceScore > SLOW_SCORE);
+    .agents({ within: target, state: "active", slow: true, limit: total })
+    .filter(({ impedanceScore }) => impedanceScore > SLOW_SCORE)
+    .slice(0, MOST_SLOW);
   const notable = notableOf(slow);
   const quarantined = mesh.agents({ within: target, state: "quarantined", limit: MOST_SLOW });
   const overdue = overdueIn(mesh, target);

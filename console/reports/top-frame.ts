@@ -5,7 +5,7 @@ import type { Mesh, WorkerStatus } from "../../runtime/api/mesh-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { type Paint, paintState } from "../terminal/paint.ts";
-import { AGENT_COLUMNS, type AgentRow, agentCells } from "../terminal/row.ts";
+import { AGENT_COLUMNS, type AgentRow, agentCells, delayOf } from "../terminal/row.ts";
 import { table } from "../terminal/table.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 import { GROUP_SORTS, type GroupRow, groupCells, groupColumns, groupRows } from "./top-groups.ts";
@@ -17,6 +17,7 @@ export const TOP_LISTS = ["agent", "cluster", "sector"] as const;
 export type TopList = (typeof TOP_LISTS)[number];
 
 const AGENT_SORTS = [
+  "total",
   "impedance",
   "latency",
   "processing",
@@ -39,7 +40,7 @@ export function sortsOf(per: TopList): readonly TopSort[] {
 /** What a picture is to show. */
 export interface TopArguments {
   readonly per?: TopList | undefined;
-  /** By impedance when the list has no such column. */
+  /** By total delay when the list has no such column. */
   readonly sort?: TopSort | undefined;
   readonly within?: string | undefined;
   readonly limit?: number | undefined;
@@ -58,6 +59,7 @@ export interface TopFrame {
 
 /** The worst agent first, whatever the column. */
 const RANK: Readonly<Record<(typeof AGENT_SORTS)[number], (row: AgentRow) => number>> = {
+  total: delayOf,
   impedance: (row) => row.impedanceScore,
   latency: (row) => row.currentLatencyMs,
   processing: (row) => row.currentProcessingMs,
@@ -101,9 +103,9 @@ function agentRows(
   limit: number,
 ): readonly AgentRow[] {
   const place = within === undefined ? {} : { within };
-  // By impedance the mesh sorts by itself; for other columns all rows are read and sorted here, on the
+  // By total delay the mesh sorts by itself; for other columns all rows are read and sorted here, on the
   // main thread, which no agent waits for.
-  return sort === "impedance"
+  return sort === "total"
     ? mesh.agents({ ...place, slow: true, limit })
     : [...mesh.agents({ ...place, limit: mesh.topology.agents })]
         .sort((one, other) => RANK[sort](other) - RANK[sort](one))

@@ -2,12 +2,13 @@
 import type { CircuitState } from "../../runtime/api/circuit-api.ts";
 import type { GroupLevel, GroupLoad } from "../../runtime/api/live-api.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
-import { formatNumber } from "../terminal/format.ts";
+import { formatMs, formatNumber } from "../terminal/format.ts";
 import { type Paint, paintState } from "../terminal/paint.ts";
 import type { Column } from "../terminal/table.ts";
 
 /** What clusters and sectors can be sorted by. */
 export const GROUP_SORTS = [
+  "total",
   "impedance",
   "active",
   "degraded",
@@ -28,6 +29,7 @@ const URGENCY: Readonly<Record<CircuitState, number>> = { CLOSED: 0, HALF_OPEN: 
 
 /** The worst group first, whatever the column. */
 const RANK: Readonly<Record<GroupSort, (row: GroupRow) => number>> = {
+  total: (row) => row.meanDelayMs,
   impedance: (row) => row.meanImpedance,
   active: ({ agents }) => agents.total - agents.active,
   degraded: (row) => row.agents.degraded,
@@ -75,6 +77,7 @@ export function groupColumns(level: GroupLevel): readonly Column[] {
     { heading: "QUEUE", align: "right" },
     { heading: "HANDLED/S", align: "right" },
     { heading: "IMPEDANCE", align: "right" },
+    { heading: "TOTAL", align: "right" },
   ];
 }
 
@@ -91,5 +94,6 @@ export function groupCells(row: GroupRow, paint: Paint): string[] {
     formatNumber(row.messages),
     formatNumber(row.handledPerS),
     formatNumber(row.meanImpedance),
+    formatMs(row.meanDelayMs),
   ];
 }

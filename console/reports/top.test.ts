@@ -35,7 +35,7 @@ function assertSane(): void {
 
 describe("top", () => {
   test("every column has a key of its own, and q is not one of them", () => {
-    const keys = { agent: "ilpurd", cluster: "iadbuhc", sector: "iadbuhc" };
+    const keys = { agent: "tilpurd", cluster: "tiadbuhc", sector: "tiadbuhc" };
     for (const per of TOP_LISTS) {
       const sorts = [...keys[per]].map((key) => sortOfKey(per, key));
       assert.deepEqual(sorts, [...sortsOf(per)]);
@@ -62,6 +62,7 @@ describe("top", () => {
   test("puts the worst group of each column first", async () => {
     const idle = { total: 8, active: 8, degraded: 0, offline: 0, quarantined: 0 };
     const worst: Partial<Record<TopSort, object>> = {
+      total: { meanDelayMs: 900 },
       impedance: { meanImpedance: 900 },
       active: { agents: { ...idle, active: 7, quarantined: 1 } },
       degraded: { agents: { ...idle, degraded: 1 } },
@@ -104,7 +105,7 @@ describe("top", () => {
   test("a column that the list does not have is refused, with those that it has", async () => {
     const call = line().call("top", { per: "sector", sort: "drift" });
     const refused = await call.catch((error: Error) => error.message);
-    assert.match(String(refused), /per sector, one of impedance, active, .*got "drift"/);
+    assert.match(String(refused), /per sector, one of total, impedance, active, .*got "drift"/);
   });
 
   test("goes on to clusters, sectors and agents again at g, and keeps the order where it can", async () => {
@@ -117,7 +118,7 @@ describe("top", () => {
     person.stdin.write("g");
     await person.hears(/SECTOR .*HANDLED\/S▼.*g agents/s);
     person.stdin.write("g");
-    await person.hears(/AGENT .*IMPEDANCE▼/);
+    await person.hears(/AGENT .*TOTAL▼/);
     person.stdin.write("q");
     assert.equal(await shown, 0);
     assertSane();

@@ -72,7 +72,7 @@ class TopScreen {
     this.#line = line;
     this.#args = args;
     this.#per = args.per ?? "agent";
-    this.#sort = args.sort ?? "impedance";
+    this.#sort = args.sort ?? "total";
   }
 
   async run(): Promise<number> {
@@ -171,7 +171,7 @@ class TopScreen {
   #show(per: TopList, sort: TopSort | undefined): void {
     if (sort === undefined) return;
     this.#per = per;
-    this.#sort = sortsOf(per).includes(sort) ? sort : "impedance";
+    this.#sort = sortsOf(per).includes(sort) ? sort : "total";
     this.#held = false;
     this.#watch();
   }

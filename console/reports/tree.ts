@@ -77,7 +77,7 @@ function agentNodes(mesh: Mesh, cluster: string): TreeNode[] {
   return mesh.agents({ within: cluster, limit: mesh.topology.agentsPerCluster }).map((agent) => ({
     address: agent.agentId,
     agents: 1,
-    active: agent.operationalState === "active" ? 1 : 0,
+    active: ["active", "degraded"].includes(agent.operationalState) ? 1 : 0,
     meanImpedance: agent.impedanceScore,
     agent,
     below: [],

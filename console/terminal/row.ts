@@ -1,4 +1,5 @@
 /** A row of the registry (spec 2.3) as people read it. */
+import { totalDelayMs } from "../../coordination/agent-impedance.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { formatMs, formatNumber, formatRatio } from "./format.ts";
 import { type Paint, paintState } from "./paint.ts";
@@ -16,9 +17,15 @@ export const AGENT_COLUMNS: readonly Column[] = Object.freeze([
   { heading: "LATENCY", align: "right" },
   { heading: "PROCESSING", align: "right" },
   { heading: "QUEUE", align: "right" },
+  { heading: "TOTAL", align: "right" },
   { heading: "RELIABILITY", align: "right" },
   { heading: "DRIFT", align: "right" },
 ]);
+
+/** The column TOTAL: latency, queued work and processing, in ms. */
+export function delayOf(row: AgentRow): number {
+  return totalDelayMs(row.currentLatencyMs, row.currentProcessingMs, row.currentQueueDepth);
+}
 
 /** An agent as cells of a table. */
 export function agentCells(row: AgentRow, paint: Paint): string[] {
@@ -30,6 +37,7 @@ export function agentCells(row: AgentRow, paint: Paint): string[] {
     formatMs(row.currentLatencyMs),
     formatMs(row.currentProcessingMs),
     formatNumber(row.currentQueueDepth),
+    formatMs(delayOf(row)),
     formatRatio(row.reliabilityScore),
     formatRatio(row.driftCoefficient),
   ];

@@ -1,6 +1,8 @@
 import type { Clock } from "../../actors/ports.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
+import { totalDelayOf } from "../../coordination/agent-impedance.ts";
 import { CountRates } from "../../coordination/count-rates.ts";
+import { isBeating } from "../../coordination/heartbeat.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import type { GroupLevel, GroupLoad } from "../api/live-api.ts";
 import type { ThreadView } from "../plan/memory.ts";
@@ -42,21 +44,27 @@ export class GroupLoads {
     group: number,
     size: number,
     handled: Uint32Array,
-  ): Pick<GroupLoad, "agents" | "busy" | "messages" | "bytes"> {
+  ): Pick<GroupLoad, "agents" | "busy" | "messages" | "bytes" | "meanDelayMs"> {
     const { registry } = this.#view;
     const from = group * size;
     const to = from + size;
     let busy = 0;
     let messages = 0;
     let bytes = 0;
+    let up = 0;
+    let delayMs = 0;
     for (let row = from; row < to; row++) {
       const depth = registry.queueDepth[row];
       if (depth > 0 || registry.currentSinceMs[row] > 0) busy++;
       messages += depth;
       bytes += registry.queueBytes[row];
       handled[group] += registry.handled[row];
+      if (!isBeating(registry.state[row])) continue;
+      up++;
+      delayMs += totalDelayOf(registry, row);
     }
-    return { agents: countAgents(this.#view, from, to), busy, messages, bytes };
+    const meanDelayMs = up === 0 ? 0 : delayMs / up;
+    return { agents: countAgents(this.#view, from, to), busy, messages, bytes, meanDelayMs };
   }
 }
 

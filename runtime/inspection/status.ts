@@ -1,7 +1,7 @@
 import type { Clock } from "../../actors/ports.ts";
 import { addressOf } from "../../coordination/address.ts";
-import { type AgentImpedance, readRow } from "../../coordination/agent-impedance.ts";
-import { DEGRADED, operationalState } from "../../coordination/agent-state.ts";
+import { type AgentImpedance, readRow, totalDelayOf } from "../../coordination/agent-impedance.ts";
+import { ACTIVE, DEGRADED, operationalState } from "../../coordination/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/capability.ts";
 import { LastingScores } from "../../coordination/lasting-scores.ts";
 import { FLAG_DEGRADED, type Registry } from "../../coordination/registry.ts";
@@ -236,7 +236,12 @@ export class StatusReader {
     const found: number[] = [];
     for (const index of candidates)
       if (matches(filter, registry, capabilities, topology, index)) found.push(index);
-    if (filter.slow === true) found.sort((a, b) => registry.score[b] - registry.score[a]);
+    if (filter.slow === true) {
+      // Read once: workers write these columns while the sort runs.
+      const delays = new Float64Array(registry.state.length);
+      for (const index of found) delays[index] = totalDelayOf(registry, index);
+      found.sort((a, b) => delays[b] - delays[a]);
+    }
     return found
       .slice(0, filter.limit ?? 100)
       .map((index) => readRow(registry, topology, capabilities, index, this.#lasting.of(index)));
@@ -251,7 +256,8 @@ function matches(
   index: number,
 ): boolean {
   if (filter.state === "degraded") {
-    const flagged = (registry.flags[index] & FLAG_DEGRADED) !== 0;
+    const flagged =
+      registry.state[index] === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
     if (registry.state[index] !== DEGRADED && !flagged) return false;
   } else if (
     filter.state !== undefined &&
