@@ -4,6 +4,7 @@ import { isatty } from "node:tty";
 import type { Log } from "../../actors/ports.ts";
 import { harmlessJson } from "./harmless-json.ts";
 import { LogDestination } from "./log-destination.ts";
+import { RecentLog } from "./recent-log.ts";
 
 /** Where and how much a thread logs. */
 export interface LogOptions {
@@ -16,6 +17,8 @@ export interface LogOptions {
   readonly thread: string;
   /** Counts the lines that could not be written, of all threads: see {@link droppedLinesCounter}. */
   readonly dropped?: Int32Array;
+  /** Keeps the newest lines of all threads, for `mesh.logs()`: see {@link RecentLog}. */
+  readonly recent?: SharedArrayBuffer;
 }
 
 const STDERR = 2;
@@ -39,14 +42,16 @@ function loadPino(): typeof import("pino") {
  * through main's event loop and be lost with the worker, just when it matters. A line that cannot be written is
  * dropped and counted, and the next line that can is followed by a warning with the count.
  */
-export function createLog({ level, file, thread, dropped }: LogOptions): Log {
+export function createLog({ level, file, thread, dropped, recent }: LogOptions): Log {
   if (level === "silent") return SILENT;
   const { pino } = loadPino();
   const destination = new LogDestination(file);
   const isRead = file === undefined && isatty(STDERR);
   const written = isRead ? readableLine : harmlessJson;
+  const kept = recent && new RecentLog(recent);
   let unreported = 0;
   const write = (line: string): void => {
+    kept?.add(line);
     if (!destination.write(written(line))) {
       unreported++;
       if (dropped !== undefined) Atomics.add(dropped, 0, 1);
