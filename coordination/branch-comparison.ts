@@ -80,11 +80,6 @@ function same(a: unknown, b: unknown): boolean {
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    !Array.isArray(value) &&
-    !ArrayBuffer.isView(value) &&
-    !(value instanceof Date)
-  );
+  // Not an array, Date, Map or any other built-in type: those are compared whole.
+  return Object.prototype.toString.call(value) === "[object Object]";
 }

@@ -44,9 +44,23 @@ test("what is no data, and what has no end, is refused", () => {
   assert.throws(() => writeValue(circle), TypeError);
 });
 
-test("sets and maps are written as what they are once they have travelled", () => {
-  const written = writeValue({ set: new Set([1n]), map: new Map([["a", new Map([[1, 2]])]]) });
-  assert.deepEqual(readValue(written), { set: [1n], map: { a: { 1: 2 } } });
+test("sets, maps, typed arrays and patterns are read as such", () => {
+  const all = [
+    new Set([1n]),
+    new Map([[{ a: 1 }, new Map([[1, 2]])]]),
+    new Float32Array([0.5]),
+    /a/g,
+  ];
+  assert.deepEqual(readValue(writeValue(all)), all);
+  assert.deepEqual(readValue(writeValue({ $object: ["Set", 1] })), { $object: ["Set", 1] });
+});
+
+test("sets mean the same in any order, and errors by name, message and fields", () => {
+  assert.equal(writeMeaning(new Set([1, 2])), writeMeaning(new Set([2, 1])));
+  assert.notEqual(writeMeaning(new Set([1])), writeMeaning([1]));
+  assert.notEqual(writeMeaning(new Error("a")), writeMeaning(new Error("b")));
+  const written = writeValue(Object.assign(new TypeError("a"), { code: 1 }));
+  assert.equal(writeValue(readValue(written)), written);
 });
 
 test("what means the same is the same to compare, and what cannot be written is not compared", () => {

@@ -1,6 +1,6 @@
 /**
  * Values as JSON text that says the same wherever it is read: members in the order of their names, and what JSON has
- * no word for (dates, bytes, big integers, undefined, numbers that are not finite) under a name of its own. Two
+ * no word for (dates, bytes, maps, sets, big integers, undefined, numbers that are not finite) under a name of its own. Two
  * values that are equal are written alike, so that their hashes can be compared.
  */
 
@@ -52,8 +52,14 @@ function isBytes(value: object): value is ArrayBuffer | ArrayBufferView {
 }
 
 function membersOf(value: object): Iterable<unknown> {
-  if (Array.isArray(value) || value instanceof Set) return value;
-  return value instanceof Map ? value.values() : Object.values(value);
+  if (Array.isArray(value) || value instanceof Set || value instanceof Map) return value;
+  return Object.values(value instanceof Error ? fieldsOf(value) : value);
+}
+
+/** What tells one error from another; not the stack, which differs for equal errors. */
+function fieldsOf(error: Error): Record<string, unknown> {
+  const { name, message, cause } = error;
+  return { ...error, name, message, ...(cause !== undefined && { cause }) };
 }
 
 /** The value of such a text. SyntaxError when it is none. */
@@ -83,12 +89,11 @@ function spelled(value: number): string {
 
 function plainObject(value: object, isExact: boolean): unknown {
   if (value instanceof Date) return { [DATE]: value.getTime() };
-  if (isBytes(value)) return { [BYTES]: bytesOf(value).toString("base64") };
-  // Sets and maps as what they are once they have travelled.
-  if (Array.isArray(value) || value instanceof Set)
-    return Array.from(value, (item) => plain(item, isExact));
-  const given: Readonly<Record<string, unknown>> =
-    value instanceof Map ? Object.fromEntries(value) : (value as Record<string, unknown>);
+  if (value instanceof Uint8Array) return { [BYTES]: bytesOf(value).toString("base64") };
+  if (Array.isArray(value)) return Array.from(value, (item) => plain(item, isExact));
+  const instance = plainInstance(value, isExact);
+  if (instance !== undefined) return { [OBJECT]: instance };
+  const given = value as Readonly<Record<string, unknown>>;
   const names = Object.keys(given)
     .filter((name) => isExact || given[name] !== undefined)
     .sort();
@@ -98,6 +103,46 @@ function plainObject(value: object, isExact: boolean): unknown {
     Object.defineProperty(members, name, { value: plain(given[name], isExact), enumerable: true });
   }
   return names.length === 1 && TAGS.includes(names[0]) ? { [OBJECT]: members } : members;
+}
+
+/** A built-in type as its name and its parts. `$object` holds a list for nothing else, so older texts read as before. */
+function plainInstance(value: object, isExact: boolean): unknown[] | undefined {
+  if (isBytes(value)) {
+    const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
+    return [type, bytesOf(value).toString("base64")];
+  }
+  if (value instanceof RegExp) return ["RegExp", value.source, value.flags];
+  if (value instanceof Error) return ["Error", plain(fieldsOf(value), isExact)];
+  if (!(value instanceof Map || value instanceof Set)) return undefined;
+  const items = Array.from<unknown, unknown>(value, (item) => plain(item, isExact));
+  // The order of insertion is kept, but is no part of the meaning.
+  const listed = isExact
+    ? items
+    : items
+        .map((item) => JSON.stringify(item))
+        .sort()
+        .map((text) => JSON.parse(text));
+  return [value instanceof Map ? "Map" : "Set", ...listed];
+}
+
+const VIEWS: readonly (new (buffer: ArrayBuffer) => ArrayBufferView)[] = [
+  ...[Int8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array],
+  ...[Float32Array, Float64Array, BigInt64Array, BigUint64Array, DataView],
+];
+
+/** The inverse of {@link plainInstance}. */
+function revivedInstance([type, ...parts]: readonly unknown[]): unknown {
+  if (type === "Map") return new Map(parts.map(revived) as [unknown, unknown][]);
+  if (type === "Set") return new Set(parts.map(revived));
+  if (type === "RegExp") return new RegExp(parts[0] as string, parts[1] as string);
+  if (type === "Error")
+    return Object.defineProperties(
+      new Error(),
+      Object.getOwnPropertyDescriptors(revived(parts[0])),
+    );
+  const { buffer } = new Uint8Array(Buffer.from(parts[0] as string, "base64"));
+  const View = VIEWS.find(({ name }) => name === type);
+  return View === undefined ? buffer : new View(buffer);
 }
 
 function bytesOf(value: ArrayBuffer | ArrayBufferView): Buffer {
@@ -125,7 +170,9 @@ function revived(value: unknown): unknown {
       case UNDEFINED:
         return undefined;
       case OBJECT:
-        return members(Object.entries(inner as object));
+        return Array.isArray(inner)
+          ? revivedInstance(inner)
+          : members(Object.entries(inner as object));
     }
   }
   return members(entries);

@@ -1,4 +1,10 @@
-import { forgetKeys, OPTIONS, type Options, Packr, RESERVE_START_SPACE } from "./msgpack.ts";
+import {
+  createPackr,
+  forgetKeys,
+  type Options,
+  type Packr,
+  RESERVE_START_SPACE,
+} from "./msgpack.ts";
 import type { Shape } from "./shapes.ts";
 
 /**
@@ -20,7 +26,13 @@ const MOST_WRITTEN = 16;
 /** And that it remembers to have read. */
 const MOST_READ = 1_024;
 
-const plain = new Packr({ ...OPTIONS, useRecords: false });
+let shapesPackr: Packr | undefined;
+
+/** The packer of the lists of keys. */
+function plain(): Packr {
+  shapesPackr ??= createPackr({ useRecords: false });
+  return shapesPackr;
+}
 
 /** Words that the shapes take of a payload that begins with this word; 0 of one that brings none. */
 export function wordsOfShapes(first: number): number {
@@ -41,7 +53,6 @@ export class WrittenKind {
     this.#keys = keys;
     this.head = headOf([keys]);
     const options = {
-      ...OPTIONS,
       structures: [],
       maxSharedStructures: 32,
       maxOwnStructures: 0,
@@ -53,7 +64,7 @@ export class WrittenKind {
         this.head = headOf(this.#shapes);
       },
     };
-    this.packr = new Packr(options as unknown as Options);
+    this.packr = createPackr(options as unknown as Options);
   }
 
   /** For msgpackr, which begins with this many bytes of room. */
@@ -139,9 +150,9 @@ export class DescribedReader {
   }
 
   #learn(name: string, encoded: Buffer, head: Int32Array): ReadKind {
-    const shapes: unknown = plain.unpack(encoded.subarray(HEAD_BYTES, HEAD_BYTES + encoded[2]));
+    const shapes: unknown = plain().unpack(encoded.subarray(HEAD_BYTES, HEAD_BYTES + encoded[2]));
     if (!areShapes(shapes)) throw new RangeError("message: expected lists of keys, got others");
-    const kind = { head, packr: new Packr({ ...OPTIONS, structures: shapes }) };
+    const kind = { head, packr: createPackr({ structures: shapes }) };
     const [oldest] = this.#kinds.keys();
     if (this.#kinds.size === MOST_READ) this.#kinds.delete(oldest);
     this.#kinds.set(name, kind);
@@ -162,11 +173,11 @@ function isSame(head: Int32Array, words: Int32Array, count: number): boolean {
 }
 
 function fits(shapes: readonly Shape[]): boolean {
-  return HEAD_BYTES + plain.pack(shapes).length <= MOST_BYTES;
+  return HEAD_BYTES + plain().pack(shapes).length <= MOST_BYTES;
 }
 
 function headOf(shapes: readonly Shape[]): Int32Array {
-  const packed = plain.pack(shapes);
+  const packed = plain().pack(shapes);
   const head = new Int32Array(Math.ceil((HEAD_BYTES + packed.length) / 4));
   const bytes = new Uint8Array(head.buffer);
   bytes.set([DESCRIBED, head.length, packed.length]);

@@ -1,15 +1,18 @@
 import { copyBytes, copyWords, type WordMemory } from "./copy.ts";
 import { DescribedReader, WrittenKinds } from "./described.ts";
 import {
+  createPackr,
   forgetKeys,
   NO_SHAPES,
-  OPTIONS,
   type Options,
-  Packr,
+  type Packr,
   RESET_BUFFER_MODE,
   REUSE_BUFFER_MODE,
 } from "./msgpack.ts";
+import { PlainCheck } from "./plain-values.ts";
 import { fitsTable, MAX_SHAPES, type Shape, type ShapeTable } from "./shapes.ts";
+import { forgetShared } from "./tagged-values.ts";
+import { type ValuePolicy, ValueRewriter } from "./value-rewriter.ts";
 
 /** How msgpack writes bytes: none of them, and the first of up to 2^32 - 1. */
 const EMPTY_BINARY = [0xc4, 0];
@@ -34,14 +37,23 @@ interface PackedTarget extends Buffer {
  * mesh share. Encodes into a private scratch, because msgpackr leaves a given buffer whenever less than
  * 2 KiB is free and its position is global to the thread; decodes out of another, because its native string
  * reader scans a large source to its end (8 µs a message in place, 0.3 µs here).
+ *
+ * Whatever a codec encodes, every codec can decode, in any mode and on any thread. A value for which that would not
+ * hold is refused when it is encoded, with its path.
  */
 export class PayloadCodec {
   readonly #packr: Packr;
   /** Writes every message with its keys. */
   readonly #keyed: Packr;
+  readonly #plain: PlainCheck;
+  readonly #rewriter: ValueRewriter;
+  readonly #forwarder = new ValueRewriter({ mode: "forward" });
   readonly #written = new WrittenKinds();
   readonly #described = new DescribedReader();
   #viewing: Packr | undefined;
+  /** What {@link bytes} is a view of, and from where; undefined after {@link adopt}. */
+  #target: PackedTarget | undefined;
+  #targetStart = 0;
   /** Since keys were forgotten last. */
   #encodedBytes = 0;
   /** The scratch of the last {@link encode}: its bytes, and as words for copying. */
@@ -57,24 +69,52 @@ export class PayloadCodec {
   #adopted: Uint8Array<ArrayBuffer> = new Uint8Array(0);
 
   /** Without a table every message carries its keys, and anyone can read it, also a codec with a table. */
-  constructor(shapes?: Pick<ShapeTable, "read" | "replace">) {
-    this.#keyed = new Packr({ ...OPTIONS, ...NO_SHAPES });
-    this.#packr =
-      shapes === undefined ? this.#keyed : new Packr({ ...OPTIONS, ...sharedShapes(shapes) });
+  constructor(
+    shapes?: Pick<ShapeTable, "read" | "replace">,
+    values: ValuePolicy = { mode: "convert" },
+  ) {
+    this.#plain = new PlainCheck(values.mode !== "convert");
+    this.#rewriter = new ValueRewriter(values);
+    this.#keyed = createPackr(NO_SHAPES);
+    this.#packr = shapes === undefined ? this.#keyed : createPackr(sharedShapes(shapes));
   }
 
-  /** Encodes `value`; returns its length. The bytes stand at 0 of {@link bytes} until the next call. */
-  encode(value: unknown): number {
-    return this.#encode(this.#packr, value);
+  /** A codec without shapes that encodes decoded values again and changes nothing in them: for other nodes and files. */
+  static forwarding(): PayloadCodec {
+    return new PayloadCodec(undefined, { mode: "forward" });
+  }
+
+  /**
+   * Encodes `value`; returns its length. The bytes stand at 0 of {@link bytes} until the next call. Throws for a value
+   * that cannot be carried; its path in the error begins with `root`.
+   */
+  encode(value: unknown, root: string = "value"): number {
+    return this.#encode(this.#packr, this.#packable(value, root));
+  }
+
+  /** The same for the runtime's own records and the decoded values in them, which no mode may change. */
+  encodeForwarded(value: unknown): number {
+    const isPlain = this.#plain.accepts(value);
+    return this.#encode(this.#packr, isPlain ? value : this.#forwarder.rewrite(value, "value"));
+  }
+
+  /** Throws and warns as {@link encode} would: for a value that is about to be encoded inside another. */
+  check(value: unknown, root: string): void {
+    this.#packable(value, root);
+  }
+
+  #packable(value: unknown, root: string): unknown {
+    return this.#plain.accepts(value) ? value : this.#rewriter.rewrite(value, root);
   }
 
   /** The same with its keys, whatever shapes there are: anyone can read it, and equal values give equal bytes. */
-  encodeKeyed(value: unknown): number {
-    return this.#encode(this.#keyed, value);
+  encodeKeyed(value: unknown, root: string = "value"): number {
+    return this.#encode(this.#keyed, this.#packable(value, root));
   }
 
   /** The same with its shapes ahead, where it has any: anyone can read it, and faster. */
-  encodeDescribed(value: unknown): number {
+  encodeDescribed(given: unknown, root: string = "value"): number {
+    const value = this.#packable(given, root);
     const kind = this.#written.of(value);
     if (kind === undefined) return this.#encode(this.#keyed, value);
     for (;;) {
@@ -102,9 +142,11 @@ export class PayloadCodec {
   #encode(packr: Packr, value: unknown, mode = MODE): number {
     const packed = packr.pack(value, mode) as PackedTarget;
     const start = packed.start ?? 0;
-    const offset = packed.byteOffset + start;
-    if (packed.buffer !== this.bytes.buffer || offset !== this.bytes.byteOffset) {
-      this.#view(packed.buffer, offset);
+    // Reading `buffer` and `byteOffset` takes a quarter of the time of a small message.
+    if (packed !== this.#target || start !== this.#targetStart) {
+      this.#view(packed.buffer, packed.byteOffset + start);
+      this.#target = packed;
+      this.#targetStart = start;
     }
     const length = (packed.end ?? packed.length) - start;
     this.#encodedBytes += length;
@@ -135,9 +177,13 @@ export class PayloadCodec {
 
   #read(length: number): unknown {
     const incoming = this.#incoming;
-    return DescribedReader.reads(incoming)
-      ? this.#described.read(incoming, this.#incomingWords, length)
-      : this.#packr.unpack(incoming, length);
+    try {
+      return DescribedReader.reads(incoming)
+        ? this.#described.read(incoming, this.#incomingWords, length)
+        : this.#packr.unpack(incoming, length);
+    } finally {
+      forgetShared();
+    }
   }
 
   /**
@@ -145,8 +191,12 @@ export class PayloadCodec {
    * alters; a copy of each value would cost three times as much as all else.
    */
   decodeInPlace(encoded: Uint8Array): unknown {
-    this.#viewing ??= new Packr({ ...OPTIONS, ...NO_SHAPES, copyBuffers: false });
-    return this.#viewing.unpack(encoded);
+    this.#viewing ??= createPackr({ ...NO_SHAPES, copyBuffers: false });
+    try {
+      return this.#viewing.unpack(encoded);
+    } finally {
+      forgetShared();
+    }
   }
 
   /** Decodes what was encoded last: a copy of the value. */
@@ -160,6 +210,7 @@ export class PayloadCodec {
     // Not where the last one stood: another packer of this thread may have given that place away.
     if (length > this.#adopted.length) this.#adopted = new Uint8Array(roomFor(length));
     if (this.bytes !== this.#adopted) {
+      this.#target = undefined;
       this.bytes = this.#adopted;
       this.words = new Int32Array(this.#adopted.buffer);
     }
@@ -172,7 +223,7 @@ export class PayloadCodec {
     // Of nothing the scratch may be somebody else's by now; and msgpackr leaves no room that it need not leave.
     if (length === 0 || this.bytes.length < whole) {
       const kept = this.bytes.slice(0, length);
-      this.encode(new Uint8Array(whole));
+      this.#encode(this.#packr, new Uint8Array(whole));
       this.bytes.set(kept);
     }
     this.bytes.set(more, length);

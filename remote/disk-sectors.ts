@@ -26,7 +26,7 @@ export class DiskSectors {
   readonly #folder: JournalFolder;
   readonly #size: TopologySize;
   readonly #later: Later;
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.forwarding();
   readonly #sectors: Map<number, DiskSector>;
   #saving: Promise<void> | undefined;
 

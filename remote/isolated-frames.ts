@@ -1,6 +1,7 @@
 // What goes over the pipe between an agent's process and its worker: frames of msgpack, each behind its length, and no
 // longer than the pipe's reader takes.
 import { PayloadCodec } from "../mailbox/payload.ts";
+import type { ValueMode } from "../mailbox/value-rewriter.ts";
 
 /** Longest frame that is written, bytes; who reads what is not trusted takes less. */
 const MAX_FRAME_BYTES = 17 * 1024 * 1024;
@@ -8,10 +9,11 @@ const LENGTH_BYTES = 4;
 
 /** Writes frames. */
 export class FrameWriter {
-  readonly #codec = new PayloadCodec();
+  readonly #codec: PayloadCodec;
   readonly #write: (bytes: Uint8Array) => void;
 
-  constructor(write: (bytes: Uint8Array) => void) {
+  constructor(write: (bytes: Uint8Array) => void, mode: ValueMode = "convert") {
+    this.#codec = new PayloadCodec(undefined, { mode });
     this.#write = write;
   }
 

@@ -6,16 +6,19 @@ import type { ActorContext } from "../actors/context.ts";
 import { MeshError } from "../actors/errors.ts";
 import { asResult } from "../actors/result.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
+import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import { seededRandom, systemClock } from "../runtime/machine/clock.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import type { Order, Saying } from "./isolated-messages.ts";
 
 const pipe = new Socket({ fd: 3, readable: true, writable: true });
-const writer = new FrameWriter((bytes) => pipe.write(bytes));
+const write = (bytes: Uint8Array): void => void pipe.write(bytes);
+/** Replaced, like the codec, once the value mode of the mesh is known. */
+let writer = new FrameWriter(write);
 const reader = new FrameReader();
 const say = (saying: Saying): void => writer.send(saying);
 /** For snapshots, which nobody else reads. */
-const codec = new PayloadCodec();
+let codec = new PayloadCodec();
 const states = new Map<number, unknown>();
 const calls = new Map<number, { resolve(value: never): void; reject(error: Error): void }>();
 /** Only in these does the worker listen. */
@@ -33,8 +36,15 @@ pipe.on("error", () => process.exit(0));
 let turns: Promise<void> | undefined;
 pipe.on("data", (piece: Buffer) => reader.take(piece, (order) => hear(order as never)));
 
-function hear(order: Order | { readonly module: string; readonly options: unknown }): void {
+function hear(
+  order:
+    | Order
+    | { readonly module: string; readonly options: unknown; readonly values?: ValueMode },
+): void {
   if ("module" in order) {
+    const { values: mode = "convert" } = order;
+    writer = new FrameWriter(write, mode);
+    codec = new PayloadCodec(undefined, { mode });
     turns = load(order.module, order.options);
     return;
   }
@@ -84,6 +94,7 @@ async function turn(order: TurnOrder): Promise<void> {
       state = result.state;
       value = result.state === 1 ? result.value : result.conflict;
     }
+    codec.check(value, "answer");
     const snapshot = own.snapshot && encoded(own.snapshot(states.get(who.self)));
     say({ kind: "done", turn: order.turn, state, value, snapshot });
   } catch (error) {
@@ -100,7 +111,7 @@ function logLate(agent: number, text: string): void {
 }
 
 function encoded(value: unknown): Uint8Array {
-  const length = codec.encode(value);
+  const length = codec.encode(value, "snapshot");
   return codec.bytes.slice(0, length);
 }
 

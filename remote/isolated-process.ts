@@ -5,10 +5,11 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import { MeshError } from "../actors/errors.ts";
+import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import { isolatedCommand, type Reach } from "./isolated-command.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import { type Order, readSaying, type Saying } from "./isolated-messages.ts";
-import { checkValues } from "./isolated-values.ts";
+import { checkExpansion, checkValues } from "./isolated-values.ts";
 
 /** What the process may take. */
 export interface IsolationLimits {
@@ -19,6 +20,8 @@ export interface IsolationLimits {
   /** One thing that it says, bytes. */
   readonly frameBytes: number;
   readonly reach: Reach;
+  /** The value mode of the mesh. */
+  readonly values?: ValueMode | undefined;
 }
 
 /** What is said in a turn, for its agent. */
@@ -112,7 +115,7 @@ export class IsolatedProcess {
     const child = this.#spawn();
     const pipe = child.stdio[3] as Duplex;
     this.#child = child;
-    this.#writer = new FrameWriter((bytes) => pipe.write(bytes));
+    this.#writer = new FrameWriter((bytes) => pipe.write(bytes), this.#limits.values);
     this.#look = setInterval(() => this.#weigh(child), LOOK_MS).unref();
     const reader = new FrameReader(this.#limits.frameBytes, checkValues);
     await new Promise<void>((resolve, reject) => {
@@ -123,6 +126,7 @@ export class IsolatedProcess {
         reject(error);
       };
       const hear = (said: unknown): void => {
+        checkExpansion(said);
         const saying = readSaying(said);
         if (saying === undefined) throw new RangeError("it said what there is not to say");
         if (saying.kind === "unloadable")
@@ -145,7 +149,8 @@ export class IsolatedProcess {
       pipe.on("error", () => this.#kill(child, "its pipe broke"));
       child.on("error", (error) => this.#died(child, error.message));
       child.on("exit", (code, signal) => this.#died(child, signal ?? `exit ${code}`));
-      this.send({ module: this.#module, options: this.#options } as unknown as Order);
+      const { values } = this.#limits;
+      this.send({ module: this.#module, options: this.#options, values } as unknown as Order);
     });
   }
 

@@ -1,5 +1,6 @@
 // What a process that is not trusted may write on its pipe, looked at before it is decoded: decoding makes a hundred
 // bytes of one, and references make a value without end of a few.
+import { TAGGED_EXTENSION } from "../mailbox/tagged-values.ts";
 
 /** Values in one frame, those in lists and objects counted. */
 const MAX_VALUES = 1 << 18;
@@ -39,8 +40,29 @@ export function checkValues(bytes: Buffer): void {
       else at += count;
       if (!isExtension) continue;
       const type = bytes[at++ - count];
-      if (!PLAIN_EXTENSIONS.includes(type)) throw new RangeError(`an extension ${type}`);
+      // One value follows it. How far its references expand, only the decoded value shows.
+      if (type === TAGGED_EXTENSION && token === 0xd4) due++;
+      else if (!PLAIN_EXTENSIONS.includes(type)) throw new RangeError(`an extension ${type}`);
     }
   }
   if (at !== bytes.length) throw new RangeError("a value and more");
+}
+
+/** RangeError when a decoded frame has too many parts, counting an object once for each reference to it. */
+export function checkExpansion(frame: unknown): void {
+  const due: unknown[] = [frame];
+  for (let values = 1; due.length > 0; ) {
+    const value = due.pop();
+    if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) continue;
+    for (const member of membersOf(value)) {
+      if (++values > MAX_VALUES) throw new RangeError(`a frame of more than ${MAX_VALUES} values`);
+      due.push(member);
+    }
+  }
+}
+
+function membersOf(value: object): Iterable<unknown> {
+  if (Array.isArray(value) && Object.values(value).length === value.length) return value;
+  if (value instanceof Map || value instanceof Set) return value;
+  return Object.getOwnPropertyNames(value).map((name) => Reflect.get(value, name));
 }

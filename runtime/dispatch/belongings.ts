@@ -84,7 +84,7 @@ export class Belongings {
     const { codec, nowMs } = this.#dispatcher;
     let unkept = 0;
     for (const { message, periodMs, dueMs } of waiting) {
-      const length = codec.encode(message);
+      const length = codec.encodeForwarded(message);
       const bytes = codec.bytes.slice(0, length);
       const leftMs = dueMs - nowMs;
       if (!this.#keep({ kind: "timer", agent: cell.self, leftMs, periodMs, bytes })) unkept++;

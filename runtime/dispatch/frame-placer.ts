@@ -4,11 +4,23 @@ import { bytesOfSends } from "../../mailbox/brought-sends.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
 import { EnclosedMessage } from "../../mailbox/enclosed-message.ts";
 import { bytesOfFirstName, type FirstName } from "../../mailbox/first-name.ts";
-import { FRAME_BYTES, FRAME_DATA, FrameFlag } from "../../mailbox/frame.ts";
+import {
+  FRAME_BYTES,
+  FRAME_DATA,
+  FrameFlag,
+  FrameKind,
+  MAX_FRAME_KIND,
+} from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { type Header, isMessage, writeHeader } from "./header.ts";
+
+/** By kind of frame: what errors and warnings call its value. */
+const ROOTS: string[] = new Array(MAX_FRAME_KIND + 1).fill("message");
+ROOTS[FrameKind.ANSWER] = "answer";
+ROOTS[FrameKind.RESPONSE] = "answer";
+ROOTS[FrameKind.CONFLICT] = "conflict";
 
 /** What stands behind the header of a frame that is placed: in the codec's scratch, unless it is said where. */
 export interface FrameBody {
@@ -24,8 +36,11 @@ export class FramePlacer {
     this.#dispatcher = dispatcher;
   }
 
-  /** Encodes a message into the codec's scratch and says so in the header; returns its length, bytes. */
-  encode(header: Header, message: unknown, isDurable = false): number {
+  /**
+   * Encodes a message into the codec's scratch and says so in the header; returns its length, bytes. `isOwn`:
+   * it is a record of the runtime's, which the value mode does not apply to.
+   */
+  encode(header: Header, message: unknown, isDurable = false, isOwn = false): number {
     header.release = 0;
     header.payload = 0;
     if (message === undefined) {
@@ -43,10 +58,14 @@ export class FramePlacer {
     const isEnclosed = message instanceof EnclosedMessage;
     // What a turn has sent durably is known by its bytes, wherever its target is, or itself, when it is repeated.
     const isKeyed = isDurable ? plan.hasNodes === true : !isEnclosed && this.#isAway(header.target);
+    const root = ROOTS[header.kind];
     if (isKeyed)
-      header.payload = isDurable ? codec.encodeKeyed(message) : codec.encodeDescribed(message);
+      header.payload = isDurable
+        ? codec.encodeKeyed(message, root)
+        : codec.encodeDescribed(message, root);
     // Also one that is too long only for its keys.
-    if (!isKeyed || header.payload > maxPayloadBytes) header.payload = codec.encode(message);
+    if (!isKeyed || header.payload > maxPayloadBytes)
+      header.payload = isOwn ? codec.encodeForwarded(message) : codec.encode(message, root);
     else if (!isEnclosed) header.flags = FrameFlag.KEYED;
     const length = header.payload;
     if (length > maxPayloadBytes) throw new PayloadTooLargeError(length, maxPayloadBytes);

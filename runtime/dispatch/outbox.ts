@@ -211,6 +211,7 @@ export class Outbox implements TimerTarget {
     priority: number,
     operation: number,
     deadlineMs: number,
+    isOwn = false,
   ): number {
     const header = this.#header;
     header.kind = kind;
@@ -223,7 +224,7 @@ export class Outbox implements TimerTarget {
     header.deadlineMs = deadlineMs;
     header.hash = kind === FrameKind.ASK ? this.#askEdge + 1 : 0;
     const mark = this.#marks.take();
-    const length = this.#frames.encode(header, message, mark === FrameFlag.DURABLE);
+    const length = this.#frames.encode(header, message, mark === FrameFlag.DURABLE, isOwn);
     header.flags |= this.#flags;
     if (mark !== 0) this.#marks.stamp(header, mark);
     return length;
@@ -382,19 +383,19 @@ export class Outbox implements TimerTarget {
   /** Tells main of failures and their consequences. Waits in the backlog when there is no room. */
   incidents(incidents: readonly unknown[]): void {
     const main = this.#dispatcher.view.topology.orchestrator;
-    this.#post(this.#prepare(FrameKind.INCIDENT, main, main, incidents, 0, 0, 0));
+    this.#post(this.#prepare(FrameKind.INCIDENT, main, main, incidents, 0, 0, 0, true));
   }
 
   /** Asks the thread of `target` to do something to it: see `requests.ts`. Main asks, or an agent of this thread. */
   control(target: number, id: number, request: unknown, asker?: number): void {
     const source = asker ?? this.#dispatcher.view.topology.orchestrator;
-    this.#post(this.#prepare(FrameKind.CONTROL, source, target, request, 3, id, 0));
+    this.#post(this.#prepare(FrameKind.CONTROL, source, target, request, 3, id, 0, true));
   }
 
   /** Answers such a request. */
   replyControl(target: number, asker: number, id: number, value: unknown): void {
     const priority = answerPriority(3, 1);
-    this.#post(this.#prepare(FrameKind.ANSWER, target, asker, value, priority, id, 0));
+    this.#post(this.#prepare(FrameKind.ANSWER, target, asker, value, priority, id, 0, true));
   }
 
   /** Tells main what an agent answers to an operation. Throws when it cannot be encoded, or is too long. */

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { types } from "node:util";
 import { MeshError } from "../../actors/errors.ts";
 import type { RoutingStrategy, Verb } from "../../actors/message.ts";
 import type { Trinary } from "../../actors/result.ts";
@@ -42,6 +43,8 @@ interface Kept {
   /** Of this use of the slot. */
   readonly hash: number;
   readonly message: unknown;
+  /** The bytes of a payload that freezing cannot protect: each agent decodes its own copy. */
+  readonly encoded?: Uint8Array | undefined;
   readonly facts: OperationFacts | undefined;
   readonly error: HashMismatchError | undefined;
 }
@@ -61,7 +64,9 @@ export class SharedPayloads {
 
   /** The message of the OPERATION frame at `word`. Throws HashMismatchError, or when the payload is gone. */
   messageAt(words: Int32Array, word: number): unknown {
-    return this.#read(words, word).message;
+    const { message, encoded } = this.#read(words, word);
+    if (encoded === undefined) return message;
+    return (this.#dispatcher.codec.decodeBytes(encoded) as unknown[])[0];
   }
 
   /** What the operation says of itself; throws as {@link messageAt} does. */
@@ -113,7 +118,8 @@ export class SharedPayloads {
       unknown,
       OperationFacts,
     ];
-    return { hash, message: deepFreeze(message), facts, error };
+    const encoded = deepFreeze(message) ? undefined : copy.subarray(0, length);
+    return { hash, message, encoded, facts, error };
   }
 }
 
@@ -142,8 +148,13 @@ export function hexOf(digest: Int32Array): string {
   return Buffer.from(digest.buffer, digest.byteOffset, digest.byteLength).toString("hex");
 }
 
-function deepFreeze(value: unknown): unknown {
-  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
-  for (const inner of Object.values(value)) deepFreeze(inner);
-  return Object.freeze(value);
+/** False when the value holds a Map, Set, typed array or the like. Buffers and dates are shared though writable. */
+function deepFreeze(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || Buffer.isBuffer(value)) return true;
+  if (Object.isFrozen(value) && !ArrayBuffer.isView(value)) return true;
+  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
+  if (!isPlain && !types.isDate(value)) return false;
+  for (const inner of Object.values(value)) if (!deepFreeze(inner)) return false;
+  Object.freeze(value);
+  return true;
 }

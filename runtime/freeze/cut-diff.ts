@@ -113,13 +113,12 @@ function snapshotsOf(cut: Cut): (agent: number) => string | undefined {
 
 function textOf(codec: PayloadCodec, bytes: Uint8Array): string {
   codec.adopt(bytes, bytes.length);
-  return JSON.stringify(codec.decodeOwn(bytes.length), (_, value) =>
-    typeof value === "bigint" ? `${value}n` : value,
-  );
+  const length = codec.encodeKeyed(codec.decodeOwn(bytes.length));
+  return Buffer.from(codec.bytes.subarray(0, length)).toString("latin1");
 }
 
 function codecOf(shapes: readonly Shape[]): PayloadCodec {
-  return new PayloadCodec({ read: () => [...shapes], replace: () => false });
+  return new PayloadCodec({ read: () => [...shapes], replace: () => false }, { mode: "forward" });
 }
 
 function stateOf(cut: Cut, agent: number): string {

@@ -85,7 +85,7 @@ function isOfChild(belonging: Belonging, spawnBase: number): boolean {
 /** Encodes payloads anew, with their keys instead of the numbers of these shapes. */
 function translator(shapes: readonly Shape[]): (bytes: Uint8Array) => Uint8Array {
   const numbered = new PayloadCodec({ read: () => [...shapes], replace: () => false });
-  const plain = new PayloadCodec();
+  const plain = PayloadCodec.forwarding();
   let scratch = new Uint8Array(SCRATCH_BYTES);
   return (bytes) => {
     if (bytes.length === 0) return bytes;

@@ -14,7 +14,7 @@ import { NodeKind, type NodeMessage } from "./node-message.ts";
 export class Divergences {
   readonly #dispatcher: Dispatcher;
   readonly #requests: ShardRequests;
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.forwarding();
 
   constructor(dispatcher: Dispatcher, requests: ShardRequests) {
     this.#dispatcher = dispatcher;

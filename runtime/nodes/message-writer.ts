@@ -31,7 +31,7 @@ const EMPTY = FrameFlag.NOTHING | FrameFlag.NUMBER;
 /** Writes messages in main's custody as any other node can read them. */
 export class MessageWriter {
   readonly #dispatcher: Dispatcher;
-  readonly #wire = new PayloadCodec();
+  readonly #wire = PayloadCodec.forwarding();
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;

@@ -78,7 +78,7 @@ const PROCESSES = 64;
  */
 export class NewsDesk {
   readonly #sources: NewsSources;
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.forwarding();
   /** By node. */
   readonly #told = new Map<string, Told>();
   readonly #counts = new Map<string, NodeCounts>();

@@ -26,7 +26,7 @@ export class NodeAnswers {
   readonly #map: SectorMap;
   readonly #owed: OwedEnds;
   readonly #say: (node: string, message: NodeMessage) => void;
-  readonly #wire = new PayloadCodec();
+  readonly #wire = PayloadCodec.forwarding();
 
   constructor(
     dispatcher: Dispatcher,

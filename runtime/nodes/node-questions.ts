@@ -63,7 +63,7 @@ interface Waiting {
 export class NodeQuestions {
   readonly #ports: QuestionPorts;
   readonly #waiting = new Map<number, Waiting>();
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.forwarding();
   /** What this node answers. */
   answers: NodeAnswers = {};
   #id = 0;

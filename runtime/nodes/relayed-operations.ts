@@ -196,8 +196,9 @@ export class RelayedOperations implements GatherRelay {
   #payloadOf(sent: Sent): Uint8Array {
     if (sent.payload !== undefined) return sent.payload;
     const { payload, facts } = sent.gather.plan;
-    const length = this.#wire.encode([payload, facts]);
-    sent.payload = this.#wire.bytes.slice(0, length);
+    const { codec } = this.#dispatcher;
+    const length = codec.encodeKeyed([payload, facts]);
+    sent.payload = codec.bytes.slice(0, length);
     return sent.payload;
   }
 

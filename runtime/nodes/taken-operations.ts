@@ -35,7 +35,7 @@ interface TakenPorts {
 export class TakenOperations {
   readonly records: OperationRecords = new OperationRecords();
   readonly #ports: TakenPorts;
-  readonly #wire = new PayloadCodec();
+  readonly #wire = PayloadCodec.forwarding();
   readonly #roots = new Map<string, number>();
 
   constructor(ports: TakenPorts) {

@@ -231,9 +231,13 @@ export class Gathers {
   }
 
   /** Encodes the payload into main's custody, once for all, with its hash. */
-  #hold(message: unknown, operation: number): { slot: number; digest: Int32Array } {
+  #hold(
+    message: readonly [payload: unknown, facts: unknown],
+    operation: number,
+  ): { slot: number; digest: Int32Array } {
     const { codec, view, plan } = this.#dispatcher;
     const { custody } = view;
+    codec.check(message[0], "payload");
     const length = codec.encode(message);
     if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
     const slot = custody.allocate(FRAME_BYTES + length, true);

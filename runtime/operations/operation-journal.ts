@@ -41,7 +41,7 @@ type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array }
 export class OperationJournal {
   readonly #dispatcher: Dispatcher;
   readonly #mesh: RunningJournal;
-  readonly #codec = new PayloadCodec();
+  readonly #codec = PayloadCodec.forwarding();
 
   constructor(dispatcher: Dispatcher, mesh: RunningJournal) {
     this.#dispatcher = dispatcher;
@@ -58,12 +58,16 @@ export class OperationJournal {
     const { agents, ...rest } = operation;
     const map = new Uint8Array(Math.ceil(this.#dispatcher.view.topology.agents / 8));
     for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
-    const length = this.#codec.encode({ ...rest, map } satisfies Encoded);
+    // As its agents get it, whichever value mode the next process has.
+    const { codec } = this.#dispatcher;
+    const payload = codec.decodeOwn(codec.encodeKeyed(rest.plan.payload, "payload"));
+    const plan = { ...rest.plan, payload };
+    const length = this.#codec.encode({ ...rest, plan, map } satisfies Encoded);
     if (this.#thread.opened(operation.operation, this.#codec.bytes.subarray(0, length)))
       return true;
     // For what no agent would be sent there may never be room.
     const { maxPayloadBytes } = this.#dispatcher.plan;
-    const bytes = this.#codec.encode(rest.plan.payload);
+    const bytes = this.#codec.encode(payload);
     if (bytes > maxPayloadBytes) throw new PayloadTooLargeError(bytes, maxPayloadBytes);
     return false;
   }

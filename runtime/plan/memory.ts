@@ -38,6 +38,7 @@ import { CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { MessageTrace, TRACE_BYTES } from "../../mailbox/message-trace.ts";
 import type { MailboxBounds } from "../../mailbox/overflow.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/shapes.ts";
+import type { ValueMode } from "../../mailbox/value-rewriter.ts";
 import type { RestartType, Supervision } from "../../supervisors/restart.ts";
 import { Seats, seatsBytes } from "../../supervisors/seats.ts";
 import { gatesBytes, WaveGates } from "../../supervisors/wave-gate.ts";
@@ -80,6 +81,8 @@ export interface MeshPlan {
   /** Spawned children that it begins with, each behind its parent; none when absent. */
   readonly children?: readonly PlacedChild[];
   readonly seed: number;
+  /** How messages, answers and snapshots are copied; `convert` when absent. */
+  readonly values?: ValueMode;
   /** Its agents are on several nodes. */
   readonly hasNodes?: boolean;
   /** How arrivals are predicted. */

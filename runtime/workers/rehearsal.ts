@@ -127,7 +127,15 @@ class Stage {
     const clock = this.#epoch % 2 === 0 ? this.#clock : this.#otherClock;
     const [random, call] = [seededRandom(1), answerNothing];
     // In the order in which `shard.ts` has them.
-    const ports = { clock, random, log: silent, call, session: undefined, overhear: undefined };
+    const ports = {
+      clock,
+      random,
+      log: silent,
+      call,
+      session: undefined,
+      warn() {},
+      overhear: undefined,
+    };
     this.#shard = new Dispatcher(this.#plan, view, ports);
     await bootShard(this.#shard, [behavior], { blameless: true, current: 0 });
   }

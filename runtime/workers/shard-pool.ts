@@ -17,6 +17,7 @@ import {
   ThreadState,
 } from "../../mailbox/layout.ts";
 import type { AgentDesk } from "../api/agent-api.ts";
+import { warnOfConversion } from "../machine/conversion-warning.ts";
 import type { LogOptions } from "../machine/log.ts";
 import { sourceLoader } from "../machine/source-loader.ts";
 import type { MeshPlan } from "../plan/memory.ts";
@@ -298,6 +299,9 @@ export class ShardPool {
     const exited = new Promise<void>((resolve) => port1.once("close", () => resolve()));
     const call = this.#call;
     serveDesks(port1, this.#desks, call && { call: (asked) => call(shard.thread, asked) });
+    port1.on("message", (said: { readonly kind: string; readonly text: string }) => {
+      if (said.kind === "converted") warnOfConversion(this.#plan, said.text);
+    });
     shard.port = port1;
     // The successor is told, not left to read it: what stands there from now on is its own doing.
     const current = Atomics.exchange(shard.control, CONTROL_CURRENT, 0);

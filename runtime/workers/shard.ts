@@ -124,8 +124,17 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   const overhear = (actor: string, message: unknown): void =>
     log.info({ actor, message }, "message received");
   const isLoud = task.log.bodies === true;
+  const warn = (text: string): void => lifeline.postMessage({ kind: "converted", text });
   // All of them, in the order in which a thread that practises has them: see `rehearsal.ts`.
-  const ports = { clock, random, log, call, session, overhear: isLoud ? overhear : undefined };
+  const ports = {
+    clock,
+    random,
+    log,
+    call,
+    session,
+    warn,
+    overhear: isLoud ? overhear : undefined,
+  };
   const dispatcher = new Dispatcher(plan, view, ports);
   lifeline.on("message", (said: { readonly kind: string; readonly session: Session }) => {
     if (said.kind === "session") dispatcher.trust?.renew(said.session);

@@ -1,0 +1,123 @@
+/** The check on the per-message path: whether msgpack carries a value unchanged, as it does nearly all messages. */
+
+/** Deeper values take the slow path, which also finds circular ones. */
+const QUICK_DEPTH = 64;
+
+/** Parts that one value may have; an object that occurs twice counts twice. */
+export const MAX_PARTS: number = 2 ** 25;
+/** Parts that an object counts as, besides one for each member. */
+export const OBJECT_PARTS = 8;
+/** The most keys that msgpackr writes of one object. */
+export const MAX_KEYS = 0xffff;
+
+/** Up to this many objects, searching a list is faster than filling a set. */
+const FEW_OBJECTS = 24;
+
+const OBJECT_PROTOTYPE = Object.prototype;
+const BYTE_ORDER_MARK = 0xfeff;
+
+/** False for text that UTF-8 changes: it has a lone surrogate, or begins with a mark that decoders strip. */
+export function isPlainText(text: string): boolean {
+  return text === "" || (text.charCodeAt(0) !== BYTE_ORDER_MARK && text.isWellFormed());
+}
+
+/** False also for `__proto__`, which msgpackr renames, and `__keys__`, which corrupts its tree of shapes. */
+export function isPlainKey(key: string): boolean {
+  return key !== "__proto__" && key !== "__keys__" && isPlainText(key);
+}
+
+/** Whether msgpack has an integer type for it. */
+export function isPlainBigInt(value: bigint): boolean {
+  return value >= -0x8000000000000000n && value <= 0xffffffffffffffffn;
+}
+
+/** The objects met in one walk of an exact value: one that occurs twice has to arrive as one. */
+class MetObjects {
+  readonly #few: (object | undefined)[] = new Array(FEW_OBJECTS).fill(undefined);
+  #count = 0;
+  #many: Set<object> | undefined;
+
+  /** False when it was met before. */
+  add(value: object): boolean {
+    const few = this.#few;
+    for (let i = 0; i < this.#count; i++) if (few[i] === value) return false;
+    if (this.#count < FEW_OBJECTS) {
+      few[this.#count++] = value;
+      return true;
+    }
+    this.#many ??= new Set();
+    const { size } = this.#many;
+    return this.#many.add(value).size > size;
+  }
+
+  clear(): void {
+    while (this.#count > 0) this.#few[--this.#count] = undefined;
+    this.#many = undefined;
+  }
+}
+
+/** Walks a value; allocates nothing unless it is exact. */
+export class PlainCheck {
+  readonly #met: MetObjects | undefined;
+
+  constructor(isExact: boolean) {
+    this.#met = isExact ? new MetObjects() : undefined;
+  }
+
+  /** True when `value` can go to msgpack as it is. False says nothing more than that it needs a closer look. */
+  accepts(value: unknown): boolean {
+    if (typeof value !== "object" || value === null) return isPlainPrimitive(value);
+    try {
+      return walk(value, 1, MAX_PARTS, this.#met) >= 0;
+    } finally {
+      this.#met?.clear();
+    }
+  }
+}
+
+function isPlainPrimitive(value: unknown): boolean {
+  if (typeof value === "string") return isPlainText(value);
+  if (typeof value === "number") return value !== 0 || 1 / value > 0;
+  if (typeof value === "boolean" || value === undefined || value === null) return true;
+  return typeof value === "bigint" && isPlainBigInt(value);
+}
+
+/** Keys that were found plain, by their place in a walk: messages repeat their keys, and comparing is faster than checking. */
+const plainKeys: string[] = new Array(256).fill("");
+/** Longer keys are not kept. */
+const MAX_KEPT_KEY = 64;
+
+/** What is left of `parts` after this object; negative when it is not plain. `met` is given when exact. */
+function walk(value: object, depth: number, parts: number, met: MetObjects | undefined): number {
+  if (depth > QUICK_DEPTH || (met !== undefined && !met.add(value))) return -1;
+  let left = parts - OBJECT_PARTS;
+  if (Array.isArray(value)) {
+    const { length } = value;
+    left -= length;
+    for (let i = 0; i < length && left >= 0; i++) {
+      const item: unknown = value[i];
+      if (typeof item === "object" && item !== null) left = walk(item, depth + 1, left, met);
+      else if (item === undefined ? !(i in value) : !isPlainPrimitive(item)) return -1;
+    }
+    // Finding properties besides the items takes a copy of the array.
+    return met === undefined || (left >= 0 && Object.values(value).length === length) ? left : -1;
+  }
+  const prototype = Object.getPrototypeOf(value);
+  if (prototype !== OBJECT_PROTOTYPE) {
+    if (prototype === Uint8Array.prototype) return met === undefined ? left : -1;
+    return prototype === Buffer.prototype || prototype === Date.prototype ? left : -1;
+  }
+  let count = 0;
+  for (const key in value) {
+    const slot = (depth * 16 + count++) & 0xff;
+    if (plainKeys[slot] !== key) {
+      if (!isPlainKey(key)) return -1;
+      if (key.length <= MAX_KEPT_KEY) plainKeys[slot] = key;
+    }
+    const item: unknown = value[key as keyof object];
+    if (typeof item === "object" && item !== null) left = walk(item, depth + 1, left, met);
+    else if (!isPlainPrimitive(item)) return -1;
+    if (--left < 0) return -1;
+  }
+  return count <= MAX_KEYS ? left : -1;
+}

@@ -1,0 +1,363 @@
+/** The slow path of encoding: rewrites a value that is not plain into one that msgpack carries, or refuses it. */
+import { types } from "node:util";
+import { EnclosedMessage } from "./enclosed-message.ts";
+import {
+  isPlainBigInt,
+  isPlainKey,
+  isPlainText,
+  MAX_KEYS,
+  MAX_PARTS,
+  OBJECT_PARTS,
+} from "./plain-values.ts";
+import { ERROR_CLASSES, isKnownView, Tag, type Tagged, tagged } from "./tagged-values.ts";
+
+/**
+ * How values are carried. `convert` turns a Map into a plain object, a Set into an array and so on; `exact` carries
+ * them as `structuredClone` does, and refuses what it cannot carry.
+ */
+export type ValueMode = "convert" | "exact";
+
+/** Levels of objects in one value. Every thread has the stack to encode and decode that many. */
+export const MAX_DEPTH = 1_000;
+/** Levels that the runtime's own records may add around a value that it forwards. */
+const ENVELOPE_DEPTH = 32;
+
+/** How a codec treats values. */
+export interface ValuePolicy {
+  /**
+   * `forward` is for values that were accepted before and are encoded again, perhaps inside the runtime's own records:
+   * exact, except that it converts what `exact` would refuse.
+   */
+  readonly mode: ValueMode | "forward";
+  /** Told of the first lossy conversion of mode `convert`: where, and what becomes of it. */
+  readonly onConversion?: ((path: string, change: string) => void) | undefined;
+  /** Makes the error for a value that cannot be carried. Default: a TypeError. */
+  readonly errorOf?: (path: string, problem: string) => Error;
+}
+
+/** A step of a path: a property, an index, or an entry of a Map or Set. */
+type Step =
+  | string
+  | number
+  | { readonly key: unknown }
+  | { readonly of: string; readonly at: number };
+
+/** Steps shown at each end of a long path. */
+const SHOWN_STEPS = 6;
+/** Characters shown of a key. */
+const SHOWN_KEY = 40;
+
+const USE_EXACT = 'use createMesh({ values: "exact" })';
+
+/** Rewrites values by one policy. */
+export class ValueRewriter {
+  readonly #policy: ValuePolicy;
+  readonly #isExact: boolean;
+  #onConversion: ValuePolicy["onConversion"];
+  #root = "";
+  #steps: Step[] = [];
+  /** The objects that contain the current one, and how many steps lead to each. */
+  #ancestors: object[] = [];
+  #ancestorSteps: number[] = [];
+  #parts = 0;
+  /** When exact: the parts of each object that is done, and the ids of those that occur more than once. */
+  readonly #done = new Map<object, number>();
+  readonly #sharedIds = new Map<object, number>();
+
+  constructor(policy: ValuePolicy) {
+    this.#policy = policy;
+    this.#isExact = policy.mode !== "convert";
+    this.#onConversion = this.#isExact ? undefined : policy.onConversion;
+  }
+
+  /** What msgpack is given for `value`, whose path is `root`. Throws the policy's error when it cannot be carried. */
+  rewrite(value: unknown, root: string): unknown {
+    this.#root = root;
+    this.#parts = 0;
+    try {
+      const rewritten = this.#value(value);
+      if (this.#sharedIds.size === 0) return rewritten;
+      // Only now is it known which first occurrences need an id.
+      this.#done.clear();
+      this.#parts = 0;
+      return this.#value(value);
+    } catch (error) {
+      this.#steps = [];
+      this.#ancestors = [];
+      this.#ancestorSteps = [];
+      throw error;
+    } finally {
+      if (this.#done.size > 0) this.#done.clear();
+      if (this.#sharedIds.size > 0) this.#sharedIds.clear();
+    }
+  }
+
+  #member(step: Step, value: unknown): unknown {
+    this.#parts++;
+    this.#steps.push(step);
+    const isObject = typeof value === "object" && value !== null;
+    // Not by way of #value: one stack frame less for each level.
+    const rewritten = isObject ? this.#object(value) : this.#value(value);
+    this.#steps.pop();
+    return rewritten;
+  }
+
+  #value(value: unknown): unknown {
+    switch (typeof value) {
+      case "string":
+        return textOf(value);
+      case "number":
+        return Object.is(value, -0) ? tagged(Tag.MINUS_ZERO) : value;
+      case "bigint":
+        if (isPlainBigInt(value)) return value;
+        if (this.#isExact) return tagged(Tag.BIGINT, value.toString(16));
+        throw this.#refusal(`is a bigint of more than 64 bits; send it as text, or ${USE_EXACT}`);
+      case "object":
+        return value === null ? null : this.#object(value);
+      case "function":
+        if (this.#policy.mode === "exact")
+          throw this.#refusal("is a function, which cannot be copied; send data instead");
+        this.#converts("a function arrives as undefined");
+        return undefined;
+      case "symbol":
+        throw this.#refusal("is a symbol, which cannot be copied; send a string instead");
+      default:
+        return value;
+    }
+  }
+
+  #object(value: object): unknown {
+    if (value instanceof EnclosedMessage)
+      return new EnclosedMessage(value.requires, value.token, this.#value(value.message));
+    if (this.#isExact && this.#done.has(value)) return this.#reference(value);
+    const partsBefore = this.#parts;
+    this.#enter(value);
+    let rewritten: unknown;
+    if (Array.isArray(value)) rewritten = this.#array(value);
+    else if (Object.getPrototypeOf(value) === Object.prototype) rewritten = this.#record(value);
+    else if (types.isDate(value)) rewritten = new Date(value.getTime());
+    else rewritten = this.#isExact ? this.#exactly(value) : this.#converted(value);
+    this.#ancestors.pop();
+    this.#ancestorSteps.pop();
+    if (!this.#isExact) return rewritten;
+    this.#done.set(value, this.#parts - partsBefore);
+    const id = this.#sharedIds.get(value);
+    return id === undefined ? rewritten : tagged(Tag.SHARED, id, rewritten);
+  }
+
+  #enter(value: object): void {
+    const ancestor = this.#ancestors.indexOf(value);
+    if (ancestor >= 0) {
+      const target = this.#path(this.#ancestorSteps[ancestor]);
+      throw this.#refusal(`is circular: it refers back to ${target}; send an id instead`);
+    }
+    const slack = this.#policy.mode === "forward" ? ENVELOPE_DEPTH : 0;
+    if (this.#ancestors.length === MAX_DEPTH + slack)
+      throw this.#refusal(`is nested more than ${MAX_DEPTH} levels deep; flatten the value`);
+    this.#ancestors.push(value);
+    this.#ancestorSteps.push(this.#steps.length);
+    this.#count(OBJECT_PARTS, 0);
+  }
+
+  /** Adds parts, and refuses a value that with those `ahead` has too many to be walked in reasonable time. */
+  #count(parts: number, ahead: number): void {
+    this.#parts += parts;
+    if (this.#parts + ahead > MAX_PARTS && this.#policy.mode !== "forward")
+      throw this.#refusal(`makes the value too large (over ${MAX_PARTS} parts); send less`);
+  }
+
+  #reference(value: object): Tagged {
+    this.#count(this.#done.get(value) ?? 0, 0);
+    const id = this.#sharedIds.get(value) ?? this.#sharedIds.size;
+    this.#sharedIds.set(value, id);
+    return tagged(Tag.REFERENCE, id);
+  }
+
+  #array(array: readonly unknown[]): unknown {
+    this.#count(0, array.length);
+    const items: unknown[] = [];
+    const holes: number[] = [];
+    for (let i = 0; i < array.length; i++) {
+      if (!(i in array)) holes.push(i);
+      items.push(this.#member(i, array[i]));
+    }
+    if (!this.#isExact) {
+      if (holes.length > 0) this.#converts("the holes of an array arrive as undefined");
+      return items;
+    }
+    const itemCount = array.length - holes.length;
+    if (holes.length === 0 && Object.values(array).length === itemCount) return items;
+    const others = Object.keys(array).slice(itemCount);
+    return this.#properties(tagged(Tag.ARRAY, items, holes), array, others);
+  }
+
+  /** The own enumerable properties of any object. */
+  #record(value: object): unknown {
+    const keys = Object.keys(value);
+    if (keys.length > MAX_KEYS || !keys.every(isPlainKey))
+      return this.#properties(tagged(Tag.OBJECT), value, keys);
+    const record: Record<string, unknown> = {};
+    for (const key of keys) record[key] = this.#member(key, Reflect.get(value, key));
+    return record;
+  }
+
+  #properties(list: Tagged, value: object, keys: readonly string[]): Tagged {
+    for (const key of keys) list.push(textOf(key), this.#member(key, Reflect.get(value, key)));
+    return list;
+  }
+
+  /** Any other object, as `structuredClone` has it. */
+  #exactly(value: object): unknown {
+    if (types.isMap(value)) {
+      const list = tagged(Tag.MAP);
+      let at = 0;
+      for (const [key, item] of value)
+        list.push(this.#member({ of: "keys", at: at++ }, key), this.#member({ key }, item));
+      return list;
+    }
+    if (types.isSet(value)) return this.#members(tagged(Tag.SET), value);
+    if (Buffer.isBuffer(value)) return value;
+    const kind = kindOf(value);
+    if (types.isArrayBuffer(value) || (ArrayBuffer.isView(value) && isKnownView(kind)))
+      return tagged(Tag.BINARY, kind, bytesOf(value));
+    if (types.isRegExp(value)) return tagged(Tag.REGEXP, textOf(value.source), value.flags);
+    if (isError(value)) return this.#error(value);
+    if (types.isBoxedPrimitive(value)) return tagged(Tag.BOXED, this.#value(value.valueOf()));
+    // A Promise, URL, iterator and the like: what it holds is not in its properties.
+    if (kind !== "Object" && kind !== "Module" && this.#policy.mode === "exact")
+      throw this.#refusal(`is of type ${kind}, which cannot be copied; send its data instead`);
+    return this.#record(value);
+  }
+
+  #error(error: Error): Tagged {
+    const Class = ERROR_CLASSES.find((each) => error instanceof each) ?? Error;
+    const keys = Object.keys(error);
+    const hidden = ["stack", "message", "cause", "errors", "name"].filter(
+      (key) =>
+        !keys.includes(key) &&
+        (Object.hasOwn(error, key) || Reflect.get(error, key) !== Class.prototype[key]),
+    );
+    const list = tagged(Tag.ERROR, Class.name, hidden.length);
+    return this.#properties(list, error, [...hidden, ...keys]);
+  }
+
+  #members<List extends unknown[]>(list: List, set: Set<unknown>): List {
+    let at = 0;
+    for (const item of set) list.push(this.#member({ of: "values", at: at++ }, item));
+    return list;
+  }
+
+  /** Any other object, by the documented conversions. */
+  #converted(value: object): unknown {
+    if (ArrayBuffer.isView(value) || types.isArrayBuffer(value)) {
+      if (!types.isUint8Array(value)) this.#converts("arrives as a Buffer of its bytes", value);
+      return bytesOf(value);
+    }
+    const { toJSON } = value as { toJSON?: unknown };
+    const json: unknown = typeof toJSON === "function" ? toJSON.call(value) : value;
+    if (json !== value) {
+      this.#converts("arrives as the result of its toJSON()", value);
+      return this.#value(json);
+    }
+    if (types.isMap(value)) return this.#mapAsObject(value);
+    if (types.isSet(value)) {
+      this.#converts("arrives as an array", value);
+      return this.#members([] as unknown[], value);
+    }
+    if (types.isRegExp(value)) {
+      this.#converts("arrives as [source, flags]", value);
+      return [textOf(value.source), value.flags];
+    }
+    if (isError(value)) {
+      this.#converts("arrives as [name, message, cause]", value);
+      const keys = ["name", "message", "cause"];
+      if (value instanceof AggregateError) keys.push("errors");
+      return keys.map((key) => this.#member(key, Reflect.get(value, key)));
+    }
+    // Without a prototype, or plain in another realm, it loses nothing.
+    if (classNameOf(value) !== "Object") this.#converts("arrives as a plain object", value);
+    return this.#record(value);
+  }
+
+  #mapAsObject(map: Map<unknown, unknown>): unknown {
+    this.#converts("arrives as a plain object", map);
+    // A Map, which msgpackr writes with its keys: a dictionary must not take up one of the few shared shapes.
+    const entries = new Map<string, unknown>();
+    let hasPlainKeys = true;
+    for (const [key, item] of map) {
+      if (Object(key) === key || typeof key === "symbol")
+        throw this.#refusal(
+          `is a Map with a key of type ${typeof key}; use string keys, or ${USE_EXACT}`,
+        );
+      const name = String(key);
+      if (entries.has(name))
+        throw this.#refusal(
+          `is a Map with two keys that both become ${literalOf(name)}; ${USE_EXACT}`,
+        );
+      hasPlainKeys &&= isPlainKey(name);
+      entries.set(name, this.#member({ key }, item));
+    }
+    if (hasPlainKeys) return entries;
+    const list = tagged(Tag.OBJECT);
+    for (const [name, item] of entries) list.push(textOf(name), item);
+    return list;
+  }
+
+  #converts(change: string, instance?: object): void {
+    const onConversion = this.#onConversion;
+    if (onConversion === undefined) return;
+    this.#onConversion = undefined;
+    const subject = instance === undefined ? "" : `an instance of ${classNameOf(instance)} `;
+    onConversion(this.#path(), subject + change);
+  }
+
+  #refusal(problem: string): Error {
+    const path = this.#path();
+    return this.#policy.errorOf?.(path, problem) ?? new TypeError(`${path} ${problem}`);
+  }
+
+  /** The path of the first `count` steps, such as `message.items[2].get("a")`. */
+  #path(count = this.#steps.length): string {
+    const steps = this.#steps.slice(0, count).map(shownStep);
+    if (count > 3 * SHOWN_STEPS) steps.splice(SHOWN_STEPS, count - 2 * SHOWN_STEPS, " … ");
+    return this.#root + steps.join("");
+  }
+}
+
+function textOf(text: string): string | Tagged {
+  return isPlainText(text) ? text : tagged(Tag.TEXT, Buffer.from(text, "utf16le"));
+}
+
+function bytesOf(value: ArrayBuffer | ArrayBufferView): Uint8Array {
+  return ArrayBuffer.isView(value)
+    ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
+    : new Uint8Array(value);
+}
+
+function isError(value: object): value is Error {
+  return value instanceof Error || types.isNativeError(value);
+}
+
+/** The built-in type of an object; "Object" for instances of ordinary classes. */
+function kindOf(value: object): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+function classNameOf(value: object): string {
+  const name: unknown = Object.getPrototypeOf(value)?.constructor?.name;
+  return typeof name === "string" && name !== "" && name !== "Object" ? name : kindOf(value);
+}
+
+function shownStep(step: Step): string {
+  if (typeof step === "number") return `[${step}]`;
+  if (typeof step === "object")
+    return "key" in step ? `.get(${literalOf(step.key)})` : `.${step.of}()[${step.at}]`;
+  const isName = step.length <= SHOWN_KEY && /^[A-Za-z_$][\w$]*$/.test(step);
+  return isName ? `.${step}` : `[${literalOf(step)}]`;
+}
+
+/** A key as source text, shortened, with control characters escaped. */
+function literalOf(key: unknown): string {
+  if (typeof key !== "string") return Object(key) === key ? "…" : String(key);
+  return JSON.stringify(key.length > SHOWN_KEY ? `${key.slice(0, SHOWN_KEY)}…` : key);
+}
