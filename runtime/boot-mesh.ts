@@ -31,7 +31,8 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
   try {
     await mesh.start(options.onProgress);
   } catch (error) {
-    await mesh.stop({ deadlineMs: 0 });
+    // Why it did not start matters more than what its stop could not save.
+    await mesh.stop({ deadlineMs: 0 }).catch(() => {});
     throw error;
   }
   return mesh;

@@ -60,7 +60,7 @@ import { withOpenCircuits } from "./inspection/open-circuits.ts";
 import type { MeshJournal } from "./journal/journal.ts";
 import { systemClock } from "./machine/clock.ts";
 import { systemLater } from "./machine/later.ts";
-import { createLog } from "./machine/log.ts";
+import { createLog, droppedLinesCounter } from "./machine/log.ts";
 import { openTelemetry } from "./machine/telemetry.ts";
 import { MeshNodes } from "./mesh-nodes.ts";
 import { withdrawConsents } from "./operators.ts";
@@ -110,7 +110,9 @@ export class ThreadedMesh implements Mesh {
   readonly nodes: MeshNodes | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #watch: ReloadOptions | undefined;
-  readonly #abort = (): unknown => this.stop({ deadlineMs: 0 });
+  /** Nobody awaits this stop: a failure to save is in the log, and a later `stop()` rejects with it. */
+  readonly #abort = (): unknown => this.stop({ deadlineMs: 0 }).catch(() => {});
+  readonly #droppedLines = droppedLinesCounter();
   #duty: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | undefined;
   #ticks: NodeJS.Timeout | undefined;
@@ -132,7 +134,7 @@ export class ThreadedMesh implements Mesh {
     const memory = modules.map(({ shared }) => shared);
     this.#plan = planMesh(settings, options, { capabilities, memory }, journal?.plan, trust?.plan);
     const { log: level, logBodies: bodies } = settings;
-    const logOptions = { level, file: options.logFile, bodies };
+    const logOptions = { level, file: options.logFile, dropped: this.#droppedLines, bodies };
     const log = createLog({ ...logOptions, thread: "main" });
     this.#desks = new AgentDesks(modules, settings.moduleOptions, log, systemClock);
     this.#headquarters = new Headquarters({
@@ -288,7 +290,10 @@ export class ThreadedMesh implements Mesh {
     // It is waited for below; until then its failure is nobody's surprise.
     logOpen.then(() => withdrawConsents(this.#headquarters.conflicts.inbox)).catch(() => {});
     this.#duty = runDuty(this.#headquarters.dispatcher, () => this.#headquarters.halted);
-    await this.journal?.begin(this.#plan, this.#headquarters.dispatcher.ports.log);
+    const { incidents, dispatcher } = this.#headquarters;
+    await this.journal?.begin(this.#plan, dispatcher.ports.log, (incident) =>
+      incidents.add(incident),
+    );
     this.#pool.start();
     this.#watchdog.start();
     const total = this.#headquarters.scale.status().agents;
@@ -316,7 +321,12 @@ export class ThreadedMesh implements Mesh {
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {
     const trust = this.trust?.status();
-    const own = { ...this.#headquarters.status(), ...(trust && { trust }) };
+    const own = {
+      ...this.#headquarters.status(),
+      ...(trust && { trust }),
+      ...(this.journal && { journal: this.journal.status() }),
+      droppedLogLines: Atomics.load(this.#droppedLines, 0) >>> 0,
+    };
     if (of === "node") return withOpenCircuits(own, this.#headquarters.guards.circuits);
     return withOpenCircuits(this.nodes?.statusOf(own) ?? own, this.circuits);
   }
@@ -482,11 +492,12 @@ export class ThreadedMesh implements Mesh {
     await this.#pool.stop(STOP_GRACE_MS);
     haltMain(this.#headquarters);
     await this.#duty;
-    await this.journal?.stop(this.#headquarters.dispatcher.journal);
+    const unsaved = await this.journal?.stop(this.#headquarters.dispatcher.journal);
     await this.nodes?.close();
     await this.#desks.close();
     await this.#headquarters.conflicts.close();
     this.#headquarters.become("stopped");
+    if (unsaved !== undefined) throw unsaved;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -10,10 +10,23 @@ const SENTENCES: Readonly<Record<string, string>> = {
 
 /** Why nothing durable can be promised: the system's error with this positive number. */
 export function diskError(errno: number): MeshError {
-  const name = errno === 0 ? "EIO" : getSystemErrorName(-errno);
-  const reason = SENTENCES[name] ?? "the journal cannot be written";
   return new MeshError(
     "MESH_JOURNAL_DISK",
-    `journal: ${reason} (${name}); nothing durable is accepted until it can be written again`,
+    `journal: ${reasonOf(errno)}; nothing durable is accepted until it can be written again`,
   );
+}
+
+/** Why a stop could not save everything: the system's error with this positive number, or 0 when there was none. */
+export function unsavedError(errno: number): MeshError {
+  const reason = errno === 0 ? "its writer did not finish" : reasonOf(errno);
+  return new MeshError(
+    "MESH_JOURNAL_DISK",
+    `journal: the mesh has stopped, but could not save its latest changes: ${reason}. ` +
+      "Free or repair the disk; the next start continues from what was saved before",
+  );
+}
+
+function reasonOf(errno: number): string {
+  const name = errno === 0 ? "EIO" : getSystemErrorName(-errno);
+  return `${SENTENCES[name] ?? "the journal cannot be written"} (${name})`;
 }

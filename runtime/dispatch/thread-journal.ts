@@ -38,7 +38,7 @@ import type { JournalPlan } from "../plan/memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { type Header, writeHeader } from "./header.ts";
 import { diskError } from "./journal-error.ts";
-import { journalControl, journalRing } from "./journal-memory.ts";
+import { JOURNAL_UNSAVED, journalControl, journalRing } from "./journal-memory.ts";
 import type { TimerTarget } from "./wheel.ts";
 
 /** Something that happens when what was handed over up to a place is on disk. */
@@ -401,7 +401,7 @@ export class ThreadJournal implements TimerTarget {
 
   /**
    * At the end of a mesh: hands over all changed states, and waits for what somebody still waits for. What the disk
-   * does not take by then is lost.
+   * does not take by then is lost, and `mesh.stop()` rejects.
    */
   async flushAll(): Promise<void> {
     while ((!this.#flush() || this.isWaiting) && this.fault === undefined) {
@@ -409,6 +409,7 @@ export class ThreadJournal implements TimerTarget {
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
       this.poll();
     }
+    if (this.#changed.size > 0) Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
     this.#dispatcher.commit();
   }
 

@@ -8,31 +8,38 @@ import {
   JOURNAL_BATCHES,
   JOURNAL_COMMAND,
   JOURNAL_COPIED,
+  JOURNAL_ERRNO,
 } from "../../mailbox/layout.ts";
 import { ShapeTable } from "../../mailbox/shapes.ts";
 import { journalControl, journalRing } from "../dispatch/journal-memory.ts";
 import type { JournalPlan } from "../plan/memory.ts";
+import { ExtentFile } from "./journal-extent.ts";
 import { openJournalFiles } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import type { JournalMesh } from "./journal-recovery.ts";
 import { isCopied } from "./journal-tail.ts";
 import {
   highestEpoch,
+  JOURNAL_RETRY_MS,
   type JournalPlace,
   type JournalStart,
   JournalWriter,
 } from "./journal-writer.ts";
-
-/** How long to wait before a disk that could not be written is tried again, ms. */
-const RETRY_MS = 250;
 
 /** How far the journal is on disk, and by how many batches of this run. */
 export interface JournalWritten extends JournalPlace {
   readonly batches: number;
 }
 
+/** What the writer's thread tells main. `failed`: it began to fail, with this positive error number. */
+export type JournalNews =
+  | JournalWritten
+  | { readonly failed: number }
+  | { readonly recovered: true };
+
 /** What main passes to the writer's thread. */
 export interface JournalTask {
+  readonly dataDir: string;
   readonly folder: string;
   readonly threads: number;
   readonly plan: JournalPlan;
@@ -51,8 +58,10 @@ export interface JournalTask {
 function serve(task: JournalTask): void {
   const { plan, threads } = task;
   const control = journalControl(plan);
+  const extent = new ExtentFile(task.dataDir);
   const writer = new JournalWriter(
     {
+      extent: { write: (now) => extent.write(task.mesh.id, now), remove: () => extent.remove() },
       files: openJournalFiles(task.folder),
       rings: Array.from({ length: threads }, (_, thread) => journalRing(plan, thread)),
       control,
@@ -70,24 +79,32 @@ function serve(task: JournalTask): void {
   );
   const isOver = (): boolean => Atomics.load(control, JOURNAL_COMMAND) === Command.STOP;
   for (;;) {
-    if (writer.pump()) continue;
+    const wasFailing = writer.isFailing;
+    const hasWritten = writer.pump();
+    if (writer.isFailing !== wasFailing)
+      tellMain(wasFailing ? { recovered: true } : { failed: Atomics.load(control, JOURNAL_ERRNO) });
+    if (hasWritten) continue;
     if (isOver()) break;
     lieDown(control);
     if (isOver() || (writer.hasNews && !writer.isFailing)) {
       standUp(control);
       continue;
     }
-    const waitMs = writer.isFailing ? RETRY_MS : Number.POSITIVE_INFINITY;
+    const waitMs = writer.isFailing ? JOURNAL_RETRY_MS : Number.POSITIVE_INFINITY;
     Atomics.wait(control, CONTROL_PARKED, 1, waitMs);
     standUp(control);
   }
   writer.stop();
 }
 
+function tellMain(news: JournalNews): void {
+  parentPort?.postMessage(news);
+}
+
 /** Tells main what there is to copy, and returns when it is, or need not be. */
 function waitForCopy(control: Int32Array, end: JournalPlace): void {
   const batches = Atomics.load(control, JOURNAL_BATCHES);
-  parentPort?.postMessage({ ...end, batches } satisfies JournalWritten);
+  tellMain({ ...end, batches });
   for (;;) {
     const copied = Atomics.load(control, JOURNAL_COPIED);
     if (isCopied(control)) return;

@@ -11,11 +11,16 @@ import {
   JournalState,
 } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
+import { JOURNAL_UNSAVED } from "../dispatch/journal-memory.ts";
 import { SegmentCleaning } from "./journal-cleaning.ts";
 import { JournalDraft } from "./journal-draft.ts";
+import type { JournalExtent } from "./journal-extent.ts";
 import type { JournalFile, JournalFiles } from "./journal-files.ts";
 import type { LiveEntries } from "./journal-live.ts";
 import { segmentName } from "./journal-segments.ts";
+
+/** How long to wait before a disk that could not be written is tried again, ms. */
+export const JOURNAL_RETRY_MS = 250;
 
 /** Segments that are kept before the oldest is looked through, at least. */
 const LEAST_SEGMENTS = 4;
@@ -58,6 +63,8 @@ export interface JournalWriterPorts {
   readonly wake: (thread: number) => void;
   /** A batch is on disk; returns when whoever gave it may be told. */
   readonly written?: (end: JournalPlace) => void;
+  /** Where the extent of the journal is recorded; `write` returns false when it could not be. */
+  readonly extent?: { write(extent: JournalExtent): boolean; remove(): void };
   /** A segment is full when it has so many bytes. */
   readonly segmentBytes: number;
 }
@@ -91,6 +98,8 @@ export class JournalWriter {
   #cleaning: SegmentCleaning | undefined;
   #limit = LEAST_SEGMENTS;
   #isFailing = false;
+  /** Number of the newest segment that has a batch. */
+  #lastWritten: number;
   /** What the last batch had: something of the threads, the last of a segment that is cleaned. */
   #written = { hasNews: false, isCleaned: false };
 
@@ -103,6 +112,9 @@ export class JournalWriter {
     const last = this.#segments.at(-1);
     this.#number = last?.number ?? 0;
     this.#bytes = last?.bytes ?? -1;
+    this.#lastWritten = start.segments.findLast(({ bytes }) => bytes > SEGMENT_BYTES)?.number ?? 0;
+    // So that a crash while the first segment is created is not taken for a journal that was emptied.
+    if (last === undefined) this.#recordExtent(0);
     this.#sequence = start.sequence;
     this.#ordinal = start.ordinal;
     this.#tails = new Int32Array(ports.rings.length);
@@ -139,9 +151,16 @@ export class JournalWriter {
   write(): boolean {
     this.#draft.clear();
     const hasNews = this.hasNews;
-    if (!hasNews && this.#cleaning === undefined) return false;
+    if (!hasNews && this.#cleaning === undefined && !this.#isFailing) return false;
     try {
       this.#openSegment();
+      // Each segment can be read by itself: those before it will be gone.
+      if (this.#bytes === SEGMENT_BYTES) {
+        this.#draft.addText(EntryKind.RUN, this.#ports.mesh());
+        this.#shapes = "";
+      }
+      // After a failure this is never nothing, so that a disk that works again is noticed without news.
+      if (this.#shapes === "") this.#addShapes();
       // Before what is new: that may end what is written again here.
       const isCleaned = this.#cleaning?.draft(this.#draft, this.#live) ?? false;
       // Before what may end it.
@@ -175,6 +194,7 @@ export class JournalWriter {
   /** Writes what is left, and that the mesh stopped in good order. */
   stop(): void {
     while (this.hasNews && this.pump());
+    if (this.hasNews) Atomics.store(this.#ports.control, JOURNAL_UNSAVED, 1);
     if (this.#file !== undefined && !this.#isFailing) {
       this.#draft.clear();
       this.#draft.addText(EntryKind.STOPPED, "");
@@ -184,6 +204,7 @@ export class JournalWriter {
         this.#fail(error);
       }
     }
+    this.#recordExtent(Math.max(0, this.#bytes));
     this.#file?.close();
     this.#file = undefined;
     this.#say(JournalState.STOPPED, Atomics.load(this.#ports.control, JOURNAL_ERRNO));
@@ -203,11 +224,7 @@ export class JournalWriter {
         stable = false;
       }
     }
-    const shapes = this.#ports.shapes();
-    if (shapes !== this.#shapes) {
-      this.#shapes = shapes;
-      this.#draft.addText(EntryKind.SHAPES, shapes);
-    }
+    this.#addShapes();
     for (let pass = 0; pass < PASSES; pass++) {
       for (let i = 0; i < (pass === PASSES - 1 ? 1 : rings.length); i++) {
         const ring = rings[i];
@@ -216,6 +233,19 @@ export class JournalWriter {
         });
       }
     }
+  }
+
+  /** Adds the table of shapes to the draft, unless the segment has it as it is. */
+  #addShapes(): void {
+    const shapes = this.#ports.shapes();
+    if (shapes === this.#shapes) return;
+    this.#shapes = shapes;
+    this.#draft.addText(EntryKind.SHAPES, shapes);
+  }
+
+  /** Records that the newest segment has at least `bytes`; false when the record could not be written. */
+  #recordExtent(bytes: number, first: number = this.#segments[0]?.number ?? this.#number): boolean {
+    return this.#ports.extent?.write({ first, last: this.#number, bytes }) ?? true;
   }
 
   /** Writes the draft, and waits for the disk. */
@@ -232,9 +262,12 @@ export class JournalWriter {
       file.sync();
     } catch (error) {
       // What the system held of the file may be gone, whatever a second sync says: go on in another.
+      // The batch is cut off first, or a start after a crash would find what was reported as failed.
+      this.#cut(file);
       this.#abandon();
       throw error;
     }
+    this.#lastWritten = this.#number;
     this.#inherited = [];
     this.#bytes += batch.length;
     this.#sequence++;
@@ -258,10 +291,11 @@ export class JournalWriter {
   /** The open segment counts as far as it is known to be on disk; the next one says how far. */
   #abandon(): void {
     const file = this.#file;
+    if (file === undefined) return;
     this.#file = undefined;
     this.#segments.push({ number: this.#number, bytes: this.#bytes });
     try {
-      file?.close();
+      file.close();
     } catch {
       // It is given up already.
     }
@@ -301,10 +335,7 @@ export class JournalWriter {
     this.#file = file;
     this.#number = number;
     this.#bytes = SEGMENT_BYTES;
-    // Each segment can be read by itself: those before it will be gone.
-    this.#draft.addText(EntryKind.RUN, this.#ports.mesh());
-    this.#shapes = this.#ports.shapes();
-    this.#draft.addText(EntryKind.SHAPES, this.#shapes);
+    this.#recordExtent(SEGMENT_BYTES);
   }
 
   #closeSegment(): void {
@@ -323,6 +354,8 @@ export class JournalWriter {
   #dropCleaned(): void {
     const { files } = this.#ports;
     const { number, bytes, rewritten } = this.#cleaning as SegmentCleaning;
+    // A record that still names this segment would stop the next start.
+    if (!this.#recordExtent(SEGMENT_BYTES, number + 1)) this.#ports.extent?.remove();
     files.remove(segmentName(number));
     // Before the next one goes: were that to go first, what ends in it would begin again.
     files.syncFolder();
@@ -348,6 +381,8 @@ export class JournalWriter {
   #reclaim(): void {
     try {
       for (let [oldest] = this.#segments; oldest !== undefined; [oldest] = this.#segments) {
+        // The newest batch stays: it says which run comes next.
+        if (oldest.number >= this.#lastWritten) return;
         this.#draft.clear();
         const cleaning = new SegmentCleaning(this.#ports.files, oldest.number, oldest.bytes);
         if (!cleaning.draft(this.#draft, this.#live) || this.#draft.count > 0) return;

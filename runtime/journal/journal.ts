@@ -1,5 +1,4 @@
 import { createHash, randomInt } from "node:crypto";
-import { once } from "node:events";
 import { existsSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { Worker } from "node:worker_threads";
@@ -18,10 +17,16 @@ import {
   JournalState,
 } from "../../mailbox/layout.ts";
 import type { Cut } from "../api/cut.ts";
+import type { Incident } from "../api/incident-api.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../api/journal-api.ts";
 import type { MeshOptions } from "../api/mesh-api.ts";
-import { diskError } from "../dispatch/journal-error.ts";
-import { journalBytes, journalControl, journalRing } from "../dispatch/journal-memory.ts";
+import { diskError, unsavedError } from "../dispatch/journal-error.ts";
+import {
+  JOURNAL_UNSAVED,
+  journalBytes,
+  journalControl,
+  journalRing,
+} from "../dispatch/journal-memory.ts";
 import type { ThreadJournal } from "../dispatch/thread-journal.ts";
 import { systemClock } from "../machine/clock.ts";
 import { type FolderLock, lockFolder } from "../machine/folder-lock.ts";
@@ -30,6 +35,8 @@ import type { JournalPlan, MeshPlan } from "../plan/memory.ts";
 import { topologyFrom } from "../plan/mesh-plan.ts";
 import type { Settings } from "../plan/options.ts";
 import { inheritedEntries } from "./inherited-entries.ts";
+import { JournalAlarm } from "./journal-alarm.ts";
+import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import {
@@ -40,7 +47,8 @@ import {
   recoverJournal,
 } from "./journal-recovery.ts";
 import { JournalTail } from "./journal-tail.ts";
-import type { JournalTask, JournalWritten } from "./journal-worker.ts";
+import type { JournalNews, JournalTask } from "./journal-worker.ts";
+import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
 import { PopulationFile } from "./population-file.ts";
 
 const LOCK = "journal.lock";
@@ -73,6 +81,7 @@ export class MeshJournal implements Journal {
   /** What the mesh goes on from; undefined when there is nothing, and once it has begun. */
   cut: Cut | undefined;
   #recovered: RecoveredJournal;
+  readonly #dataDir: string;
   readonly #folder: string;
   readonly #lock: FolderLock;
   readonly #control: Int32Array;
@@ -83,6 +92,7 @@ export class MeshJournal implements Journal {
   /** The mesh starts from a cut that is not this journal's. */
   readonly #inherits: boolean;
   #worker: Worker | undefined;
+  #alarm: JournalAlarm | undefined;
   #resumed = 0;
   /** The writer has ended. */
   #isOver = false;
@@ -98,16 +108,22 @@ export class MeshJournal implements Journal {
     behaviors: readonly Behavior[],
   ) {
     this.#behaviorOf = (agent) => behaviors[settings.moduleOf?.[agent] ?? 0];
+    this.#dataDir = dataDir;
     this.#folder = join(dataDir, JOURNAL_FOLDER);
     this.#lock = lockFolder(join(dataDir, LOCK));
     this.population = new PopulationFile(this.#folder);
     try {
-      if (settings.fresh) setAside(this.#folder);
+      const extent = new ExtentFile(dataDir);
+      if (settings.fresh) {
+        setAside(this.#folder);
+        extent.remove();
+      }
       const nowMs = systemClock.nowMs();
       const files = openJournalFiles(this.#folder);
       const recovered = recoverJournal(files);
       this.#recovered = recovered;
       const { mesh, live, read } = recovered;
+      extent.check(read, mesh?.id);
       this.#mesh = meshOf(settings, options, recovered);
       if (mesh !== undefined && !live.isEmpty) checkJournalMesh(this.#folder, mesh, this.#mesh);
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#folder);
@@ -146,12 +162,13 @@ export class MeshJournal implements Journal {
   }
 
   /** Starts the writer. Resolves when what the mesh has from a cut of another one is on disk here too. */
-  async begin(plan: MeshPlan, log: Log): Promise<void> {
+  async begin(plan: MeshPlan, log: Log, onIncident: (incident: Incident) => void): Promise<void> {
     const { memory } = plan;
     const { read, live } = this.#recovered;
     const inherited = this.#inherits ? inheritedEntries(plan) : [];
     const { run, ...mesh } = this.#mesh;
     const task: JournalTask = {
+      dataDir: this.#dataDir,
       folder: this.#folder,
       threads: this.#threads,
       plan: this.plan,
@@ -175,13 +192,16 @@ export class MeshJournal implements Journal {
       workerData: task,
       execArgv: isSource ? sourceLoader() : [],
     });
-    this.#worker.on("message", (written: JournalWritten) => this.tail?.written(written));
+    const alarm = new JournalAlarm(log, onIncident);
+    this.#alarm = alarm;
+    this.#worker.on("message", (news: JournalNews) => {
+      if ("failed" in news) alarm.failing(diskError(news.failed), JOURNAL_RETRY_MS);
+      else if ("recovered" in news) alarm.recovered();
+      else this.tail?.written(news);
+    });
     this.#worker.on("error", (error) => {
       Atomics.store(this.#control, JOURNAL_STATE, JournalState.FAILING);
-      log.error(
-        { error: error.message },
-        "the journal's writer has ended: nothing durable is accepted",
-      );
+      alarm.crashed(error);
     });
     if (this.cut !== undefined || this.#restored.tornBytes > 0)
       log.info({ ...this.#restored }, "went on from the journal");
@@ -236,12 +256,15 @@ export class MeshJournal implements Journal {
     }
   }
 
-  /** Has the writer write what is left, tells who waits on main, and gives the folder free. */
-  async stop(main?: ThreadJournal): Promise<void> {
+  /**
+   * Has the writer write what is left, tells who waits on main, and gives the folder free. Never rejects: resolves to
+   * the error (MESH_JOURNAL_DISK) when something could not be saved.
+   */
+  async stop(main?: ThreadJournal): Promise<MeshError | undefined> {
     const worker = this.#worker;
     this.#worker = undefined;
     if (worker !== undefined && worker.threadId >= 0) {
-      const exited = once(worker, "exit");
+      const exited = new Promise((resolve) => worker.once("exit", resolve));
       Atomics.store(this.#control, JOURNAL_COMMAND, Command.STOP);
       ringDoorbell(this.#control);
       const late = setTimeout(() => worker.terminate(), STOP_MS);
@@ -251,6 +274,15 @@ export class MeshJournal implements Journal {
     this.#isOver = true;
     main?.abandon();
     this.#lock.release();
+    const isSaved =
+      Atomics.load(this.#control, JOURNAL_STATE) === JournalState.STOPPED &&
+      Atomics.load(this.#control, JOURNAL_UNSAVED) === 0;
+    const unsaved =
+      worker === undefined || isSaved
+        ? undefined
+        : unsavedError(Atomics.load(this.#control, JOURNAL_ERRNO));
+    this.#alarm?.close(unsaved);
+    return unsaved;
   }
 
   #error(): MeshError {

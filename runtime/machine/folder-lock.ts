@@ -58,9 +58,10 @@ function hold(path: string, file: number): FolderLock {
       held.delete(path);
       try {
         rmSync(path, { force: true });
-      } finally {
-        closeSync(file);
+      } catch {
+        // A disk that has become read-only keeps the file, which is stale from now on.
       }
+      closeSync(file);
     },
   };
 }
