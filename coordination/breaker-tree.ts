@@ -2,9 +2,13 @@
  * The breakers of a whole mesh (spec 6.2): a circuit for each cluster, for each sector and one for all. A failure of
  * an agent counts for its cluster and its sector; sectors that are OPEN count for the mesh. Circuits are made when
  * first needed: most never fail.
+ *
+ * A threshold that the user has set opens its circuits by itself. A default threshold is only the minimum: most of the
+ * region must be failing too (`failing-agents.ts`).
  */
 import { BREAKER_TIMES, type BreakerTimes, Circuit, type CircuitState } from "./breaker.ts";
 import { wholeNumber } from "./check.ts";
+import { type FailingAgents, isMostlyFailing } from "./failing-agents.ts";
 import { clusterOf, type Topology } from "./topology.ts";
 
 export type CircuitLevel = "cluster" | "sector" | "global";
@@ -50,6 +54,8 @@ export interface BreakerPorts {
   readonly onChange: (change: CircuitChange) => void;
   /** Sends a probe; its outcome is told by {@link BreakerTree.probed} with this number. */
   readonly probe: (place: CircuitPlace, probe: number) => void;
+  /** Which agents are failing. Without it the counts decide alone. */
+  readonly agents?: FailingAgents;
 }
 
 /** Agents whose failures are counted one by one; beyond these the oldest are forgotten. */
@@ -57,11 +63,19 @@ const COUNTED_AGENTS = 10_000;
 /** Probes that are out at once: a storm opens a thousand circuits, but is not to be answered by a thousand probes. */
 export const PROBES_AT_ONCE = 32;
 
+const THRESHOLDS = {
+  cluster: "clusterFailures",
+  sector: "sectorFailures",
+  global: "globalSectors",
+} as const;
+
 const GLOBAL: CircuitPlace = { level: "global", index: 0 };
 
 export class BreakerTree {
   readonly #topology: Topology;
   readonly #settings: BreakerSettings;
+  /** The settings that the user has set. */
+  readonly #chosen: Partial<BreakerSettings>;
   readonly #ports: BreakerPorts;
   readonly #clusters = new Map<number, Circuit>();
   readonly #sectors = new Map<number, Circuit>();
@@ -82,6 +96,7 @@ export class BreakerTree {
   constructor(topology: Topology, ports: BreakerPorts, settings: Partial<BreakerSettings> = {}) {
     this.#topology = topology;
     this.#ports = ports;
+    this.#chosen = settings;
     this.#settings = { ...BREAKER_SETTINGS, ...settings };
     wholeNumber("agentFailures", this.#settings.agentFailures, 1, 1_000);
     this.#global = new Circuit(this.#settings.globalSectors, this.#settings);
@@ -102,7 +117,7 @@ export class BreakerTree {
     }
   }
 
-  /** A failure of a cluster as a whole: its worker died, or an operation was answered by hardly anybody in it. */
+  /** A failure of a cluster as a whole: an operation was answered by hardly anybody in it. */
   failCluster(cluster: number, nowMs: number, reason: string): void {
     const sector = Math.floor(cluster / this.#topology.clustersPerSector);
     this.#fail({ level: "cluster", index: cluster }, nowMs, reason);
@@ -112,7 +127,49 @@ export class BreakerTree {
   #fail(place: CircuitPlace, nowMs: number, reason: string): void {
     const circuit = this.#made(place);
     const from = circuit.state;
-    if (circuit.fail(nowMs)) this.#changed(place, circuit, from, nowMs, reason);
+    if (circuit.fail(nowMs, () => this.#mayOpen(place, nowMs)))
+      this.#changed(place, circuit, from, nowMs, reason);
+  }
+
+  #mayOpen(place: CircuitPlace, nowMs: number): boolean {
+    return this.#chosen[THRESHOLDS[place.level]] !== undefined || this.isFailing(place, nowMs);
+  }
+
+  /** Whether most of a region is failing, whatever its count of failures. */
+  isFailing(place: CircuitPlace, nowMs: number): boolean {
+    const { agents } = this.#ports;
+    if (agents === undefined) return true;
+    const windowStartMs = nowMs - this.#settings.windowMs;
+    if (place.level === "global") return this.#areMostSectorsOpen(agents, windowStartMs);
+    const { agentsPerCluster, agentsPerSector } = this.#topology;
+    const size = place.level === "cluster" ? agentsPerCluster : agentsPerSector;
+    const { state, sinceMs } = this.#made(place);
+    const isTrial = state === "HALF_OPEN";
+    const from = place.index * size;
+    const { failing, used, all } = agents.count(
+      from,
+      from + size,
+      isTrial ? sinceMs : windowStartMs,
+    );
+    // A trial lets few agents in, and is judged by those.
+    return isMostlyFailing(failing, used, isTrial ? used : all);
+  }
+
+  /** The mesh is judged by its sectors, because other nodes report open circuits and not failing agents. */
+  #areMostSectorsOpen(agents: FailingAgents, sinceMs: number): boolean {
+    const { sectors, agentsPerSector } = this.#topology;
+    let used = 0;
+    let all = 0;
+    for (let sector = 0; sector < sectors; sector++) {
+      const counts = agents.count(
+        sector * agentsPerSector,
+        (sector + 1) * agentsPerSector,
+        sinceMs,
+      );
+      if (counts.all > 0) all++;
+      if (counts.used > 0 || this.#sectors.get(sector)?.state === "OPEN") used++;
+    }
+    return isMostlyFailing(this.#openSectors + this.#elsewhere, used, all);
   }
 
   /** Closes what has been tried long enough, and has probed what is due. */
@@ -215,7 +272,11 @@ export class BreakerTree {
     const reason = `${open} sectors are open`;
     // While the mesh is on trial each sector that opens is a failure of it.
     if (this.#global.state === "HALF_OPEN") this.#fail(GLOBAL, nowMs, reason);
-    else if (this.#global.state === "CLOSED" && open > this.#settings.globalSectors)
+    else if (
+      open > this.#settings.globalSectors &&
+      this.#global.state === "CLOSED" &&
+      this.#mayOpen(GLOBAL, nowMs)
+    )
       this.trip(GLOBAL, nowMs, reason);
   }
 

@@ -94,20 +94,25 @@ export class Circuit {
     return count;
   }
 
-  /** Notes a failure; true when it opened the circuit. O(1), allocates nothing. */
-  fail(nowMs: number): boolean {
+  /**
+   * Notes a failure; true when it opened the circuit. `mayOpen` is asked once the failures are too many, and can keep
+   * the circuit as it is. O(1), allocates nothing.
+   */
+  fail(nowMs: number, mayOpen?: () => boolean): boolean {
     switch (this.#state) {
       case "CLOSED": {
         // Now the next place has the oldest of the last limit + 1 failures: if that still counts, they are too many.
         this.#failures[this.#next] = nowMs;
         this.#next = (this.#next + 1) % this.#failures.length;
         if (nowMs - this.#failures[this.#next] >= this.#times.windowMs) return false;
+        if (mayOpen?.() === false) return false;
         this.#open(nowMs, this.#times.probeAfterMs);
         return true;
       }
       case "HALF_OPEN":
         this.#trialFailures++;
         if (this.#trialFailures <= Math.floor(this.limit * this.#times.share)) return false;
+        if (mayOpen?.() === false) return false;
         this.#open(nowMs, this.#times.retryMs);
         return true;
       case "OPEN":

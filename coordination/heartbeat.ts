@@ -46,11 +46,19 @@ const POINTS_PER_MS: Float64Array = Float64Array.from(
  * was never seeded scores 1000.
  */
 export function computeScore(registry: Registry, row: number): number {
+  return scoreOf(registry, row, pointsOf(registry, row, registry.queueDepth[row]));
+}
+
+/** The time until a message is ready, with `queued` messages before it, in points of the agent's class. */
+function pointsOf(registry: Registry, row: number, queued: number): number {
   const processingMs = registry.processingMs[row];
   const queuedMs = registry.queuedWorkMs[row];
-  const waitingMs = queuedMs > 0 ? queuedMs : registry.queueDepth[row] * processingMs;
+  const waitingMs = queuedMs > 0 ? queuedMs : queued * processingMs;
   const readyMs = registry.latencyMs[row] + waitingMs + processingMs;
-  const points = Math.min(MAX_SCORE, readyMs * POINTS_PER_MS[timingClass(registry, row)]);
+  return Math.min(MAX_SCORE, readyMs * POINTS_PER_MS[timingClass(registry, row)]);
+}
+
+function scoreOf(registry: Registry, row: number, points: number): number {
   return MAX_SCORE - registry.reliability[row] * (MAX_SCORE - points);
 }
 
@@ -66,16 +74,24 @@ export function isBeating(state: number): boolean {
  * Drift is the latency's spread in proportion to the latency. The specification takes the standard
  * deviation in ms, but then its threshold of 0.5 would call every agent farther than a millisecond away
  * unstable; as a proportion it means the same for an edge function and for a human.
+ *
+ * The score includes the mailbox, so that delegation prefers idle agents. The flags accuse the agent, so they leave out
+ * what is not its doing: a mailbox counts as slowness only behind an open turn, since otherwise it waits for the worker,
+ * and a spike is a rise of the agent's own time alone.
  */
 export function heartbeat(registry: Registry, row: number, nowMs: number): number {
-  const score = computeScore(registry, row);
+  const queued = registry.queueDepth[row];
+  const ownPoints = pointsOf(registry, row, 0);
+  const ownScore = scoreOf(registry, row, ownPoints);
+  const score = queued === 0 ? ownScore : computeScore(registry, row);
+  const isOwnQueue = queued !== 0 && registry.currentSinceMs[row] > 0 && registry.waitsOn[row] < 0;
   const drift = registry.latencySpreadMs[row] / Math.max(registry.latencyMs[row], DRIFT_FLOOR_MS);
   const before = registry.baselineScore[row];
   const isKnown = before !== 0 && registry.handled[row] >= KNOWN_AFTER;
-  const baseline = isKnown ? before + (score - before) * BASELINE_SHARE : score;
-  const slow = isPositive((score - DEGRADED_SCORE) / 1_024);
+  const baseline = isKnown ? before + (ownScore - before) * BASELINE_SHARE : ownScore;
+  const slow = isPositive(((isOwnQueue ? score : ownScore) - DEGRADED_SCORE) / 1_024);
   const unstable = isPositive(Math.min(drift, 1) - UNSTABLE_DRIFT);
-  const isSpike = score > SPIKE_FACTOR * baseline && score - baseline > SPIKE_POINTS;
+  const isSpike = ownPoints > SPIKE_FACTOR * baseline && ownPoints - baseline > SPIKE_POINTS;
   const found = (slow * SLOW) | (unstable * UNSTABLE) | (isSpike ? SPIKING : 0);
   registry.score[row] = score;
   registry.drift[row] = drift;

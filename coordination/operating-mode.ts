@@ -162,12 +162,18 @@ export class ModeWatch {
     return MODES[this.#rank].mode;
   }
 
-  /** Takes the counts of this moment, to be called at least once a second; true when the mode has changed. */
-  look(active: number, total: number, nowMs: number): boolean {
+  /**
+   * Takes the counts of this moment, to be called at least once a second; true when the mode has changed. While
+   * breakers refuse traffic for most agents (`isMostlyIsolated`) the mode is not FULL. They make it no worse than
+   * DEGRADED_LIGHT, because the worse modes would refuse work for the agents that are still reachable.
+   */
+  look(active: number, total: number, nowMs: number, isMostlyIsolated = false): boolean {
+    const least = isMostlyIsolated ? rankOf("DEGRADED_LIGHT") : 0;
+    if (this.#rank < least) return this.#take(least);
     const { worseAfterMs, betterAfterMs, margin } = this.#hysteresis;
     const rate = total > 0 ? active / total : 0;
     const due = rankAt(rate, 0);
-    const safe = rankAt(rate, margin);
+    const safe = Math.max(least, rankAt(rate, margin));
     this.#worseSinceMs = due > this.#rank ? Math.min(this.#worseSinceMs, nowMs) : Infinity;
     this.#betterSinceMs = safe < this.#rank ? Math.min(this.#betterSinceMs, nowMs) : Infinity;
     if (nowMs - this.#worseSinceMs >= worseAfterMs) return this.#take(due);

@@ -34,6 +34,9 @@ const RELIABILITY_PRIOR = 8;
 /** Outcomes that reliability remembers: about an hour of an agent that is asked twice a minute. */
 const RELIABILITY_MEMORY = 128;
 
+/** A hop between threads takes less than this, ms. A message that took longer waited for a busy thread. */
+const LONGEST_HOP_MS = 1;
+
 /**
  * Gives a row what its class is believed to be (spec 2.2): for a new agent, and for one whose measurements
  * are to be forgotten. Waiting work, counts and state are left alone. `classIndex` is 0–5.
@@ -94,6 +97,35 @@ export function observeProcessing(registry: Registry, row: number, ms: number): 
   registry.flags[row] = flags | FLAG_PROCESSING_MEASURED;
   const first = (flags & FLAG_PROCESSING_MEASURED) === 0;
   observe(registry.processingMs, registry.processingSpreadMs, row, ms, first);
+}
+
+/** Counts in how long a message took from its sender to the agent's thread, ms, less its wait for a busy thread. */
+export function observeHop(registry: Registry, row: number, ms: number): void {
+  observeLatency(registry, row, Math.min(Math.max(0, ms), LONGEST_HOP_MS));
+}
+
+/**
+ * Counts in a turn that took the agent between `leastMs` and `mostMs`. The estimate moves only if it lies outside those
+ * bounds. Without an estimate, wide bounds give a provisional one that the first close measurement replaces.
+ */
+export function observeProcessingWithin(
+  registry: Registry,
+  row: number,
+  leastMs: number,
+  mostMs: number,
+): void {
+  if (leastMs === mostMs) observeProcessing(registry, row, mostMs);
+  else if ((registry.flags[row] & FLAG_PROCESSING_MEASURED) !== 0)
+    observeProcessing(
+      registry,
+      row,
+      Math.max(leastMs, Math.min(mostMs, registry.processingMs[row])),
+    );
+  else if (2 * leastMs >= mostMs) observeProcessing(registry, row, leastMs);
+  else {
+    registry.processingMs[row] = leastMs;
+    registry.processingSpreadMs[row] = leastMs * FIRST_SPREAD;
+  }
 }
 
 /**

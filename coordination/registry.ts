@@ -15,6 +15,10 @@ export interface Registry {
   readonly lastHeartbeatMs: Float64Array;
   /** When the message now being handled began, ms of the mesh clock; 0 when idle. */
   readonly currentSinceMs: Float64Array;
+  /** When the last turn began that gave up at its message's deadline, ms of the mesh clock; 0 when none has. */
+  readonly abandonedSinceMs: Float64Array;
+  /** The longest recent wait for its worker among the delays that the predictor has learned, ms. */
+  readonly workerWaitMs: Float32Array;
   /** One-way latency, tracked median, ms. */
   readonly latencyMs: Float32Array;
   /** Mean absolute deviation of the latency from its median, ms. */
@@ -90,6 +94,8 @@ export const FLAG_ACTS = 128;
 export const REGISTRY_LAYOUT: readonly Column<keyof Columns>[] = [
   ["lastHeartbeatMs", "f64"],
   ["currentSinceMs", "f64"],
+  ["abandonedSinceMs", "f64"],
+  ["workerWaitMs", "f32"],
   ["latencyMs", "f32"],
   ["latencySpreadMs", "f32"],
   ["processingMs", "f32"],
@@ -130,6 +136,8 @@ export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry 
     rows,
     lastHeartbeatMs: views.f64("lastHeartbeatMs"),
     currentSinceMs: views.f64("currentSinceMs"),
+    abandonedSinceMs: views.f64("abandonedSinceMs"),
+    workerWaitMs: views.f32("workerWaitMs"),
     latencyMs: views.f32("latencyMs"),
     latencySpreadMs: views.f32("latencySpreadMs"),
     processingMs: views.f32("processingMs"),

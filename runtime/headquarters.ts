@@ -27,6 +27,7 @@ import { restoreCut } from "./freeze/cut-restorer.ts";
 import { Freezer } from "./freeze/freezer.ts";
 import { Population } from "./growth/population.ts";
 import { Scaling } from "./growth/scaling.ts";
+import { countIsolated } from "./inspection/agent-counts.ts";
 import { DeadLetterOffice } from "./inspection/dead-letters.ts";
 import { Incidents } from "./inspection/incidents.ts";
 import { MessageTraces } from "./inspection/message-traces.ts";
@@ -391,7 +392,7 @@ export class Headquarters {
         for (const incident of incidents as readonly ShardIncident[])
           this.incidents.add(this.guards.take(incident));
       },
-      onSilence: (agent) => this.guards.failures.silent(agent),
+      onSilence: (agent, waitedMs) => this.guards.failures.silent(agent, waitedMs),
       onDeadLetter: (...letter) => this.office.receive(...letter),
       onConflict: (agent, news) => {
         this.scale.conflicted(agent);
@@ -467,9 +468,11 @@ export class Headquarters {
   status(): MeshStatus {
     const status = this.statusReader.read(this.#state, this.stats());
     const lastCascadeMs = this.scores.sinceCascadeMs(this.#clock.nowMs());
+    const isolatedAgents = countIsolated(this.dispatcher.view);
     return {
       ...status,
       mode: this.guards.modes.mode,
+      ...(isolatedAgents > 0 && { isolatedAgents }),
       conflictsLastHour: this.scores.conflictsLastHour(status.messages.conflicts),
       ...(lastCascadeMs !== undefined && { lastCascadeMs }),
       ...(this.freezer.frozen.length > 0 && { frozen: this.freezer.frozen }),

@@ -52,7 +52,8 @@ const BOOKKEEPER_EVERY = 10;
 const SETTLED = Promise.resolve();
 const TICK_MS = 1000;
 const WATCHDOG_MS = 2000;
-const WATCHDOG_EVERY_MS = 500;
+/** Often enough that the watchdog takes no interval for a pause of the process. */
+const WATCHDOG_EVERY_MS = 200;
 /** How long a mesh that nobody asks for anything may take to come to rest, ms. */
 const REST_MS = 60_000;
 /** Cycles between two looks at the counts; each of a small mesh is followed by one. */

@@ -1,5 +1,6 @@
 import { ACTIVE } from "../coordination/agent-state.ts";
 import { MODES, type OperatingMode, rankOf } from "../coordination/operating-mode.ts";
+import { CIRCUIT_MARKS } from "../coordination/routes.ts";
 import type { CircuitEvent } from "../runtime/api/circuit-api.ts";
 import type { ModeEvent } from "../runtime/api/mode-api.ts";
 import type { Headquarters } from "../runtime/headquarters.ts";
@@ -145,11 +146,20 @@ export class Transitions {
     const isWorse = rankOf(to) > rankOf(from);
     if (forced) accuse("which nobody has ordered");
     if (from !== this.#mode) accuse(`where ${this.#mode} was the mode`);
-    if (rankAt(share - (isWorse ? 0 : SPARE)) !== rankOf(to))
+    const least = this.#isMostlyIsolated() ? rankOf("DEGRADED_LIGHT") : 0;
+    const isByBreakers = from === "FULL" && rankOf(to) === least;
+    if (!isByBreakers && Math.max(least, rankAt(share - (isWorse ? 0 : SPARE))) !== rankOf(to))
       accuse(`where ${(share * 100).toFixed(1)} % of the agents are active`);
-    if (lastedMs < DUE_MS) accuse(`after ${lastedMs.toFixed(0)} ms`);
+    if (!isByBreakers && lastedMs < DUE_MS) accuse(`after ${lastedMs.toFixed(0)} ms`);
     this.#mode = to;
     this.#modeSinceMs = nowMs;
+  }
+
+  /** Whether breakers refuse traffic for more than half of the agents, which ends FULL at once. */
+  #isMostlyIsolated(): boolean {
+    const { routes, topology } = this.#headquarters.dispatcher.view;
+    const marks = routes.marks.subarray(0, topology.agents);
+    return 2 * marks.filter((mark) => (mark & CIRCUIT_MARKS) !== 0).length > topology.agents;
   }
 
   #activeShare(): number {

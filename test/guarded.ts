@@ -40,7 +40,7 @@ export class Guarded {
         for (const incident of list as readonly ShardIncident[])
           it.incidents.push(it.guards.take(incident));
       },
-      onSilence: (agent) => it.guards.failures.silent(agent),
+      onSilence: (agent, waitedMs) => it.guards.failures.silent(agent, waitedMs),
       onDeadLetter: (_words, doubles, word) =>
         it.letters.push(DEAD_LETTER_REASONS[doubles[(word >>> 1) + 2] % 16]),
     };

@@ -57,11 +57,15 @@ export const modeCommand: MeshCommand = meshCommand({
 
 function renderMode(status: ModeStatus, paint: Paint): string {
   const { mode, description, restrictions, sinceMs, activeRate, forced, queued } = status;
+  const { isolatedRate } = status;
   return facts(
     [
       ["Mode", `${paintState(mode, paint)}: ${description}`],
       ["Since", `${formatMoment(sinceMs)}${forced ? ", set by an operator" : ""}`],
       ["Active agents", `${(activeRate * 100).toFixed(1)}%`],
+      ...(isolatedRate === undefined
+        ? []
+        : [["Behind open circuits", `${(isolatedRate * 100).toFixed(1)}%`] as const]),
       ["Restrictions", restrictions.join("\n") || "none"],
       ["Operations waiting", formatNumber(queued)],
     ],

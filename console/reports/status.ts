@@ -60,11 +60,15 @@ export function renderStatus(status: StatusDocument, paint: Paint): string {
 }
 
 /** Nothing while all are closed. */
-function circuitLine({ openCircuits }: StatusDocument, paint: Paint): string[] {
+function circuitLine(status: StatusDocument, paint: Paint): string[] {
+  const { openCircuits, isolatedAgents, agents } = status;
   if (openCircuits === undefined) return [];
   const open = Object.entries(openCircuits).filter(([, count]) => count > 0);
   const words = open.map(([level, count]) => `${formatNumber(count)} ${level}`);
-  return [`Circuits not closed: ${paint.red(words.join(", "))}`];
+  const line = `Circuits not closed: ${paint.red(words.join(", "))}`;
+  if (isolatedAgents === undefined) return [line];
+  const refused = `${formatNumber(isolatedAgents)} agents (${formatShare(isolatedAgents, agents.total)})`;
+  return [line, `Refused by breakers: ${paint.red(refused)}`];
 }
 
 /** Nothing of a log that is the mesh's own, while it can be written. */

@@ -99,6 +99,8 @@ export interface MeshStatus {
   readonly threats?: ThreatStatus;
   /** Agents behind these count as active, and get no traffic or little; absent when all are CLOSED. */
   readonly openCircuits?: OpenCircuits;
+  /** Agents for which those circuits refuse traffic; they still count as active. Absent when there are none. */
+  readonly isolatedAgents?: number;
   /** Agents that are stopped because their snapshots could not be restored, and the first few; absent when there are none. */
   readonly unrestored?: { readonly count: number; readonly addresses: readonly string[] };
   /** What is frozen, the mesh or parts of it; absent when nothing is. */

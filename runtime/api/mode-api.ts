@@ -12,6 +12,8 @@ export interface ModeStatus {
   readonly sinceMs: number;
   /** Share of the agents that are active, as of the last look. */
   readonly activeRate: number;
+  /** Share of the agents for which circuit breakers refuse traffic, as of the last look; absent when it is 0. */
+  readonly isolatedRate?: number;
   /** Set by an operator, who alone ends it. */
   readonly forced: boolean;
   /** Operations that wait for a better mode. */

@@ -2,7 +2,6 @@ import { AgentFailedError, PayloadTooLargeError, UndeliverableError } from "../.
 import { RefusalError, type RefusalReason } from "../../actors/refusal.ts";
 import type { Answer, ConflictDetail, Result } from "../../actors/result.ts";
 import { addressOf } from "../../coordination/address.ts";
-import { RouteMark } from "../../coordination/routes.ts";
 import {
   answerPriority,
   FRAME_HASH,
@@ -20,6 +19,7 @@ import type { FrameMemory } from "../../mailbox/ring.ts";
 import { isTooLong } from "../../supervisors/silence.ts";
 import type { AskEnd } from "./asks.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { isSilent } from "./silent-agents.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
 /** Answers on their way: from a turn that has ended to whoever asked, on this thread or another. */
@@ -33,10 +33,13 @@ export class Answers implements AskEnd {
   /** An ask of this thread came to nothing; what that says of the agent is noted where its failures are. */
   onAskTimeout(target: number, waitedMs: number): void {
     const { view, agents, ports } = this.#dispatcher;
-    // Who is frozen is not silent.
-    const isFrozen = (view.routes.marks[target] & RouteMark.FROZEN) !== 0;
-    if (isFrozen || !isTooLong(view.registry, target, waitedMs)) return;
-    if (view.thread === 0) ports.sink?.onSilence?.(target);
+    // Only its own node can tell whether an agent was at fault: main passes the suspicion on.
+    const isSuspect =
+      view.thread === 0 && view.placement[target] === 0
+        ? isTooLong(view.registry, target, waitedMs)
+        : isSilent(this.#dispatcher, target, waitedMs);
+    if (!isSuspect) return;
+    if (view.thread === 0) ports.sink?.onSilence?.(target, waitedMs);
     else agents.failures.silent(target);
   }
 

@@ -14,7 +14,7 @@ import {
 } from "../../coordination/registry.ts";
 import { ReleaseCalendar } from "../../coordination/release-calendar.ts";
 import { StallAllowance } from "../../coordination/stall-allowance.ts";
-import { timingClass } from "../../coordination/timing-class.ts";
+import { isPerson, timingClass } from "../../coordination/timing-class.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_SOURCE,
@@ -35,6 +35,7 @@ import type { MeshPlan, ThreadView } from "../plan/memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { OwnWord } from "./own-word.ts";
 import type { Part } from "./part.ts";
+import { longestStallMs } from "./stalls.ts";
 
 /** Copies that a thread sends in a millisecond: about half of what it can, for each is also answered. */
 const RELEASES_A_MS = 64;
@@ -101,8 +102,43 @@ export function outstandingWork(registry: Registry, agent: number): number {
 /** Asks a predictor about a message that finds nobody before it. */
 const UNLADEN: Load = { tMs: 0, weight: 1, queuedWork: 0 };
 
+/** A prediction may hold this many times the longest recent wait for the worker: it has a margin on top of it. */
+const WAITS_PREDICTED = 4;
+/** Share of that wait that is still remembered after one more measurement. */
+const WAIT_KEPT = 31 / 32;
+/** Mean deviations above the median within which nearly all turns of an agent end. */
+const SURE_SPREADS = 2;
+/** A time up to this may be one garbage collection, or a thread that was not scheduled, ms. */
+const NOISE_MS = 50;
+
 /**
- * The same in messages like the one that is to be sent; `index` is the agent's number to the predictor. How long those
+ * Whether a lead of `leadMs` exceeds `availableMs` only because the agent has had to wait for its worker. The predictor
+ * learns such waits, so that operations which keep a worker busy are sent early enough. They are no reason to leave the
+ * agent out. `index` is the agent's number to the predictor, and `q` the probability that the lead was predicted for.
+ */
+export function isDelayedByWorker(
+  registry: Registry,
+  agent: number,
+  predictor: Predictor,
+  index: number,
+  q: number,
+  leadMs: number,
+  availableMs: number,
+): boolean {
+  if (!(availableMs > 0) || isPerson(registry, agent)) return false;
+  const isRemote = (registry.flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
+  const usualMs = predictor.predict(index, q, UNLADEN);
+  const turnMs = registry.processingMs[agent] + SURE_SPREADS * registry.processingSpreadMs[agent];
+  const wayMs = registry.latencyMs[agent] + SURE_SPREADS * registry.latencySpreadMs[agent];
+  const unwaitedMs = usualMs - WAITS_PREDICTED * registry.workerWaitMs[agent];
+  const ownMs = Math.max(turnMs + (isRemote ? wayMs : 0), unwaitedMs);
+  // Its own queue and the payload's weight count as they do in the lead.
+  const needsMs = ownMs < usualMs ? (leadMs * ownMs) / usualMs : leadMs;
+  return needsMs <= (isRemote ? availableMs : Math.max(availableMs, NOISE_MS));
+}
+
+/**
+ * Outstanding work in messages like the one that is to be sent; `index` is the agent's number to the predictor. How long those
  * take of an agent of which no operation has been measured yet is not known from others of its class, who may do other
  * work: its own turns tell, where it has had some.
  */
@@ -172,10 +208,9 @@ export class Arrivals {
     // By its own lead alone, as main has planned T: for its thread's lateness it is sent earlier where it can be. Left
     // out for that, all agents of the thread would be, and nothing would ever be seen of its lateness again.
     if (ownMs > availableMs) {
-      const samples = this.#predictor?.samples(agent - this.#firstAgent) ?? 0;
       const isHeldUp =
         part.has(OperationFlag.EARLIEST) && waitsOnlyForWorker(view.registry, agent, availableMs);
-      if (!isHeldUp && !isTried(samples, timingClass(view.registry, agent), availableMs))
+      if (!isHeldUp && !this.#isTried(agent, part.readyBy, ownMs, availableMs))
         return Number.POSITIVE_INFINITY;
       const leftMs = part.arrivalMs - nowMs;
       part.row(bit, ROW_LEAD, leftMs);
@@ -186,6 +221,16 @@ export class Arrivals {
     part.row(bit, ROW_LEAD, part.arrivalMs - sendAtMs);
     part.row(bit, ROW_CONFIDENCE, part.readyBy);
     return sendAtMs;
+  }
+
+  #isTried(agent: number, q: number, leadMs: number, availableMs: number): boolean {
+    const { registry } = this.#dispatcher.view;
+    const predictor = this.#predictor as Predictor;
+    const index = agent - this.#firstAgent;
+    return (
+      isTried(predictor.samples(index), timingClass(registry, agent), availableMs) ||
+      isDelayedByWorker(registry, agent, predictor, index, q, leadMs, availableMs)
+    );
   }
 
   /** The agent's copy goes out: how far from its plan, and what waits before it. */
@@ -200,12 +245,12 @@ export class Arrivals {
   /** The agent is READY, or in CONFLICT: it has arrived. */
   arrived(part: Part, bit: number, nowMs: number): void {
     part.row(bit, ROW_READY_ERROR, nowMs - (part.arrivalMs || part.createdMs));
-    if (part.arrivalMs > 0) this.#learn(part, bit, nowMs);
+    if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, this.#dispatcher.turns.times.lastMs);
   }
 
-  /** The agent's time is over though it was at work: it would have taken at least as long as it has. */
+  /** The agent's time is over, with or without a turn: it would have taken at least as long as it has. */
   gaveUp(part: Part, bit: number, nowMs: number): void {
-    if (part.arrivalMs > 0) this.#learn(part, bit, nowMs);
+    if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, undefined);
   }
 
   /** The part is over: how many of its agents were late, whoever's fault it was. */
@@ -224,13 +269,20 @@ export class Arrivals {
     this.#allowance.observe(late, all, 1 - part.readyBy, all / whole);
   }
 
-  #learn(part: Part, bit: number, nowMs: number): void {
+  /** `turnMs` is the agent's own time in the turn, where it has completed one. */
+  #learn(part: Part, bit: number, nowMs: number, turnMs: number | undefined): void {
     const releaseError = part.at(bit, ROW_RELEASE_ERROR);
     // Sent by a predecessor, or never: nobody knows when.
     if (Number.isNaN(releaseError)) return;
     const sentMs = part.arrivalMs - part.at(bit, ROW_LEAD) + releaseError;
     const agent = part.firstAgent + bit;
     const queuedWork = part.loads?.[bit] ?? 0;
+    const { threadDoubles } = this.#dispatcher.view;
+    const isAlone = turnMs !== undefined && queuedWork === 0;
+    this.#waited(
+      agent,
+      isAlone ? nowMs - sentMs - turnMs : longestStallMs(threadDoubles, sentMs, nowMs),
+    );
     if (queuedWork === 0) this.ownWord.seen(agent, "operation", nowMs - sentMs);
     this.observe(agent, nowMs - sentMs, this.#weightAt(part, agent), queuedWork);
   }
@@ -251,8 +303,15 @@ export class Arrivals {
     // Read again only where it has a weight: who was asked has it no more.
     const message =
       behavior?.weigh && this.#dispatcher.inbox.decodeAt(words, view.custody.bytes, at);
+    this.#waited(agent, nowMs - createdMs - this.#dispatcher.turns.times.lastMs);
     this.ownWord.seen(agent, "ask", nowMs - createdMs);
     this.observe(agent, nowMs - createdMs, weightOf(behavior, message), 0);
+  }
+
+  /** So much of the delay that the predictor is about to learn was spent waiting for the worker, ms. */
+  #waited(agent: number, ms: number): void {
+    const { workerWaitMs } = this.#dispatcher.view.registry;
+    workerWaitMs[agent] = Math.max(ms, workerWaitMs[agent] * WAIT_KEPT);
   }
 
   /** How heavy the operation's payload is to this agent: as its caller says, else as the agent does. */

@@ -41,6 +41,7 @@ import { Roles } from "./roles.ts";
 import { RunQueue } from "./run-queue.ts";
 import { SharedPayloads } from "./shared-payloads.ts";
 import { Spans } from "./spans.ts";
+import { StallLog } from "./stalls.ts";
 import { Standstill } from "./standstill.ts";
 import { Stashes } from "./stashes.ts";
 import { Suspicions } from "./suspicions.ts";
@@ -130,6 +131,8 @@ export class Dispatcher implements FrameReader, GuardedReader {
   gateway: Gateway | undefined;
   readonly admittance: Admittance;
   readonly suspicions: Suspicions;
+  /** Logs when this worker falls behind. Undefined on main, whose pauses the watchdog logs. */
+  readonly stalls: StallLog | undefined;
   /** This thread's Lamport clock: turns and sends advance it, and so does what others send. */
   lamport: number;
   /** The mesh clock as of the current turn or cycle, ms. */
@@ -144,6 +147,8 @@ export class Dispatcher implements FrameReader, GuardedReader {
   #doneCount = 0;
   #touched = false;
   #lastOrderCycle = 0;
+  /** The last cycle left frames, timers or turns for the next. */
+  #isBehind = false;
 
   constructor(plan: MeshPlan, view: ThreadView, ports: ThreadPorts) {
     this.plan = plan;
@@ -180,6 +185,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.conflicts = new ConflictNews(this);
     this.admittance = new Admittance(this);
     this.suspicions = new Suspicions(this);
+    this.stalls = view.thread === 0 ? undefined : new StallLog(view.controlDoubles);
     this.lamport = view.controlDoubles[CONTROL_LAMPORT_F64];
     this.heart = new Heart(this);
     this.roles = new Roles(this);
@@ -201,24 +207,31 @@ export class Dispatcher implements FrameReader, GuardedReader {
   }
 
   #cycle(): boolean {
-    const { view } = this;
+    const { view, stalls } = this;
     this.nowMs = this.ports.clock.nowMs();
     this.clockStale = false;
     view.control[CONTROL_CYCLES]++;
     view.controlDoubles[CONTROL_SINCE_F64] = this.nowMs;
-    if (this.standstill.obey()) return this.standstill.cycle();
+    if (this.standstill.obey()) {
+      stalls?.caughtUp(this.nowMs);
+      return this.standstill.cycle();
+    }
+    if (!this.#isBehind) stalls?.caughtUp(this.nowMs);
+    stalls?.busy(this.nowMs);
     let work = 0;
     // What awaiting handlers sent between the cycles goes first: the reader can begin while this thread drains.
     if (this.outbox.dirty) {
       this.commit();
       work++;
     }
-    work += this.drainLanes();
+    const frames = this.drainLanes();
+    work += frames;
     // An order is in no custody: a turn that ends this thread must not undo it.
     if (this.#lastOrderCycle === this.ledger.cycle) this.commit();
     work += this.operations.passGates();
     work += this.releases.advance(this.nowMs);
-    work += this.wheel.advance(this.nowMs, TIMERS_A_CYCLE);
+    const timers = this.wheel.advance(this.nowMs, TIMERS_A_CYCLE);
+    work += timers;
     work += this.outbox.retry();
     if (this.journal?.poll() === true) work++;
     work += this.turns.run();
@@ -228,6 +241,9 @@ export class Dispatcher implements FrameReader, GuardedReader {
       this.commit();
       work++;
     }
+    this.#isBehind =
+      this.runQueue.length > 0 || timers >= TIMERS_A_CYCLE || frames >= framesACommit(this.trust);
+    if (work === 0) stalls?.caughtUp(this.nowMs);
     return work > 0;
   }
 

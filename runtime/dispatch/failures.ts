@@ -13,6 +13,8 @@ import type { Dispatcher } from "./dispatcher.ts";
 export interface ShardIncident extends Omit<Incident, "subject"> {
   /** Index of an agent, or of a lead for its cluster. */
   readonly subject: number;
+  /** Turns that the subject had ended by then: one more shows that it has recovered. */
+  readonly handled?: number;
 }
 
 /** Failed restores that a thread logs as errors; all of them are incidents. */
@@ -108,6 +110,7 @@ export class Failures {
     this.#unreported.push({
       atMs,
       subject,
+      handled: this.#dispatcher.view.registry.handled[subject],
       error,
       decision,
       delayMs: 0,
@@ -352,6 +355,7 @@ export class Failures {
     this.#unreported.push({
       atMs: this.#dispatcher.nowMs,
       subject,
+      handled: this.#dispatcher.view.registry.handled[subject],
       error: error.slice(0, Math.floor((this.#dispatcher.plan.maxPayloadBytes - 300) / 3)),
       decision,
       delayMs,

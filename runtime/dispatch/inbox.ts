@@ -1,5 +1,5 @@
 import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
-import { observeLatency } from "../../coordination/profile.ts";
+import { observeHop } from "../../coordination/profile.ts";
 import { EnclosedMessage } from "../../mailbox/enclosed-message.ts";
 import {
   FRAME_CREATED_F64,
@@ -89,11 +89,7 @@ export class Inbox {
     if (isOperation) {
       operations.begin(slot);
     } else {
-      observeLatency(
-        view.registry,
-        target,
-        Math.max(0, nowMs - ring.doubles[(word >>> 1) + FRAME_CREATED_F64]),
-      );
+      observeHop(view.registry, target, nowMs - ring.doubles[(word >>> 1) + FRAME_CREATED_F64]);
       this.deliver(slot);
     }
     return true;

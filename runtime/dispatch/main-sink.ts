@@ -17,8 +17,8 @@ export interface MainSink {
   onIncidents(incidents: readonly unknown[]): void;
   onDeadLetter(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void;
   onConflict(agent: number, news: unknown): void;
-  /** An ask of main was not answered by its deadline. */
-  onSilence?(agent: number): void;
+  /** An ask of main was not answered within `waitedMs`, its deadline. */
+  onSilence?(agent: number, waitedMs: number): void;
 }
 
 /** Hands such a frame on to main; false for one of another kind. */

@@ -1,8 +1,13 @@
 import type { Probe } from "../../actors/behavior.ts";
 import { observeProcessing, reportLatency } from "../../coordination/profile.ts";
+import { FLAG_LATENCY_REPORTED } from "../../coordination/registry.ts";
 import { SelfReports } from "../../coordination/self-reports.ts";
 import { clusterOf } from "../../coordination/topology.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { longestStallMs } from "./stalls.ts";
+
+/** A measurement is dropped when the thread was stalled for more than this share of it. */
+const MOST_STALLED = 1 / 4;
 
 /** What an agent says of the other side: round trip and work, ms; what it does not know is not a number. */
 export interface OwnTimes {
@@ -33,6 +38,7 @@ export class OwnWord {
 
   /** The answer to a probe. */
   probed(agent: number, { rttMs, processingMs }: Probe): void {
+    if (this.#isInflated(agent, { rttMs, processingMs })) return;
     const delayMs = (rttMs ?? 0) / 2 + (processingMs ?? 0);
     this.#take(agent, delayMs);
     if (!this.#counts({ rttMs, processingMs }, agent)) return;
@@ -43,7 +49,20 @@ export class OwnWord {
 
   /** What was measured of the other side during a turn. */
   turned(agent: number, times: OwnTimes): void {
-    this.#counts(times, agent);
+    if (!this.#isInflated(agent, times)) this.#counts(times, agent);
+  }
+
+  /** Whether the agent timed a stall of its own thread as the other side's slowness. A first measurement is kept. */
+  #isInflated(agent: number, { rttMs = 0, processingMs = 0 }: OwnTimes): boolean {
+    const { view, ports } = this.#dispatcher;
+    const { registry, threadDoubles, controlDoubles } = view;
+    if ((registry.flags[agent] & FLAG_LATENCY_REPORTED) === 0) return false;
+    const tookMs = rttMs + processingMs;
+    const excessMs = tookMs - 2 * registry.latencyMs[agent] - registry.processingMs[agent];
+    if (!(excessMs > MOST_STALLED * tookMs)) return false;
+    const nowMs = ports.clock.nowMs();
+    const threads = [threadDoubles[0], controlDoubles];
+    return longestStallMs(threads, nowMs - tookMs, nowMs) > MOST_STALLED * tookMs;
   }
 
   /** The mesh has measured, by its own clock, how long after it was sent to an agent that was free was READY, ms. */

@@ -20,6 +20,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { SuspectReplay } from "./suspect-replay.ts";
 
 /** How the previous incarnation of a thread ended. */
 export interface Death {
@@ -53,12 +54,15 @@ export function succeed(dispatcher: Dispatcher, death: Death): Estate {
   const suspects = death.blameless
     ? new Set<number>()
     : findSuspects(dispatcher, found.messages, death.current);
+  const poison = poisonAmong(dispatcher, suspects);
   dispatcher.belongings.adopt(found.belongings);
   dispatcher.sends.keep(found.messages);
   resetRows(dispatcher);
   dispatcher.outbox.adopt(found.outgoing);
   agents.checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
-  return { redeliver: () => redeliver(dispatcher, found.messages, suspects, death.current - 1) };
+  return {
+    redeliver: () => redeliver(dispatcher, found.messages, suspects, poison, death.current - 1),
+  };
 }
 
 /** States of children that died with their parent's are given up, or whoever gets their place would find them. */
@@ -147,14 +151,40 @@ function findSuspects(
   return suspects;
 }
 
+/**
+ * The suspects that are not delivered again. Of several that have reached `maxDeliveries` only the one whose turn began
+ * last is: they were replayed one after another ({@link SuspectReplay}). At twice that many deaths all are, so that the
+ * deaths end even if that was the wrong one.
+ */
+function poisonAmong(
+  { view, plan }: Dispatcher,
+  suspects: ReadonlySet<number>,
+): ReadonlySet<number> {
+  const { words } = view.custody;
+  const { maxDeliveries } = plan;
+  const due = [...suspects].filter((slot) => words[slot + SLOT_DEATHS] >= maxDeliveries);
+  if (due.length < 2 || maxDeliveries === 1) return new Set(due);
+  const sinceMs = (slot: number): number =>
+    view.registry.currentSinceMs[words[slot + SLOT_FRAME + FRAME_TARGET]];
+  const latest = due.reduce((a, b) => (sinceMs(b) > sinceMs(a) ? b : a));
+  return new Set(
+    due.filter((slot) => slot === latest || words[slot + SLOT_DEATHS] >= 2 * maxDeliveries),
+  );
+}
+
 function redeliver(
   dispatcher: Dispatcher,
   messages: readonly number[],
   suspects: ReadonlySet<number>,
+  poison: ReadonlySet<number>,
   culprit: number,
 ): void {
   const { view, ledger, plan, inbox, burials, operations, ports } = dispatcher;
   const { words } = view.custody;
+  const lastChance = [...suspects]
+    .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
+    .map((slot) => words[slot + SLOT_FRAME + FRAME_TARGET]);
+  if (lastChance.length > 1) new SuspectReplay(dispatcher, lastChance).start();
   for (const slot of messages) {
     const at = slot + SLOT_FRAME;
     words[at + FRAME_TYPE] |= FrameFlag.REDELIVERED << 16;
@@ -165,7 +195,7 @@ function redeliver(
       const agent = isOperation ? culprit : words[at + FRAME_TARGET];
       const address = addressOf(view.topology, agent);
       ports.log.warn({ actor: address, deaths }, "worker died while this agent had a turn");
-      if (deaths >= plan.maxDeliveries) {
+      if (poison.has(slot)) {
         if (!isOperation) {
           burials.bury(slot, DeadLetterCode.POISON);
           continue;

@@ -56,14 +56,24 @@ class Suspension {
 export class Suspensions {
   readonly #resume: Resume;
   readonly #kept: Suspension[] = [];
+  #size = 0;
 
   constructor(resume: Resume) {
-    this.#resume = resume;
+    this.#resume = (cell, slot, value, error) => {
+      this.#size--;
+      resume(cell, slot, value, error);
+    };
+  }
+
+  /** Promises that have not settled. */
+  get size(): number {
+    return this.#size;
   }
 
   /** Calls `resume` once, when the promise has settled. */
   begin(cell: AgentCell, slot: number, promise: PromiseLike<unknown>): void {
     const suspension = this.#kept.pop() ?? new Suspension(this.#resume, this.#kept);
+    this.#size++;
     suspension.begin(cell, slot, promise);
   }
 }

@@ -1,7 +1,7 @@
 import { isRefusal, type RefusalError, reasonOf } from "../../actors/refusal.ts";
 import { asResult, type Result, ready } from "../../actors/result.ts";
 import type { Signal } from "../../actors/signal.ts";
-import { observeOutcome, observeProcessing } from "../../coordination/profile.ts";
+import { observeOutcome } from "../../coordination/profile.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { EnclosedMessage } from "../../mailbox/enclosed-message.ts";
 import {
@@ -17,6 +17,7 @@ import {
 import {
   CONTROL_CURRENT,
   CONTROL_CURRENT_SLOT,
+  CONTROL_CYCLES,
   CONTROL_SINCE_F64,
   CONTROL_TURNS,
   Count,
@@ -34,6 +35,7 @@ import { unstashRunning } from "./stashes.ts";
 import { isThenable, Suspensions } from "./suspensions.ts";
 import { isTimeoutError } from "./timeout-error.ts";
 import { barOf, isShunned, NO_BAR, PROBE } from "./turn-bars.ts";
+import { TurnTimes } from "./turn-times.ts";
 
 /** Turns of one agent before the next one gets its own: what fairness costs and gives. */
 const TURNS_AN_AGENT = 16;
@@ -50,6 +52,7 @@ const { FROZEN } = RouteMark;
 
 /** Gives agents their turns: one message at a time each, everything after it accounted for. */
 export class Turns {
+  readonly times: TurnTimes;
   readonly #dispatcher: Dispatcher;
   readonly #marks: Uint16Array;
   /** When the current turn began; the end of the one before, to read the clock once a turn. */
@@ -64,6 +67,7 @@ export class Turns {
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
     this.#marks = dispatcher.view.routes.marks;
+    this.times = new TurnTimes(dispatcher.view);
   }
 
   /** True when the agent cannot take a turn now: suspended in one, frozen, restarting, or gone. */
@@ -226,11 +230,8 @@ export class Turns {
 
   /** Clock reading at the end of a turn; the next one begins with it. */
   #measure(cell: AgentCell): void {
-    const { ports, view } = this.#dispatcher;
-    const nowMs = ports.clock.nowMs();
-    if (cell.extras?.measured === undefined) {
-      observeProcessing(view.registry, cell.self, nowMs - this.#sinceMs);
-    }
+    const nowMs = this.#dispatcher.ports.clock.nowMs();
+    this.times.ran(cell.self, this.#sinceMs, nowMs, cell.extras?.measured === undefined);
     this.#sinceMs = nowMs;
     this.#dispatcher.nowMs = nowMs;
     this.#dispatcher.clockStale = false;
@@ -261,6 +262,7 @@ export class Turns {
     const { view, ports } = this.#dispatcher;
     const { registry } = view;
     const nowMs = ports.clock.nowMs();
+    this.times.suspended(cell.self, this.#sinceMs, nowMs);
     this.#sinceMs = nowMs;
     this.#dispatcher.nowMs = nowMs;
     this.#dispatcher.clockStale = false;
@@ -277,7 +279,12 @@ export class Turns {
       standstill.whenGoing(() => this.#resume(cell, slot, value, error));
       return;
     }
-    this.#dispatcher.nowMs = ports.clock.nowMs();
+    const nowMs = ports.clock.nowMs();
+    const continuedMs = (nowMs - this.#dispatcher.nowMs) / (this.#suspensions.size + 1);
+    this.#dispatcher.nowMs = nowMs;
+    // Continuations run between cycles, and a long row of them is both a backlog and progress.
+    this.#dispatcher.stalls?.busy(nowMs);
+    view.control[CONTROL_CYCLES]++;
     if (error === undefined && cell.sendsWaiting > 0 && !this.#stage(cell)) {
       this.#whenSent(cell, value);
       return;
@@ -288,11 +295,11 @@ export class Turns {
       return;
     }
     const { registry } = view;
-    if (cell.extras?.measured === undefined) {
-      const processingMs = this.#dispatcher.nowMs - registry.currentSinceMs[cell.self];
-      observeProcessing(registry, cell.self, processingMs);
-    }
-    if (error === undefined) arrivals.answered(cell.self, slot, registry.currentSinceMs[cell.self]);
+    const sinceMs = registry.currentSinceMs[cell.self];
+    this.times.resumed(cell.self, nowMs, continuedMs, cell.extras?.measured === undefined);
+    if (error !== undefined && cell.deadlineMs <= nowMs)
+      registry.abandonedSinceMs[cell.self] = sinceMs;
+    if (error === undefined) arrivals.answered(cell.self, slot, sinceMs);
     registry.currentSinceMs[cell.self] = 0;
     cell.busy = false;
     if (error === undefined) this.#complete(cell, value);

@@ -2,6 +2,7 @@ import { MODES } from "../../coordination/operating-mode.ts";
 import { failureClass } from "../../supervisors/failure-classes.ts";
 import { CRASHED_AFTER_MS, retryWaitMs } from "../../supervisors/silence.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { longestStallMs } from "./stalls.ts";
 import type { TimerTarget } from "./wheel.ts";
 
 interface Silence {
@@ -48,17 +49,22 @@ export class Unanswered implements TimerTarget {
   isMissed(agent: number): boolean {
     const silence = this.#silent.get(agent);
     if (silence === undefined) return false;
-    const { nowMs, agents } = this.#dispatcher;
+    const { nowMs, agents, view, plan } = this.#dispatcher;
     const cell = agents.cellOf(agent);
     if (cell?.alive !== true) {
       this.heard(agent);
       return false;
     }
-    const silentMs = nowMs - silence.sinceMs;
+    const { sinceMs } = silence;
+    // An answer may have arrived that a stalled thread has not read yet.
+    const threads = [view.threadDoubles[0], view.controlDoubles];
+    const stallMs = longestStallMs(threads, sinceMs, nowMs);
+    const silentMs = nowMs - sinceMs - stallMs;
+    const isOverdue = stallMs === 0 || silentMs >= plan.heartbeatMs / 2;
     if (silentMs >= CRASHED_AFTER_MS) {
       this.heard(agent);
       agents.fail(cell, new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`));
-    } else if (!silence.hasFailed) this.#miss(agent, silence);
+    } else if (isOverdue && !silence.hasFailed) this.#miss(agent, silence);
     return true;
   }
 

@@ -56,6 +56,7 @@ import { type MeshPlan, type ThreadView, viewMemory } from "../plan/memory.ts";
 /** Columns that say what is going on just now, and what behaviors or options say: not in a cut. */
 const PASSING: ReadonlySet<string> = new Set([
   "currentSinceMs",
+  "abandonedSinceMs",
   "queuedWorkMs",
   "queueDepth",
   "queueBytes",

@@ -1,6 +1,6 @@
 import { ACTIVE, DEGRADED, QUARANTINED, VACANT_SEAT } from "../../coordination/agent-state.ts";
 import { FLAG_DEGRADED } from "../../coordination/registry.ts";
-import { RouteMark } from "../../coordination/routes.ts";
+import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routes.ts";
 import type { AgentCounts } from "../api/live-api.ts";
 import type { ThreadView } from "../plan/memory.ts";
 
@@ -23,6 +23,16 @@ export function countAgents(view: ThreadView, from: number, to: number): AgentCo
     total++;
   }
   return { total, active, degraded, quarantined, offline: total - active - quarantined };
+}
+
+/** Counts the agents of the mesh for which a circuit breaker refuses traffic. */
+export function countIsolated(view: ThreadView): number {
+  const { routes, topology } = view;
+  if (routes.isClear) return 0;
+  let isolated = 0;
+  for (let row = 0; row < topology.agents; row++)
+    if ((routes.marks[row] & CIRCUIT_MARKS) !== 0 && isMember(view, row)) isolated++;
+  return isolated;
 }
 
 /** Whether an agent that is not active is one. Who joins and is not up yet is none: nobody misses it. */

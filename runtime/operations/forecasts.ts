@@ -11,6 +11,7 @@ import {
 import { isPerson, timingClass } from "../../coordination/timing-class.ts";
 import type { Forecast } from "../api/operation-api.ts";
 import {
+  isDelayedByWorker,
   isTried,
   openPredictor,
   outstandingWork,
@@ -109,7 +110,10 @@ export class Forecasts {
       }
       const isHeldUp =
         arrivalMs === undefined && waitsOnlyForWorker(this.#view.registry, agent, availableMs);
-      if (isInVain || (isLate && !isHeldUp && !this.#isTried(agent, availableMs))) {
+      if (
+        isInVain ||
+        (isLate && !isHeldUp && !this.#isTried(agent, question.readyBy, leads[i], availableMs))
+      ) {
         slow.push({
           agent,
           reason: "insufficient_lead_time",
@@ -180,14 +184,17 @@ export class Forecasts {
   }
 
   /** Whether an agent that is believed too slow is sent to all the same, as its shard would. */
-  #isTried(agent: number, availableMs: number): boolean {
+  #isTried(agent: number, q: number, leadMs: number, availableMs: number): boolean {
     const thread = this.#view.placement[agent];
     const { registry } = this.#view;
     const predictor = this.#predictors[thread];
     // Another node tells whether it has measured an agent, and not how often.
     if (predictor === undefined && (registry.flags[agent] & MEASURED) !== 0) return false;
-    const samples = predictor?.samples(agent - this.#firstAgents[thread]) ?? 0;
-    return isTried(samples, timingClass(registry, agent), availableMs);
+    const index = agent - this.#firstAgents[thread];
+    if (isTried(predictor?.samples(index) ?? 0, timingClass(registry, agent), availableMs))
+      return true;
+    if (predictor === undefined) return false;
+    return isDelayedByWorker(registry, agent, predictor, index, q, leadMs, availableMs);
   }
 
   /** How heavy `payload` is to `agent`; `weight` is what its sender says, 1 for nothing. */

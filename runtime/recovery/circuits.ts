@@ -16,11 +16,13 @@ import {
   type CircuitChange,
   type CircuitPlace,
 } from "../../coordination/breaker-tree.ts";
+import { FailingAgents } from "../../coordination/failing-agents.ts";
 import type { RouteTable } from "../../coordination/routes.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
 import type { CircuitEvent, CircuitStatus, Circuits } from "../api/circuit-api.ts";
 import type { CutCircuit } from "../api/cut.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
+import { isSilent } from "../dispatch/silent-agents.ts";
 
 /** What a probed agent has to answer in, ms. */
 const PROBE_MS = 5_000;
@@ -34,12 +36,24 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
   CLOSED: "CLOSE",
 };
 
-/** What is held against a circuit: an agent's failure, a whole cluster's, or that a sector is to be isolated. */
+/** What counts against a circuit: an agent's failure, a whole cluster's, or failures that spread from a sector. */
 export interface CircuitFailure {
   readonly of: "agent" | "cluster" | "sector";
   /** Counted over the mesh from 0. */
   readonly index: number;
   readonly reason: string;
+  /** Of an agent: how many turns it had ended when it failed. By default as many as by now. */
+  readonly handled?: number;
+  /** Set when a message went unanswered. The node that runs the agents checks whether they were at fault. */
+  readonly unanswered?: Unanswered;
+}
+
+/** Agents of one cluster that did not answer. */
+export interface Unanswered {
+  readonly agents: readonly number[];
+  /** How many of them must be at fault for it to count. */
+  readonly least: number;
+  readonly waitedMs: number;
 }
 
 /** What circuits need of their mesh. */
@@ -58,6 +72,7 @@ export interface CircuitPorts {
 export class MeshCircuits implements Circuits {
   readonly #ports: CircuitPorts;
   readonly #tree: BreakerTree;
+  readonly #agents: FailingAgents;
   /** One agent in so many is let through while HALF_OPEN. */
   readonly #stride: number;
   #rotation = 0;
@@ -73,45 +88,58 @@ export class MeshCircuits implements Circuits {
   constructor(ports: CircuitPorts) {
     this.#ports = ports;
     this.#stride = Math.max(1, Math.round(1 / (ports.settings.share ?? BREAKER_SETTINGS.share)));
-    const { topology } = ports.dispatcher.view;
+    const { topology, registry } = ports.dispatcher.view;
+    const agents = new FailingAgents(registry, topology.agents);
+    this.#agents = agents;
     const onChange = (change: CircuitChange): void => this.#changed(change);
     const probe = (place: CircuitPlace, id: number): void => {
       const isHeld = this.#held.has(this.#addressOf(place));
       const probed = isHeld ? Promise.resolve(false) : this.#probe(place);
       probed.then((ok) => this.#tree.probed(place, id, ok, this.#nowMs()));
     };
-    this.#tree = new BreakerTree(topology, { onChange, probe }, ports.settings);
+    this.#tree = new BreakerTree(topology, { onChange, probe, agents }, ports.settings);
   }
 
-  /** A failure of one agent; of spawned children nothing is counted. */
-  fail(agent: number, reason: string): void {
-    this.#found({ of: "agent", index: agent, reason });
+  /** Counts a failure, or passes it to the node that runs its sector. True when it has counted here. */
+  report(failure: CircuitFailure): boolean {
+    if (this.#isHere(failure)) return this.take(failure);
+    this.onElsewhere(this.#sectorOf(failure), failure);
+    return false;
   }
 
-  /** A failure of a cluster as a whole; counted over the mesh from 0. */
-  failCluster(cluster: number, reason: string): void {
-    this.#found({ of: "cluster", index: cluster, reason });
-  }
-
-  /** Opens the circuit of a sector, counted from 0. */
-  isolate(sector: number, reason: string): void {
-    this.#found({ of: "sector", index: sector, reason });
-  }
-
-  #found(failure: CircuitFailure): void {
-    if (!this.take(failure)) this.onElsewhere(this.#sectorOf(failure), failure);
-  }
-
-  /** Counts a failure, whichever node has found it; false when its sector does not run here. */
+  /**
+   * Counts a failure, whichever node has found it; those of spawned children open no circuit. False when its sector does
+   * not run here, or the evidence is lacking: the agents only waited for their worker, or most of the sector is healthy.
+   */
   take(failure: CircuitFailure): boolean {
+    if (!this.#isHere(failure)) return false;
+    const { of, index, reason, handled, unanswered } = failure;
+    const nowMs = this.#nowMs();
+    if (unanswered !== undefined && !this.#blame(unanswered, nowMs)) return false;
+    if (of === "agent") {
+      this.#agents.failed(index, nowMs, handled);
+      this.#tree.fail(index, nowMs, reason);
+    } else if (of === "cluster") this.#tree.failCluster(index, nowMs, reason);
+    else {
+      const sector = { level: "sector", index } as const;
+      if (!this.#tree.isFailing(sector, nowMs)) return false;
+      this.#tree.trip(sector, nowMs, reason);
+    }
+    return true;
+  }
+
+  /** Marks the agents as failing whose own fault it was; false when they are too few. */
+  #blame({ agents, least, waitedMs }: Unanswered, nowMs: number): boolean {
+    const silent = agents.filter((agent) => isSilent(this.#ports.dispatcher, agent, waitedMs));
+    if (silent.length < least) return false;
+    for (const agent of silent) this.#agents.failed(agent, nowMs);
+    return true;
+  }
+
+  #isHere(failure: CircuitFailure): boolean {
     const { topology, placement } = this.#ports.dispatcher.view;
     const sector = this.#sectorOf(failure);
-    if (sector >= 0 && placement[sector * topology.agentsPerSector] === 0) return false;
-    const { of, index, reason } = failure;
-    if (of === "agent") this.#tree.fail(index, this.#nowMs(), reason);
-    else if (of === "cluster") this.#tree.failCluster(index, this.#nowMs(), reason);
-    else this.#tree.trip({ level: "sector", index }, this.#nowMs(), reason);
-    return true;
+    return sector < 0 || placement[sector * topology.agentsPerSector] !== 0;
   }
 
   #sectorOf({ of, index }: CircuitFailure): number {
@@ -195,6 +223,7 @@ export class MeshCircuits implements Circuits {
 
   /** Probes and closes what is due; called about once a second. */
   tick(): void {
+    this.#agents.sample(this.#nowMs());
     this.#tree.tick(this.#nowMs());
   }
 

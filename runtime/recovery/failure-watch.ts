@@ -1,6 +1,5 @@
 import type { Log } from "../../actors/ports.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
-import { VACANT_SEAT } from "../../coordination/agent-state.ts";
 import { FailureGrowth } from "../../coordination/failure-growth.ts";
 import { isBeating } from "../../coordination/heartbeat.ts";
 import { FLAG_SPIKING, type Registry } from "../../coordination/registry.ts";
@@ -8,13 +7,15 @@ import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { SpikeWatch } from "../../coordination/spike-watch.ts";
 import { isPerson } from "../../coordination/timing-class.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import {
   FAILURE_CLASSES,
   type FailureClass,
   failureClass,
 } from "../../supervisors/failure-classes.ts";
 import { ProgressMap } from "../../supervisors/sector-coordinator.ts";
-import { isTooLong, Silences } from "../../supervisors/silence.ts";
+import { Silences } from "../../supervisors/silence.ts";
 import type { FailureCount, FailureReport } from "../api/failure-api.ts";
 import type { Incident } from "../api/incident-api.ts";
 import { BY_OPERATOR } from "../api/incident-api.ts";
@@ -76,7 +77,7 @@ export class FailureWatch implements FailureReport {
   }
 
   /** Takes a shard's incident; returns it with its class. What an operator ended did not fail, nor who is watched. */
-  take(incident: ShardIncident): Incident {
+  take({ handled, ...incident }: ShardIncident): Incident {
     const { topology } = this.#ports.dispatcher.view;
     const { subject, atMs, error, decision } = incident;
     const whole = { ...incident, subject: addressOf(topology, subject) };
@@ -90,19 +91,25 @@ export class FailureWatch implements FailureReport {
       incident.escalated ??
       (!isAgent || this.#failuresOnEnd(subject, atMs) >= failureClass(failure).escalateAt);
     this.#count(failure, escalated, atMs);
-    if (isAgent) this.#failed(subject, `${failure}: ${error}`, atMs);
+    if (isAgent) this.#failed(subject, `${failure}: ${error}`, atMs, handled);
     return { ...whole, class: failure, ...(escalated && { escalated }) };
   }
 
-  /** An ask from outside was not answered, although it could have been. */
-  silent(agent: number): void {
+  /** An ask from outside was not answered within `waitedMs`, by the agent's fault or at another node. */
+  silent(agent: number, waitedMs: number): void {
     if (this.#ports.standsStill()) return;
-    const { registry, topology } = this.#ports.dispatcher.view;
+    const { registry, topology, placement } = this.#ports.dispatcher.view;
+    const reason = "TRANSIENT_NETWORK: an ask was not answered";
+    if (placement[agent] === 0) {
+      const unanswered = { agents: [agent], least: 1, waitedMs };
+      this.#ports.circuits.report({ of: "agent", index: agent, reason, unanswered });
+      return;
+    }
     const nowMs = this.#nowMs();
     const verdict = this.#silences.note(agent, registry.handled[agent]);
     if (verdict === "known") return;
     this.#count("TRANSIENT_NETWORK", verdict === "escalated", nowMs);
-    this.#failed(agent, "TRANSIENT_NETWORK: an ask was not answered", nowMs);
+    this.#failed(agent, reason, nowMs);
     if (verdict !== "escalated") return;
     this.#tell("TRANSIENT_NETWORK", addressOf(topology, agent), "escalate", SILENT);
   }
@@ -115,46 +122,39 @@ export class FailureWatch implements FailureReport {
     for (const share of shares.values()) {
       const heard = share.count(ProgressMap.DONE) + share.count(ProgressMap.SKIPPED);
       if (heard === share.selected) continue;
-      const asked = new Map<number, { silent: number; all: number }>();
+      const asked = new Map<number, { agents: number[]; all: number }>();
       for (const bit of share.bits()) {
         const agent = share.sector * topology.agentsPerSector + bit;
         if (isPerson(registry, agent) || share.has(ProgressMap.SKIPPED, bit)) continue;
         if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) continue;
         const cluster = clusterOf(topology, agent);
-        const counts = asked.get(cluster) ?? { silent: 0, all: 0 };
+        const counts = asked.get(cluster) ?? { agents: [], all: 0 };
         asked.set(cluster, counts);
         counts.all++;
         // Who has failed is known from its incident, and who is not there is not silent.
-        const isSilent = !share.has(ProgressMap.DONE, bit) && isBeating(registry.state[agent]);
-        if (isSilent && isTooLong(registry, agent, waitedMs)) counts.silent++;
+        if (!share.has(ProgressMap.DONE, bit) && isBeating(registry.state[agent]))
+          counts.agents.push(agent);
       }
-      for (const [cluster, { silent, all }] of asked) {
-        if (silent < 2 || 2 * silent <= all) continue;
-        const reason = `TRANSIENT_NETWORK: ${silent} of ${all} agents did not answer an operation`;
-        this.#count("TRANSIENT_NETWORK", false, this.#nowMs());
-        this.#ports.circuits.failCluster(cluster, reason);
+      for (const [index, { agents, all }] of asked) {
+        const least = Math.max(2, Math.floor(all / 2) + 1);
+        if (agents.length < least) continue;
+        const reason = `TRANSIENT_NETWORK: ${agents.length} of ${all} agents did not answer an operation`;
+        const unanswered = { agents, least, waitedMs };
+        if (this.#ports.circuits.report({ of: "cluster", index, reason, unanswered }))
+          this.#count("TRANSIENT_NETWORK", false, this.#nowMs());
       }
     }
   }
 
-  /** A worker was lost, and not by order: each of its clusters has failed. */
+  /** A worker was lost, and not by order: a failure of the agent whose turn or `init` ran, and of no other. */
   workerLost(thread: number, reason: string): void {
     if (reason === BY_OPERATOR) return;
-    const { placement, topology } = this.#ports.dispatcher.view;
+    const { dispatcher, circuits } = this.#ports;
     this.#count("AGENT_CRASH", false, this.#nowMs());
-    for (let cluster = 0; cluster < topology.clusters; cluster++) {
-      if (placement[cluster * topology.agentsPerCluster] !== thread) continue;
-      if (!this.#isInUse(cluster)) continue;
-      this.#ports.circuits.failCluster(cluster, `AGENT_CRASH: worker-${thread}: ${reason}`);
-    }
-  }
-
-  /** Whether there are agents in a cluster: one in reserve cannot fail. */
-  #isInUse(cluster: number): boolean {
-    const { registry, topology } = this.#ports.dispatcher.view;
-    const from = cluster * topology.agentsPerCluster;
-    const states = registry.state.subarray(from, from + topology.agentsPerCluster);
-    return states.some((state) => state !== VACANT_SEAT);
+    const control = controlOf(dispatcher.plan.memory.control, thread);
+    const index = Atomics.load(control, CONTROL_CURRENT) - 1;
+    if (index >= 0)
+      circuits.report({ of: "agent", index, reason: `AGENT_CRASH: worker-${thread}: ${reason}` });
   }
 
   /** These contradict their peers on a question with one right answer: their shards quarantine them. */
@@ -230,20 +230,30 @@ export class FailureWatch implements FailureReport {
   }
 
   /** A failure of an agent: for the breakers, and for whether failures spread. */
-  #failed(agent: number, reason: string, nowMs: number): void {
+  #failed(agent: number, reason: string, nowMs: number, handled?: number): void {
     const { circuits, dispatcher } = this.#ports;
     const sector = sectorOf(dispatcher.view.topology, agent);
-    circuits.fail(agent, reason);
+    circuits.report({
+      of: "agent",
+      index: agent,
+      reason,
+      ...(handled !== undefined && { handled }),
+    });
     if (sector < 0) return;
     this.#recent.push(sector);
     if (this.#recent.length > RECENT) this.#recent.shift();
     if (!this.#growth.fail(nowMs)) return;
     const worst = mostFrequent(this.#recent);
     const counts = this.#growth.counts.join(", ");
-    const text = `failures spread: ${counts} in windows of 5 s; the sector with most of them is isolated`;
+    const spread = `failures spread: ${counts} in windows of 5 s`;
+    const text = `${spread}; the sector with most of them is isolated`;
     this.#count("CASCADE_FAILURE", true, nowMs);
-    circuits.isolate(worst, `CASCADE_FAILURE: ${text}`);
-    this.#tell("CASCADE_FAILURE", sectorAddress(worst), "isolate", text);
+    if (circuits.report({ of: "sector", index: worst, reason: `CASCADE_FAILURE: ${text}` }))
+      this.#tell("CASCADE_FAILURE", sectorAddress(worst), "isolate", text);
+    else {
+      const spared = `${spread}; the sector with most of them is mostly healthy, and is not isolated`;
+      this.#tell("CASCADE_FAILURE", sectorAddress(worst), "escalate", spared);
+    }
   }
 
   #tell(

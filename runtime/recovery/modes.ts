@@ -13,7 +13,7 @@ import { HEALTHY_ACTIVE_RATE } from "../../coordination/summary.ts";
 import type { Incident } from "../api/incident-api.ts";
 import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../api/mode-api.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
-import { isMember } from "../inspection/agent-counts.ts";
+import { countIsolated, isMember } from "../inspection/agent-counts.ts";
 
 /** Operations that wait for a better mode; one more is refused. */
 const MAX_QUEUED = 256;
@@ -59,6 +59,7 @@ export class MeshModes implements Modes {
   #forced = false;
   #sinceMs: number;
   #activeRate = 1;
+  #isolatedRate = 0;
   #agents: number;
   #queue: Waiting[] = [];
   #approvals = 0;
@@ -91,8 +92,12 @@ export class MeshModes implements Modes {
   tick(active: number, total: number): void {
     this.#activeRate = total > 0 ? active / total : 0;
     this.#agents = total;
+    this.#isolatedRate = total > 0 ? countIsolated(this.#ports.dispatcher.view) / total : 0;
     const from = this.mode;
-    const isDue = !this.#forced && this.leads() && this.#watch.look(active, total, this.#nowMs());
+    const isDue =
+      !this.#forced &&
+      this.leads() &&
+      this.#watch.look(active, total, this.#nowMs(), this.#isolatedRate > WIDE_SHARE);
     if (isDue) this.#changed(from);
     if (this.limits.healthyOnly) this.#markSectors();
   }
@@ -101,10 +106,14 @@ export class MeshModes implements Modes {
     const rank = rankOf(this.mode);
     return {
       mode: this.mode,
-      description: MODES[rank].description,
+      description:
+        this.#isolatedRate > WIDE_SHARE
+          ? "Circuit breakers refuse most traffic"
+          : MODES[rank].description,
       restrictions: restrictionsOf(rank),
       sinceMs: this.#sinceMs,
       activeRate: this.#activeRate,
+      ...(this.#isolatedRate > 0 && { isolatedRate: this.#isolatedRate }),
       forced: this.#forced,
       queued: this.#queue.length,
     };

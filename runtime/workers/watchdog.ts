@@ -12,6 +12,7 @@ import {
   CONTROL_TURNS,
   ThreadState,
 } from "../../mailbox/layout.ts";
+import { StallLog } from "../dispatch/stalls.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 
 /** A thread that does not move. */
@@ -32,6 +33,8 @@ interface Seen {
   booted: number;
   epoch: number;
   movedMs: number;
+  /** Time since then in which the process was suspended, ms. */
+  pausedMs: number;
 }
 
 /** Between two looks, ms, at most: a hang is noticed when it begins, and named when it is due, up to that much late. */
@@ -44,7 +47,8 @@ const START_PATIENCE = 5;
 /**
  * Reads the control words of each thread and names the one that has begun neither a turn nor a cycle for
  * longer than the limit or, while it starts, hangs in the `init` of one agent. Costs the threads nothing
- * but a doorbell now and then, so that a sleeping one shows that it could wake.
+ * but a doorbell now and then, so that a sleeping one shows that it could wake. Time in which the whole process was
+ * suspended does not count.
  */
 export class Watchdog {
   readonly #plan: MeshPlan;
@@ -53,6 +57,7 @@ export class Watchdog {
   readonly #everyMs: number;
   readonly #onHang: (hang: Hang) => void;
   readonly #seen: Seen[] = [];
+  readonly #pauses: StallLog;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(plan: MeshPlan, clock: Clock, limitMs: number, onHang: (hang: Hang) => void) {
@@ -61,6 +66,7 @@ export class Watchdog {
     this.#limitMs = limitMs;
     this.#everyMs = Math.max(10, Math.min(LOOK_MS, limitMs / 4));
     this.#onHang = onHang;
+    this.#pauses = new StallLog(controlDoublesOf(plan.memory.control, 0));
   }
 
   start(): void {
@@ -75,6 +81,11 @@ export class Watchdog {
   /** One look at all threads. */
   look(): void {
     const nowMs = this.#clock.nowMs();
+    // A worker cannot move while the process is suspended. One interval counts, so that a hang is found in the end
+    // even if the main thread is blocked again and again.
+    const pausedMs = this.#pauses.pulse(nowMs);
+    if (pausedMs > 0)
+      for (const seen of this.#seen) if (seen) seen.pausedMs += pausedMs - this.#everyMs;
     for (let thread = 1; thread < this.#plan.threads; thread++) this.#lookAt(thread, nowMs);
   }
 
@@ -96,7 +107,7 @@ export class Watchdog {
       seen.booted !== booted ||
       seen.epoch !== epoch
     ) {
-      this.#seen[thread] = { turns, cycles, booted, epoch, movedMs: nowMs };
+      this.#seen[thread] = { turns, cycles, booted, epoch, movedMs: nowMs, pausedMs: 0 };
       return;
     }
     const sinceMs = controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];
@@ -104,7 +115,7 @@ export class Watchdog {
     // had begun by the look that first saw it.
     const earliestMs = current === 0 || starting ? seen.movedMs : seen.movedMs - this.#everyMs;
     const movedMs = Math.min(seen.movedMs, Math.max(sinceMs, earliestMs));
-    const stillMs = nowMs - movedMs;
+    const stillMs = nowMs - movedMs - seen.pausedMs;
     const limitMs = this.#limitMs * (starting ? START_PATIENCE : 1);
     if (stillMs < limitMs) {
       // A thread with nothing to do shows by waking that it is well.
@@ -112,6 +123,7 @@ export class Watchdog {
       return;
     }
     seen.movedMs = nowMs;
+    seen.pausedMs = 0;
     this.#onHang({
       thread,
       agent: (current === 0 ? Atomics.load(control, CONTROL_RESUMED) : current) - 1,

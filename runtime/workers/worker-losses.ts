@@ -1,6 +1,14 @@
 import { MeshError } from "../../actors/errors.ts";
 import { addressOf } from "../../coordination/address.ts";
-import { ACTIVE, DEGRADED, OFFLINE, STARTING } from "../../coordination/agent-state.ts";
+import {
+  ACTIVE,
+  DEGRADED,
+  OFFLINE,
+  QUARANTINED,
+  STARTING,
+} from "../../coordination/agent-state.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { MeshListeners } from "../api/mesh-listeners.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { Takeovers } from "../dispatch/takeovers.ts";
@@ -28,6 +36,8 @@ export class WorkerLosses implements PoolListener {
   /** Messages delivered again before the last loss, by thread. */
   readonly #redeliveredBefore: number[] = [];
   readonly #takeovers: Takeovers;
+  /** By agent: the deaths of its worker that it has caused in a row, and when the last was. At most one entry an agent. */
+  readonly #kills = new Map<number, { readonly count: number; readonly atMs: number }>();
   #hopeless: Error | undefined;
 
   constructor(ports: LossPorts) {
@@ -35,7 +45,7 @@ export class WorkerLosses implements PoolListener {
     this.#takeovers = new Takeovers(ports.dispatcher);
   }
 
-  /** Why a worker was given up; undefined while none was. */
+  /** Why a worker could not start; undefined while all could. */
   get hopeless(): Error | undefined {
     return this.#hopeless;
   }
@@ -54,7 +64,37 @@ export class WorkerLosses implements PoolListener {
         delayMs: 0,
       });
     }
+    this.#blame(thread);
     listeners.emit("workerLost", { worker: `worker-${thread}`, reason });
+  }
+
+  /**
+   * Counts the death against the agent whose turn or `init` ran. One that keeps killing its worker is quarantined, like
+   * one that keeps throwing: each death costs its neighbours their turn, and their state if they have no snapshot.
+   */
+  #blame(thread: number): void {
+    const { dispatcher, incidents } = this.#ports;
+    const { plan, view, ports } = dispatcher;
+    const agent = Atomics.load(controlOf(plan.memory.control, thread), CONTROL_CURRENT) - 1;
+    if (agent < 0 || agent >= view.topology.agents) return;
+    const atMs = ports.clock.nowMs();
+    const { maxRestarts, withinMs } = plan.supervision.intensity;
+    const before = this.#kills.get(agent);
+    const count = before !== undefined && atMs - before.atMs < withinMs ? before.count + 1 : 1;
+    this.#kills.set(agent, { count, atMs });
+    // One poison message alone is no reason: it ends as a dead letter.
+    if (count <= Math.max(maxRestarts, plan.maxDeliveries)) return;
+    this.#kills.delete(agent);
+    view.registry.state[agent] = QUARANTINED;
+    incidents.add({
+      atMs,
+      subject: addressOf(view.topology, agent),
+      error: `it ended worker-${thread} ${count} times in a row`,
+      decision: "quarantine",
+      delayMs: 0,
+      class: "AGENT_CRASH",
+      escalated: true,
+    });
   }
 
   #vacate(thread: number): void {
@@ -105,7 +145,7 @@ export class WorkerLosses implements PoolListener {
     replace(hang.thread, what);
   }
 
-  onHopeless(thread: number, error: Error): void {
+  onHopeless(thread: number, error: Error, retryMs?: number): void {
     const { dispatcher, incidents } = this.#ports;
     this.#vacate(thread);
     const sentence = `worker-${thread} cannot start: ${error.message}`;
@@ -115,9 +155,11 @@ export class WorkerLosses implements PoolListener {
     incidents.add({
       atMs: dispatcher.ports.clock.nowMs(),
       subject: `worker-${thread}`,
-      error: `given up: ${error.message}`,
+      error: `cannot start: ${error.message}${retryMs === undefined ? "" : `; retrying in ${retryMs / 1000} s`}`,
       decision: "escalate",
-      delayMs: 0,
+      delayMs: retryMs ?? 0,
     });
+    this.#reported.delete(thread);
+    this.#blame(thread);
   }
 }

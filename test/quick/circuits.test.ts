@@ -172,20 +172,11 @@ test("operators trip and reset any circuit, by address; agents have none of thei
   expect(() => circuits.state("sector-9")).toThrow(/no actor "sector-9"/);
 });
 
-test("a worker that dies six times within a minute opens what lived on it; one that was killed does not", async () => {
-  const mesh = await Guarded.of(agent());
-  const lose = (reason: string): void =>
-    mesh.listeners.emit("workerLost", { worker: "worker-1", reason });
-  for (let i = 0; i < 10; i++) lose("killed by the operator");
-  for (let i = 0; i < 5; i++) lose("out of memory");
+test("a worker that dies again and again opens no circuit of the agents that lived on it", async () => {
+  const mesh = await Guarded.of(agent(), { clusterFailures: 3 });
+  for (let i = 0; i < 10; i++)
+    mesh.listeners.emit("workerLost", { worker: "worker-1", reason: "out of memory" });
   expect(mesh.circuits).toEqual([]);
-  lose("out of memory");
-  expect(mesh.circuits.map(({ targetId }) => targetId)).toEqual([
-    "sector-1/cluster-1",
-    "sector-1/cluster-2",
-    "sector-2/cluster-1",
-    "sector-2/cluster-2",
-  ]);
 });
 
 test("the status of a mesh counts its circuits that are not closed", async () => {
