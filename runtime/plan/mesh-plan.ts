@@ -2,6 +2,7 @@ import { createRegistry } from "../../coordination/registry.ts";
 import type { TopologyOptions } from "../../coordination/topology.ts";
 import type { MeshOptions } from "../api/mesh-api.ts";
 import type { TrustPlan } from "../trust/trust-plan.ts";
+import { custodyBytesFor } from "./custody-size.ts";
 import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "./memory.ts";
 import type { Settings } from "./options.ts";
 import { markPrograms } from "./programs.ts";
@@ -52,7 +53,7 @@ export function planMesh(
       settings.topology,
       threads,
       lanes,
-      settings.custodyBytes,
+      custodyBytesFor(settings, options.custodyBytes !== undefined, options.from, children),
       settings.predictor,
       children,
     ),

@@ -15,6 +15,7 @@ import type { ReloadOptions } from "../api/reload-api.ts";
 import { systemSeed } from "../machine/clock.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../trust/trust-plan.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
+import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
 import { MAX_PAYLOAD_BYTES } from "./memory.ts";
 import { topologyFrom } from "./mesh-plan.ts";
 import { readStore, type StorePlan } from "./store-plan.ts";
@@ -88,7 +89,7 @@ export function readOptions(options: MeshOptions): Settings {
       "custodyBytes",
       options.custodyBytes ?? 64 * 1024 * 1024,
       1024 * 1024,
-      1024 ** 3,
+      MAX_CUSTODY_BYTES,
     ),
     supervision: named("supervision", options.supervision, () =>
       completeSupervision(options.supervision),
