@@ -48,6 +48,7 @@ import { Suspicions } from "./suspicions.ts";
 import { ThreadJournal } from "./thread-journal.ts";
 import { OpenSends } from "./turn-sends.ts";
 import { Turns } from "./turns.ts";
+import { valuePolicy } from "./value-policy.ts";
 import { TimerWheel } from "./wheel.ts";
 
 /**
@@ -82,6 +83,8 @@ export interface ThreadPorts {
   readonly call?: (request: unknown) => Promise<unknown>;
   /** Hears of each message that an agent receives; nobody does unless asked to. */
   readonly overhear?: ((actor: string, message: unknown) => void) | undefined;
+  /** Gets the warning about this thread's first lossy conversion of a value. */
+  readonly warn?: ((text: string) => void) | undefined;
   /** Called at each failpoint; what it throws ends the cycle there and then. Nobody has one but the simulator. */
   readonly failpoint?: (point: Failpoint) => void;
 }
@@ -154,7 +157,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.plan = plan;
     this.view = view;
     this.ports = ports;
-    this.codec = new PayloadCodec(view.shapes);
+    this.codec = new PayloadCodec(view.shapes, valuePolicy(plan.values, ports.warn));
     this.epoch = view.control[CONTROL_EPOCH];
     this.nowMs = ports.clock.nowMs();
     this.wheel = new TimerWheel(this.nowMs);
