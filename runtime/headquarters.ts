@@ -6,6 +6,7 @@ import type { Target } from "../actors/ref.ts";
 import type { BreakerSettings } from "../coordination/breaker-tree.ts";
 import { bitsOf, type CapabilityTable } from "../coordination/capability.ts";
 import type { Kpis } from "../coordination/kpis.ts";
+import type { OperationKind } from "../coordination/operation-record.ts";
 import { RouteTable } from "../coordination/routes.ts";
 import type { GlobalStats } from "../coordination/summary.ts";
 import { controlOf } from "../mailbox/lanes.ts";
@@ -39,11 +40,13 @@ import { MeshReader } from "./mesh-reader.ts";
 import { NodeSide } from "./nodes/node-side.ts";
 import { isolatedIn } from "./nodes-handover.ts";
 import { type DelegationPorts, Delegations } from "./operations/delegations.ts";
+import type { Ended } from "./operations/ended.ts";
 import { Forecasts } from "./operations/forecasts.ts";
 import { Gathers } from "./operations/gathers.ts";
 import { LiveMesh } from "./operations/live.ts";
 import { MeshRoutes } from "./operations/mesh-routes.ts";
 import { MeshTasks } from "./operations/mesh-tasks.ts";
+import { missedQuorumOf } from "./operations/missed-quorum.ts";
 import { OperationHistory } from "./operations/operation-history.ts";
 import { OperationJournal } from "./operations/operation-journal.ts";
 import { OperationSpans } from "./operations/operation-spans.ts";
@@ -206,7 +209,7 @@ export class Headquarters {
         this.#resends.ended(gather);
       },
       capabilityBits: (names) => bitsOf(capabilities, names),
-      score: (kind, attempts) => this.scores.operation(kind, attempts),
+      score: (kind, attempts, othersSkipped) => this.#score(kind, attempts, othersSkipped),
       scoreAnswers,
     });
     this.unfinished = new UnfinishedOperations(dispatcher, this.orchestrator, operations);
@@ -381,6 +384,13 @@ export class Headquarters {
       },
       delegate: (task, options) => this.delegations.delegate(task, options),
     });
+  }
+
+  /** Counts an operation that has ended, and reports it if it missed its quorum. */
+  #score(kind: OperationKind, attempts: readonly Ended[], othersSkipped: number): void {
+    this.scores.operation(kind, attempts, othersSkipped);
+    const missed = missedQuorumOf(kind, attempts);
+    if (missed !== undefined) this.listeners.emit("quorumMissed", missed);
   }
 
   #sink(): MainSink {

@@ -45,6 +45,7 @@ import type {
   Routes,
 } from "./api/operation-api.ts";
 import type { ReloadOptions, ReloadResult } from "./api/reload-api.ts";
+import type { RestartOptions, RestartResult } from "./api/restart-api.ts";
 import type { Roles } from "./api/roles-api.ts";
 import type { Scale } from "./api/scale-api.ts";
 import type { AuditStore } from "./api/store-api.ts";
@@ -433,9 +434,12 @@ export class ThreadedMesh implements Mesh {
     return this.nodes?.incidents() ?? this.#headquarters.incidents.list();
   }
 
-  restart(address: string): Promise<{ readonly restarted: number }> {
-    const child = this.nodes?.children.restart(address);
-    return child ?? this.#headquarters.interventions.restart(address);
+  async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
+    const { interventions, listeners } = this.#headquarters;
+    const child = this.nodes?.children.restart(address, options);
+    const result = await (child ?? interventions.restart(address, options));
+    if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
+    return result;
   }
 
   async reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]> {

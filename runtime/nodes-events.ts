@@ -3,7 +3,7 @@ import { MeshListeners } from "./api/mesh-listeners.ts";
 import { EventTape, type ToldEvent } from "./nodes/event-tape.ts";
 
 /** What the others do not hear of anyway: their own state, mode and reloads each node tells itself. */
-const TOLD = ["workerLost", "workerBack", "circuit", "threat"] as const;
+const TOLD = ["workerLost", "workerBack", "circuit", "threat", "restart", "quorumMissed"] as const;
 
 /** The events of all nodes to whoever listens at one, those of others about a second late. */
 export class NodesEvents {

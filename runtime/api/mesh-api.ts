@@ -239,6 +239,17 @@ export interface MeshEvents {
   thawed: ThawResult;
   /** A circuit breaker has opened, is tried, or has closed. */
   circuit: CircuitEvent;
+  /** `mesh.restart`, or the `restart` command, has restarted agents. A restart after a failure is an `incident`. */
+  restart: { readonly address: string; readonly restarted: number };
+  /** A scatter-gather or a cascade has ended without its quorum. */
+  quorumMissed: {
+    readonly kind: string;
+    /** One id, or one for each phase of a priority-first cascade. */
+    readonly operationIds: readonly string[];
+    readonly addressed: number;
+    readonly ready: number;
+    readonly reason: string;
+  };
   /** The operating mode has changed. */
   mode: ModeEvent;
   /** A module was reloaded, or was not. */
