@@ -86,6 +86,7 @@ export type * from "./runtime/api/heal-api.ts";
 export type * from "./runtime/api/incident-api.ts";
 export type { Journal, JournalRestored, JournalStatus } from "./runtime/api/journal-api.ts";
 export type * from "./runtime/api/live-api.ts";
+export type * from "./runtime/api/log-api.ts";
 export type * from "./runtime/api/mesh-api.ts";
 export type * from "./runtime/api/mode-api.ts";
 export type {

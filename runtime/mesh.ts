@@ -16,6 +16,7 @@ import type { FreezeOptions, FreezeResult, ThawResult } from "./api/freeze-api.t
 import type { HealOptions, HealResult } from "./api/heal-api.ts";
 import type { Incident } from "./api/incident-api.ts";
 import type { Live } from "./api/live-api.ts";
+import type { LogEntry } from "./api/log-api.ts";
 import type {
   AgentFilter,
   BroadcastOptions,
@@ -62,6 +63,7 @@ import type { MeshJournal } from "./journal/journal.ts";
 import { systemClock } from "./machine/clock.ts";
 import { systemLater } from "./machine/later.ts";
 import { createLog, droppedLinesCounter } from "./machine/log.ts";
+import { RecentLog, recentLogMemory } from "./machine/recent-log.ts";
 import { openTelemetry } from "./machine/telemetry.ts";
 import { MeshNodes } from "./mesh-nodes.ts";
 import { withdrawConsents } from "./operators.ts";
@@ -101,6 +103,7 @@ export class ThreadedMesh implements Mesh {
   readonly traces: Traces;
   readonly journal: MeshJournal | undefined;
   readonly #plan: MeshPlan;
+  readonly #recentLog = recentLogMemory();
   readonly #headquarters: Headquarters;
   readonly #desks: AgentDesks;
   readonly #reloads: Reloads;
@@ -134,8 +137,9 @@ export class ThreadedMesh implements Mesh {
     this.#trust = trust;
     const memory = modules.map(({ shared }) => shared);
     this.#plan = planMesh(settings, options, { capabilities, memory }, journal?.plan, trust?.plan);
+    const shared = { dropped: this.#droppedLines, recent: this.#recentLog };
     const { log: level, logBodies: bodies } = settings;
-    const logOptions = { level, file: options.logFile, dropped: this.#droppedLines, bodies };
+    const logOptions = { level, file: options.logFile, bodies, ...shared };
     const log = createLog({ ...logOptions, thread: "main" });
     this.#desks = new AgentDesks(modules, settings.moduleOptions, log, systemClock);
     this.#headquarters = new Headquarters({
@@ -428,6 +432,10 @@ export class ThreadedMesh implements Mesh {
 
   findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[] {
     return this.#headquarters.reader.findBestAgents(capability, count, maxImpedance);
+  }
+
+  logs(): readonly LogEntry[] {
+    return new RecentLog(this.#recentLog).read();
   }
 
   incidents(): readonly Incident[] {

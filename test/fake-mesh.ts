@@ -170,6 +170,10 @@ export class FakeMesh {
     }));
   }
 
+  logs(): ReturnType<Mesh["logs"]> {
+    return [];
+  }
+
   agents(filter: Parameters<Mesh["agents"]>[0] = {}): readonly Row[] {
     const rows = Array.from({ length: this.topology.agents }, (_, index) => this.#row(index));
     const within = filter.within;

@@ -18,8 +18,8 @@ import type { FreezeOptions, FreezeResult, Frozen, ThawResult } from "./freeze-a
 import type { HealOptions, HealResult } from "./heal-api.ts";
 import type { Incident } from "./incident-api.ts";
 import type { Journal } from "./journal-api.ts";
-
 import type { AgentCounts, Live } from "./live-api.ts";
+import type { LogEntry } from "./log-api.ts";
 import type { ModeEvent, Modes, OperatorOptions } from "./mode-api.ts";
 import type { NodeOptions, Nodes, NodesStatus } from "./node-api.ts";
 import type {
@@ -216,11 +216,12 @@ export interface DeadLetters {
 
 export interface AgentFilter {
   readonly class?: ImpedanceClass;
+  /** `active` includes agents that are degraded but still work, as the counts of `status` do. */
   readonly state?: "active" | "degraded" | "offline" | "quarantined";
   readonly capability?: string;
   /** `sector-7`, `sector-7/cluster-4` */
   readonly within?: string;
-  /** Slowest first. */
+  /** Slowest first, by latency plus queued work plus processing time. */
   readonly slow?: boolean;
   /** Default 100. */
   readonly limit?: number;
@@ -345,6 +346,8 @@ export interface Mesh extends AsyncDisposable {
   readonly trust: Trust | undefined;
   /** The other nodes that run this mesh; undefined without {@link MeshOptions.nodes}. */
   readonly nodes: Nodes | undefined;
+  /** The last 1,024 log lines of this process's threads, oldest first. Empty with `log: "silent"`. */
+  logs(): readonly LogEntry[];
   /** Recent incidents, newest first; bounded. */
   incidents(): readonly Incident[];
   /**
