@@ -13,6 +13,7 @@
  *        ├ length ┼ kind ┼ bytes ┼ 0 ────┼ f64 operation ┼ plan …    OPENED
  *        ├ length ┼ kind ┼ 0 ────┼ 0 ────┼ f64 operation ┤           CLOSED
  *        ├ length ┼ kind ┼ place ┼ 0 ────┼ f64 origin ┼ f64 sequence ┼ f64 digest ┤    SENT
+ *        ├ length ┼ kind ┼ code ─┼ 0 ────┼ f64 origin ┼ f64 sequence ┼ f64 time ┤      DEAD
  *        ├ length ┼ kind ┼ bytes ┼ 0 ────┼ JSON …                    SHAPES, RUN
  *
  * **Origin.** Which run of the mesh, and which thread of it, a message comes from: run · 256 + thread. With the
@@ -36,6 +37,9 @@ export const OPENED_DATA = 6;
 /** Bytes of a SENT. */
 export const SENT_BYTES: number = ENTRY_BYTES + 24;
 
+/** Bytes of a DEAD. */
+export const DEAD_BYTES: number = ENTRY_BYTES + 24;
+
 /** Kinds are numbered apart from those of frames, but for the one that is a frame. */
 export const EntryKind = {
   /** `FrameKind.TELL` */
@@ -44,7 +48,7 @@ export const EntryKind = {
   STATE: 32,
   /** An agent has lost its state: restarted, stopped, quarantined. */
   ENDED: 33,
-  /** Messages that are over: handled, expired or dead, or with another node. */
+  /** Messages that are over: handled, or with another node; and dead letters that were replayed or deleted. */
   DONE: 34,
   /** How operations ended at agents. */
   OUTCOMES: 35,
@@ -64,6 +68,8 @@ export const EntryKind = {
    * them: what this journal has said of the sector's messages so far is void.
    */
   BROUGHT: 42,
+  /** A message has become a dead letter. It is not delivered again, and its ACCEPT is kept until a DONE names it. */
+  DEAD: 43,
 } as const;
 
 /** Threads of a mesh, at most; see origin. */
@@ -149,6 +155,34 @@ export function writeSent(
   doubles.set([...key, digest], (word + ENTRY_DATA) >>> 1);
 }
 
+/** What a DEAD says: which message became a dead letter, the code of the reason, and when, ms since the epoch. */
+export interface DeadMark {
+  readonly origin: number;
+  readonly sequence: number;
+  readonly code: number;
+  readonly atMs: number;
+}
+
+/** Writes a DEAD at `word`. */
+export function writeDead(
+  { words, doubles }: Pick<EntryMemory, "words" | "doubles">,
+  word: number,
+  { origin, sequence, code, atMs }: DeadMark,
+): void {
+  writeEntry(words, word, DEAD_BYTES, EntryKind.DEAD, code, 0);
+  doubles.set([origin, sequence, atMs], (word + ENTRY_DATA) >>> 1);
+}
+
+/** Reads the DEAD at `word`. */
+export function readDead(
+  { words, doubles }: Pick<EntryMemory, "words" | "doubles">,
+  word: number,
+): DeadMark {
+  const at = (word + ENTRY_DATA) >>> 1;
+  const code = words[word + ENTRY_SUBJECT];
+  return { origin: doubles[at], sequence: doubles[at + 1], code, atMs: doubles[at + 2] };
+}
+
 /** Says what is wrong with the entry at `word`, of which `room` bytes are there; or undefined. */
 export function entryFault(words: Int32Array, word: number, room: number): string | undefined {
   if (room < ENTRY_BYTES) return `an entry of ${room} bytes`;
@@ -184,6 +218,8 @@ export function entryFault(words: Int32Array, word: number, room: number): strin
       return needed(OPENED_DATA * 4);
     case EntryKind.SENT:
       return subject < 0 ? `the message ${subject} of a turn` : needed(SENT_BYTES);
+    case EntryKind.DEAD:
+      return subject < 0 ? `a dead letter with reason ${subject}` : needed(DEAD_BYTES);
     case EntryKind.SHAPES:
     case EntryKind.RUN:
       if (subject < 0) return `a text of ${subject} bytes`;

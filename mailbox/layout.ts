@@ -226,6 +226,10 @@ export const JOURNAL_ERRNO = 33;
 export const JOURNAL_BATCHES = 34;
 /** Bytes of all segments, in KiB. */
 export const JOURNAL_KIB = 35;
+/** 1 once the stop has left something unwritten that a thread had for the journal. */
+export const JOURNAL_UNSAVED = 36;
+/** See `runtime/dispatch/retry-lock.ts`. */
+export const JOURNAL_RETRY_LOCK = 37;
 /** Main's: batches that another machine has as well; `EVERYTHING` while nobody has to wait for that. */
 export const JOURNAL_COPIED = 48;
 /** No number of batches. */

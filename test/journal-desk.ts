@@ -2,10 +2,12 @@
 // what a reader must find.
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../mailbox/frame.ts";
 import {
+  DEAD_BYTES,
   ENTRY_BYTES,
   ENTRY_DATA,
   EntryKind,
   OPENED_DATA,
+  writeDead,
   writeEntry,
 } from "../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../mailbox/layout.ts";
@@ -100,6 +102,11 @@ export class JournalDesk {
     doubles[(word + ENTRY_DATA) >>> 1] = origin;
     doubles[((word + ENTRY_DATA) >>> 1) + 1] = sequence;
     words[word] = ENTRY_BYTES + 16;
+  }
+
+  dead(thread: number, origin: number, sequence: number): void {
+    const ring = this.#rings[thread];
+    writeDead(ring, ring.tryClaim(DEAD_BYTES), { origin, sequence, code: 4, atMs: 7 });
   }
 
   /** By main, for the sector that begins with this agent. */

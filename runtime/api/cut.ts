@@ -12,6 +12,7 @@ import {
 import type { Belonging } from "../../mailbox/belonging.ts";
 import type { FirstName } from "../../mailbox/first-name.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
+import type { DeadLetterReason } from "./mesh-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
 import type { Threat } from "./threat-api.ts";
 
@@ -33,6 +34,8 @@ export interface Cut {
   readonly snapshots: readonly CutSnapshot[];
   /** What was accepted and not finished, in the order in which each target gets it. */
   readonly messages: readonly CutMessage[];
+  /** Durable messages that became dead letters, oldest first; absent in a cut of 0.1.0. */
+  readonly deadLetters?: readonly CutDeadLetter[];
   /** What agents have besides states and messages, in the order in which they came by it; a child after its parent. */
   readonly belongings: readonly Belonging[];
   /** Parts of operations at their sectors. */
@@ -89,6 +92,16 @@ export interface CutMessage {
   readonly firstName?: FirstName;
   /** Of a durable message: its origin (`mailbox/journal-entry.ts`), under which the journal has it. */
   readonly origin?: number;
+}
+
+/** A durable message that became a dead letter. */
+export interface CutDeadLetter
+  extends Pick<CutMessage, "target" | "sender" | "priority" | "sequence" | "payload"> {
+  /** With `sequence` it names the letter in the journal. */
+  readonly origin: number;
+  readonly reason: DeadLetterReason;
+  /** When it became one, ms since the epoch. */
+  readonly atMs: number;
 }
 
 /** One sector's part of an operation. */
@@ -242,6 +255,11 @@ export function checkCut(cut: Cut): void {
     within("messages", "target", message.target, 0, rows - 1);
     within("messages", "sender", message.sender, -1, rows - 1);
     within("messages", "priority", message.priority, 0, 3);
+  }
+  for (const letter of cut.deadLetters ?? []) {
+    within("deadLetters", "target", letter.target, 0, rows - 1);
+    within("deadLetters", "sender", letter.sender, -1, rows - 1);
+    within("deadLetters", "priority", letter.priority, 0, 3);
   }
   for (const belonging of cut.belongings) checkBelonging(belonging, topology);
   for (const { sector } of cut.operations) within("operations", "sector", sector, 0, sectors - 1);

@@ -3,6 +3,7 @@ import {
   FRAME_DATA,
   FRAME_OPERATION_F64,
   FRAME_PAYLOAD,
+  FRAME_SEQUENCE_F64,
   FRAME_SOURCE,
   FRAME_TARGET,
   FRAME_TYPE,
@@ -12,12 +13,16 @@ import {
   frameKind,
   framePriority,
 } from "../../mailbox/frame.ts";
+import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
-import { FULL } from "../../mailbox/ring.ts";
-import { DeadLetterCode } from "./dead-letter-code.ts";
+import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import { DeadLetterCode, STORED_LETTER } from "./dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
 import { doubleAt, type Header, writeHeader } from "./header.ts";
+
+/** Bytes of stored dead letters that may wait for room on the lane to main; more are listed after the next start. */
+const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
 const CARRIED = FrameFlag.NOTHING | FrameFlag.NUMBER;
 
@@ -41,6 +46,9 @@ export class Burials {
   readonly #dispatcher: Dispatcher;
   /** Dead letters, by reason, that could not be sent to main for want of room. */
   readonly #unlisted = new Map<number, number>();
+  /** Frames of stored dead letters that wait for that room: main must list every one of them. */
+  readonly #waiting: Uint8Array[] = [];
+  #waitingBytes = 0;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
@@ -64,14 +72,19 @@ export class Burials {
         words[at + FRAME_TYPE] |= FrameFlag.RECEIPT << 16;
     }
     ledger.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
-    this.#sendDeadLetter(words, doubles, bytes, at, code);
     // What the end of the mesh cuts off is not over: a durable message is there at the next start.
     if (code === DeadLetterCode.MESH_STOPPING) words[at + FRAME_TYPE] &= ~(FrameFlag.DURABLE << 16);
+    const mark = this.#markOf(words, doubles, at, code);
+    this.#sendDeadLetter(words, doubles, bytes, at, code, mark !== undefined);
+    if (mark !== undefined) this.#dispatcher.journal?.deadIn(slot, mark);
     this.#dispatcher.finish(slot, false);
   }
 
-  /** Ends a message that never got into custody; its payload stands in the codec's scratch. */
-  buryUnsent(header: Header, length: number, code: number): void {
+  /**
+   * Ends a message that never got into custody; its payload stands in the codec's scratch. `isJournaled` says that the
+   * journal has the message, or the turn that will send it again.
+   */
+  buryUnsent(header: Header, length: number, code: number, isJournaled = false): void {
     const { ledger, codec } = this.#dispatcher;
     const words = new Int32Array(((FRAME_BYTES + length + 11) >>> 2) & ~1);
     const doubles = new Float64Array(words.buffer);
@@ -82,19 +95,58 @@ export class Burials {
     ledger.counts[Count.SENT]++;
     ledger.counts[Count.ACCEPTED]++;
     ledger.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
-    this.#sendDeadLetter(words, doubles, bytes, 0, code);
+    const isLeftToNextStart = isJournaled && code === DeadLetterCode.MESH_STOPPING;
+    const mark = isLeftToNextStart ? undefined : this.#markOf(words, doubles, 0, code);
+    if (mark !== undefined) this.#dispatcher.journal?.dead(mark, isJournaled ? undefined : bytes);
+    this.#sendDeadLetter(words, doubles, bytes, 0, code, mark !== undefined);
     this.#dispatcher.touch();
   }
 
-  /** Sends a copy of a frame to main's dead letters; without room there only its count goes, later. */
+  /** Stored dead letters that main has not been told of yet. */
+  get waiting(): number {
+    return this.#waiting.length;
+  }
+
+  /** Sends those to main, as far as there is room. */
+  retry(): void {
+    const lane = this.#dispatcher.view.lanes.bulkTo[0];
+    let sent = 0;
+    for (const frame of this.#waiting) {
+      const word = lane?.tryClaim(frame.length) ?? FULL;
+      if (word === FULL) break;
+      lane?.draft.bytes.set(frame, word * 4);
+      this.#dispatcher.outbox.dirty = true;
+      this.#waitingBytes -= frame.length;
+      sent++;
+    }
+    this.#waiting.splice(0, sent);
+  }
+
+  /** What makes the journal keep a durable message as a dead letter; undefined for any other message. */
+  #markOf(
+    words: Int32Array,
+    doubles: Float64Array,
+    at: number,
+    code: number,
+  ): DeadMark | undefined {
+    const { journal, nowMs } = this.#dispatcher;
+    if (journal === undefined || (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0)
+      return undefined;
+    const origin = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
+    return { origin, sequence, code, atMs: nowMs };
+  }
+
+  /** Sends a copy of a frame to main's dead letters. Without room there a stored one waits, and another is only counted. */
   #sendDeadLetter(
     words: Int32Array,
     doubles: Float64Array,
     bytes: Uint8Array,
     at: number,
     code: number,
+    isStored: boolean,
   ): void {
-    const { view, inbox, ports } = this.#dispatcher;
+    const { view, inbox, ports, outbox } = this.#dispatcher;
     const flags = frameFlags(words[at + FRAME_TYPE]);
     const carried = (flags & (CARRIED | FrameFlag.REFERENCE)) !== 0 ? 0 : words[at + FRAME_PAYLOAD];
     const sequence = doubles[(at >>> 1) + 3];
@@ -106,36 +158,47 @@ export class Burials {
       source: words[at + FRAME_SOURCE],
       operation: code + (this.#unlisted.get(code) ?? 0) * 16,
       sequence,
-      createdMs: doubles[(at >>> 1) + 4],
+      // A stored letter is named by its origin, for which main needs the place more than for its age.
+      createdMs: doubles[(at >>> 1) + (isStored ? FRAME_OPERATION_F64 : 4)],
       deadlineMs: this.#dispatcher.nowMs,
       release: doubleAt(words, at, 6),
       payload: carried,
-      hash: 0,
+      hash: isStored ? STORED_LETTER : 0,
+    };
+    const from = (at + FRAME_DATA) * 4;
+    const write = (to: FrameMemory, word: number): void => {
+      writeHeader(to.words, to.doubles, word, FRAME_BYTES + carried, header);
+      if (carried > 0) to.bytes.set(bytes.subarray(from, from + carried), (word + FRAME_DATA) * 4);
+    };
+    const copy = (): FrameMemory => {
+      const frame = entryMemory(new ArrayBuffer(entryRoom(FRAME_BYTES + carried)));
+      write(frame, 0);
+      return frame;
     };
     const lane = view.lanes.bulkTo[0];
     if (lane === undefined) {
-      const frame = new Int32Array(32);
-      writeHeader(frame, new Float64Array(frame.buffer), 0, FRAME_BYTES, header);
       let message: unknown;
       try {
         message = inbox.decodeAt(words, bytes, at);
       } catch {
         message = undefined;
       }
-      ports.sink?.onDeadLetter(frame, new Float64Array(frame.buffer), 0, message);
+      const frame = copy();
+      ports.sink?.onDeadLetter(frame.words, frame.doubles, 0, message);
       return;
     }
-    const word = lane.tryClaim(FRAME_BYTES + carried);
-    if (word === FULL) {
+    const word = isStored && this.#waiting.length > 0 ? FULL : lane.tryClaim(FRAME_BYTES + carried);
+    if (word !== FULL) {
+      write(lane.draft, word);
+      outbox.dirty = true;
+    } else if (isStored && this.#waitingBytes < MAX_WAITING_BYTES) {
+      this.#waiting.push(copy().bytes.subarray(0, FRAME_BYTES + carried));
+      this.#waitingBytes += FRAME_BYTES + carried;
+      outbox.retrySoon();
+    } else {
       this.#unlisted.set(code, (this.#unlisted.get(code) ?? 0) + 1);
       return;
     }
     this.#unlisted.delete(code);
-    writeHeader(lane.draft.words, lane.draft.doubles, word, FRAME_BYTES + carried, header);
-    if (carried > 0) {
-      const from = (at + FRAME_DATA) * 4;
-      lane.draft.bytes.set(bytes.subarray(from, from + carried), (word + FRAME_DATA) * 4);
-    }
-    this.#dispatcher.outbox.dirty = true;
   }
 }

@@ -1,6 +1,6 @@
 import type { DeadLetterReason } from "../api/mesh-api.ts";
 
-/** Reasons as they travel in a frame; the order is the wire's. */
+/** Reasons as they travel in a frame; journals store these positions, so new ones go at the end. */
 export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
   "mailbox-full",
   "dropped-oldest",
@@ -36,3 +36,6 @@ export const DeadLetterCode = {
   REVOKED: 13,
   REFUSED: 14,
 } as const;
+
+/** In `hash` of a DEAD_LETTER frame: the journal stores the letter, and `createdMs` holds its origin. */
+export const STORED_LETTER = 1;

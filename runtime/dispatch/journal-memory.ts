@@ -2,9 +2,6 @@ import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
 import type { JournalPlan } from "../plan/memory.ts";
 
-/** Control word: 1 once the stop has left something unwritten that a thread had for the journal. */
-export const JOURNAL_UNSAVED = 36;
-
 /** Bytes of shared memory between the threads and the journal's writer. */
 export function journalBytes(threads: number, capacityBytes: number): number {
   return JOURNAL_CONTROL_WORDS * 4 + threads * ringBytes(capacityBytes);

@@ -20,6 +20,7 @@ import { traceSend } from "./send-trace.ts";
 import { isLastWord, StagedSends } from "./staged-sends.ts";
 import { isPatient } from "./standstill.ts";
 import type { TimerId, TimerTarget } from "./wheel.ts";
+import type { WriteAhead } from "./write-ahead.ts";
 
 /** What became of one attempt to send. */
 type Sent = "sent" | "full" | "no-room" | "dropped" | "rejected";
@@ -177,13 +178,15 @@ export class Outbox implements TimerTarget {
     if (receipt !== undefined) return receipt;
     const length = spans.enclose(this.#header, bare, cell);
     const barred = this.#admission.bars(kind, source, target, priority);
-    if (barred >= 0) {
-      this.#dispatcher.burials.buryUnsent(this.#header, length, barred);
-      return DROPPED;
-    }
+    if (barred >= 0) return this.#drop(length, barred, cell);
     traceSend(this.#dispatcher, this.#header, cell?.slot ?? 0);
     const waits = this.#held || this.#backlog.holdsBack(this.#header);
-    const sent = waits ? "no-room" : this.#offer(length);
+    const isAhead = isDurable(this.#header) && this.#writeAhead !== undefined;
+    const sent = waits
+      ? "no-room"
+      : isAhead
+        ? (this.#overflow(this.#header, length) ?? "full")
+        : this.#offer(length);
     switch (sent) {
       case "sent": {
         // Before a commit: the note of what was sent must be true with it.
@@ -193,13 +196,24 @@ export class Outbox implements TimerTarget {
         return sentReceipt;
       }
       case "dropped":
-        this.#dispatcher.burials.buryUnsent(this.#header, length, DeadLetterCode.MAILBOX_FULL);
-        return DROPPED;
+        return this.#drop(length, DeadLetterCode.MAILBOX_FULL, cell);
       case "rejected":
         return REJECTED;
       default:
         return this.#wait(length, cell);
     }
+  }
+
+  /** Makes the prepared message a dead letter. A durable one may have to wait for room in the journal first. */
+  #drop(length: number, code: number, cell: AgentCell | undefined): Receipt {
+    const { burials, journal } = this.#dispatcher;
+    // A replay that meets the same obstacle: the stored letter stays, and there must not be two.
+    if (this.#writeAhead?.replacing !== undefined) return DROPPED;
+    if (isDurable(this.#header) && journal?.hasRoomForDead(length) === false)
+      return this.#wait(length, cell, code);
+    burials.buryUnsent(this.#header, length, code);
+    this.#marks.buried(this.#header);
+    return DROPPED;
   }
 
   /** Fills the header and the codec's scratch; returns the payload's length. */
@@ -232,17 +246,20 @@ export class Outbox implements TimerTarget {
 
   /** Tries to place the prepared message: bounds of the target's mailbox first, then room on the way. */
   #offer(length: number, isStaged = false): Sent {
+    return (
+      this.#overflow(this.#header, length) ?? (this.#place(length, isStaged) ? "sent" : "full")
+    );
+  }
+
+  /** What the overflow policy makes of a message whose mailbox is full; undefined when it may go. */
+  #overflow({ kind, priority, target }: Header, length: number): Sent | undefined {
+    if (kind === FrameKind.SIGNAL || priority >= 3) return undefined;
     const { plan, ledger } = this.#dispatcher;
-    const header = this.#header;
-    if (header.kind !== FrameKind.SIGNAL && header.priority < 3) {
-      if (!this.#room.has(header.target, FRAME_BYTES + length, ledger.cycle)) {
-        const policy = plan.bounds.overflow[header.priority];
-        if (policy === "reject") return "rejected";
-        if (policy === "drop-newest") return "dropped";
-        if (policy === "block") return "no-room";
-      }
-    }
-    return this.#place(length, isStaged) ? "sent" : "full";
+    if (this.#room.has(target, FRAME_BYTES + length, ledger.cycle)) return undefined;
+    const policy = plan.bounds.overflow[priority];
+    if (policy === "reject") return "rejected";
+    if (policy === "drop-newest") return "dropped";
+    return policy === "block" ? "no-room" : undefined;
   }
 
   /** Writes the prepared frame where it will be read; what was staged the journal has. False when there is no room. */
@@ -262,26 +279,40 @@ export class Outbox implements TimerTarget {
 
   #postLater(length: number): void {
     const { bytes } = this.#dispatcher.codec;
-    this.#retrySoon();
+    this.retrySoon();
     const entry = this.#posts.add(this.#header, bytes, length, undefined, undefined);
     if (isLastWord(this.#header.kind)) this.#staged.keep(entry);
   }
 
-  #wait(length: number, cell: AgentCell | undefined): Receipt {
+  #wait(length: number, cell: AgentCell | undefined, barred?: number): Receipt {
     const receipt = new WaitingReceipt();
     // The turn of an agent that fills its own mailbox must end for that to become emptier: nothing holds it.
     const held = cell?.self === this.#header.target ? undefined : cell;
     if (this.#backlog.isFull(length)) return REJECTED;
-    const { bytes } = this.#dispatcher.codec;
-    this.#marks.waits(this.#backlog.add(this.#header, bytes, length, receipt, held, cell));
+    const { codec } = this.#dispatcher;
+    const entry = this.#backlog.add(this.#header, codec.bytes, length, receipt, held, cell);
+    this.#marks.waits(entry);
+    if (barred !== undefined) entry.barred = barred;
+    else if (isDurable(entry.header) && this.#writeAhead?.add(entry) === true)
+      this.#handOver(entry);
     if (held !== undefined) held.sendsWaiting++;
     if (cell !== undefined) cell.sendsLoose++;
-    this.#retrySoon();
+    this.retrySoon();
     return receipt;
   }
 
+  get #writeAhead(): WriteAhead | undefined {
+    return this.#dispatcher.journal?.writeAhead;
+  }
+
+  /** Hands a durable message from outside to the journal if its mailbox has room; false when it has to wait. */
+  #handOver(entry: WaitingSend): boolean {
+    if (this.#held || this.#overflow(entry.header, entry.length) !== undefined) return false;
+    return this.#writeAhead?.write(entry) === true;
+  }
+
   /** Mailboxes do not tell when they have room again, so what waits is tried again after a ms. */
-  #retrySoon(afterMs = 1): void {
+  retrySoon(afterMs = 1): void {
     if (this.#retryTimer !== 0 || this.#held) return;
     this.#retryTimer = this.#dispatcher.wheel.schedule(this.#dispatcher.nowMs + afterMs, this, 0);
   }
@@ -292,13 +323,15 @@ export class Outbox implements TimerTarget {
     const beganMs = clock.nowMs();
     this.#retry();
     this.#retryTimer = 0;
-    if (this.waiting > 0) this.#retrySoon(1 + 2 * (clock.nowMs() - beganMs));
+    if (this.waiting > 0) this.retrySoon(1 + 2 * (clock.nowMs() - beganMs));
   }
 
   /** Tries again what waits, as part of a cycle; a long backlog only by the timer. Returns how many went. */
   retry(): number {
     const { waiting } = this;
-    if (waiting === 0 || (waiting > RETRY_EACH_CYCLE && !this.#held)) return 0;
+    if (waiting === 0) return 0;
+    const isDue = this.#held || this.#writeAhead?.hasNews === true;
+    if (waiting > RETRY_EACH_CYCLE && !isDue) return 0;
     this.#retry();
     return waiting - this.waiting;
   }
@@ -310,30 +343,76 @@ export class Outbox implements TimerTarget {
       this.#staged.release(entry);
       return true;
     });
+    const { view, burials } = this.#dispatcher;
+    const writeAhead = this.#writeAhead;
+    if (burials.waiting > 0) burials.retry();
+    if (writeAhead !== undefined) writeAhead.hasNews = false;
     if (this.#held) return;
-    const { view, burials, nowMs } = this.#dispatcher;
-    this.#backlog.retry((entry) => {
-      this.#takeUp(entry);
-      if (this.#marks.refuse(entry)) {
-        // It was never sent, and its sender knows.
-      } else if (entry.header.deadlineMs !== 0 && entry.header.deadlineMs <= nowMs) {
-        burials.buryUnsent(this.#header, entry.length, DeadLetterCode.EXPIRED);
-        this.#marks.settle(entry, "dropped");
-      } else {
-        const state = this.#offerAgain(entry);
-        if (state === "full" || state === "no-room") return false;
-        if (state === "dropped")
-          burials.buryUnsent(this.#header, entry.length, DeadLetterCode.MAILBOX_FULL);
-        this.#marks.settle(entry, state);
-        if (state !== "sent" && entry.header.kind === FrameKind.ASK)
-          this.#refuseAsk(entry.header.operation, entry.header.source, entry.header.target);
-      }
-      this.#staged.release(entry);
-      if (entry.cell !== undefined) this.#heldTurns.release(entry.cell, entry.header.target);
-      view.control[CONTROL_RESUMED] = (entry.cell?.self ?? -1) + 1;
-      return true;
-    }, this.#heldTurns.note);
+    // Targets with a message that could not be handed to the journal: later ones must not get there first.
+    const stalled = new Set<number>();
+    this.#backlog.retry(
+      (entry) => {
+        if (!this.#retryOne(entry)) {
+          if (entry.ahead === "unwritten") stalled.add(entry.header.target);
+          return false;
+        }
+        this.#release(entry);
+        if (entry.cell !== undefined) this.#heldTurns.release(entry.cell, entry.header.target);
+        view.control[CONTROL_RESUMED] = (entry.cell?.self ?? -1) + 1;
+        return true;
+      },
+      (entry) => {
+        this.#heldTurns.note(entry);
+        const { target } = entry.header;
+        // So that one batch of the journal takes many messages for one agent.
+        if (entry.ahead === "unwritten" && (stalled.has(target) || !this.#handOver(entry)))
+          stalled.add(target);
+      },
+    );
     this.#heldTurns.end();
+  }
+
+  /** Tries a waiting message again; true when it waits no more, whatever became of it. */
+  #retryOne(entry: WaitingSend): boolean {
+    const { header, ahead, length } = entry;
+    if (ahead === "writing" || ahead === "rejected") return ahead === "rejected";
+    this.#takeUp(entry);
+    if (ahead === "written") {
+      if (!this.#place(length, true)) return false;
+      this.#marks.settle(entry, "sent");
+      return true;
+    }
+    // It was never sent, and its sender knows.
+    if (this.#marks.refuse(entry)) return true;
+    if (entry.barred !== undefined) return this.#dropWaiting(entry, entry.barred);
+    if (header.deadlineMs !== 0 && header.deadlineMs <= this.#dispatcher.nowMs)
+      return this.#dropWaiting(entry, DeadLetterCode.EXPIRED);
+    const state = ahead === undefined ? this.#offerAgain(entry) : this.#overflow(header, length);
+    if (state === undefined) this.#writeAhead?.write(entry);
+    if (state === undefined || state === "full" || state === "no-room") return false;
+    if (state !== "dropped") this.#marks.settle(entry, state);
+    else if (!this.#dropWaiting(entry, DeadLetterCode.MAILBOX_FULL)) return false;
+    if (state !== "sent" && header.kind === FrameKind.ASK)
+      this.#refuseAsk(header.operation, header.source, header.target);
+    return true;
+  }
+
+  /** Makes the waiting message that was taken up a dead letter; false when the journal has no room for it yet. */
+  #dropWaiting(entry: WaitingSend, code: number): boolean {
+    const { burials, journal } = this.#dispatcher;
+    const { header, length, slot, replaces } = entry;
+    if (replaces === undefined) {
+      if (isDurable(header) && journal?.hasRoomForDead(slot === 0 ? length : 0) === false)
+        return false;
+      burials.buryUnsent(this.#header, length, code, slot !== 0);
+    }
+    this.#marks.settle(entry, "dropped");
+    return true;
+  }
+
+  #release(entry: WaitingSend): void {
+    if (entry.ahead !== undefined) this.#writeAhead?.release(entry);
+    this.#staged.release(entry);
   }
 
   /** A message whose target waits in a ring of agents that wait for each other's room passes the bound. */
@@ -453,7 +532,7 @@ export class Outbox implements TimerTarget {
       if (header.deadlineMs !== 0 && isPatient(header.kind, header.source, outside))
         header.deadlineMs += stoodMs;
     }
-    if (this.waiting > 0) this.#retrySoon();
+    if (this.waiting > 0) this.retrySoon();
   }
 
   get holdingBytes(): number {
@@ -462,17 +541,27 @@ export class Outbox implements TimerTarget {
 
   /** Sends that wait for room. */
   get waiting(): number {
-    return this.#backlog.length + this.#posts.length;
+    return this.#backlog.length + this.#posts.length + this.#dispatcher.burials.waiting;
   }
 
   /** Gives up the messages that still wait for room: the mesh stops, and they are dead letters. */
   abandon(): void {
     const { burials } = this.#dispatcher;
     this.#backlog.retry((entry) => {
+      const { ahead, slot, turn, replaces, length } = entry;
+      const isAhead = ahead === "writing" || ahead === "written";
+      const isRepeated = turn?.key !== undefined && !turn.isOver;
       this.#takeUp(entry);
-      burials.buryUnsent(this.#header, entry.length, DeadLetterCode.MESH_STOPPING);
-      entry.receipt?.settle("dropped");
-      this.#staged.release(entry);
+      if (ahead !== "rejected" && replaces === undefined)
+        burials.buryUnsent(
+          this.#header,
+          length,
+          DeadLetterCode.MESH_STOPPING,
+          isAhead || isRepeated || slot !== 0,
+        );
+      if (isAhead) this.#writeAhead?.leaveToNextStart(entry);
+      else if (ahead !== "rejected") entry.receipt?.settle("dropped");
+      this.#release(entry);
       return true;
     });
   }
@@ -489,7 +578,7 @@ export class Outbox implements TimerTarget {
       const backlog = isLastWord(header.kind) ? this.#posts : this.#backlog;
       backlog.add(header, bytes, bytes.length, undefined, undefined, undefined, slot);
     }
-    if (slots.length > 0) this.#retrySoon();
+    if (slots.length > 0) this.retrySoon();
   }
 
   /** The next number of this thread's messages. */

@@ -2,6 +2,7 @@ import type { WaitingReceipt } from "../../actors/receipt.ts";
 import type { AgentCell } from "./cell.ts";
 import type { Header } from "./header.ts";
 import type { TurnSends } from "./turn-sends.ts";
+import type { Replaced, WriteAheadState } from "./write-ahead.ts";
 
 /** Messages that a thread lets wait, bytes; beyond these a send is rejected at once. */
 export const MAX_WAITING_BYTES: number = 64 * 1024 * 1024;
@@ -21,6 +22,15 @@ export interface WaitingSend {
   /** Of a durable one: the turn that is to have sent it, and the digest under which that is noted. */
   turn?: TurnSends | undefined;
   digest?: number;
+  /** Of a durable one that waits only for room to be stored as a dead letter: the code of the reason. */
+  barred?: number;
+  /** Of a durable one from outside: see `write-ahead.ts`. */
+  ahead?: WriteAheadState;
+  replaces?: Replaced | undefined;
+  /** The thread against whose limit it counts once it is in the journal. */
+  thread?: number;
+  /** The mesh stops, and it is left to the next start. */
+  isLeft?: boolean;
 }
 
 /** What a backlog holds, and in which queues: what waits behind what. */

@@ -76,7 +76,7 @@ export class SendMarks {
       if (isOfDurableMessage && this.#dispatcher.plan.hasNodes === true)
         header.flags |= FrameFlag.PROVISIONAL;
     }
-    const { fault } = this.#journal;
+    const fault = this.#faultFor(this.#turn);
     if (fault === undefined) return undefined;
     const receipt = new WaitingReceipt();
     receipt.fail(fault);
@@ -88,6 +88,12 @@ export class SendMarks {
     if (!isDurable(header)) return ACCEPTED;
     if (this.#turn !== undefined) this.#dispatcher.sends.note(this.#turn, this.#digest);
     return this.#journal.receipt();
+  }
+
+  /** The prepared message was stored as a dead letter: a repeated turn must not store it again. */
+  buried(header: Header): void {
+    if (isDurable(header) && this.#turn !== undefined)
+      this.#dispatcher.sends.note(this.#turn, this.#digest);
   }
 
   /** The prepared message waits, as this entry. */
@@ -107,7 +113,7 @@ export class SendMarks {
       return true;
     }
     // What is in custody was handed to the journal with its turn: it is written when the disk can be again.
-    const fault = isDurable(header) && slot === 0 ? this.#journal.fault : undefined;
+    const fault = isDurable(header) && slot === 0 ? this.#faultFor(turn) : undefined;
     if (fault !== undefined) receipt?.fail(fault);
     return fault !== undefined;
   }
@@ -116,14 +122,24 @@ export class SendMarks {
   settle(entry: WaitingSend, state: "sent" | "dropped" | "rejected"): void {
     const { header, receipt, slot, turn, digest } = entry;
     if (isDurable(header)) {
-      if (state === "sent" && turn !== undefined)
+      if (state !== "rejected" && turn !== undefined)
         this.#dispatcher.sends.note(turn, digest as number);
       // The journal has it since its turn ended, and must hear that it will never be delivered.
-      if (state !== "sent" && slot !== 0) this.#journal.unsent(header);
+      if (state === "rejected" && slot !== 0)
+        this.#journal.end({ origin: header.operation, sequence: header.sequence });
     }
     if (receipt === undefined) return;
-    if (state === "sent" && isDurable(header)) this.#journal.receipt(receipt);
+    if (state === "sent" && isDurable(header) && entry.ahead === undefined)
+      this.#journal.receipt(receipt);
     else receipt.settle(state === "sent" ? "accepted" : state);
+  }
+
+  /**
+   * Why a durable message is rejected now; undefined when it is not. A turn that the journal repeats is one transaction
+   * with its sends: rejecting them would store a debit without its credit, so they wait for the disk with the turn.
+   */
+  #faultFor(turn: TurnSends | undefined): Error | undefined {
+    return turn?.key === undefined ? this.#journal.fault : undefined;
   }
 
   /** Of a thread on which a durable message could be prepared. */

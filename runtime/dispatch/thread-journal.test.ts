@@ -12,6 +12,7 @@ import { type JournalPlan, viewMemory } from "../plan/memory.ts";
 import { openAsk } from "./cell.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { journalBytes, journalControl, journalRing } from "./journal-memory.ts";
+import { RetryLock, releaseRetryLock, tryRetryLock } from "./retry-lock.ts";
 import { succeed } from "./succession.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
@@ -81,16 +82,16 @@ function stateOf(found: RecoveredJournal, agent: number): unknown {
 }
 
 describe("a durable tell", () => {
-  test("is accepted when it is on disk, and not before, though it is handled before", async () => {
+  test("is accepted when it is on disk, and is not handled before", async () => {
     const { main, shard, settle, write, found } = await desk(COUNTER);
     const receipt = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     expect(receipt.status).toBe("waiting");
     settle();
-    expect(shard.ledger.counts[Count.HANDLED]).toBe(1);
+    expect(shard.ledger.counts[Count.HANDLED]).toBe(0);
     expect(receipt.status).toBe("waiting");
     write();
-    expect(receipt.status).toBe("accepted");
     expect(await receipt).toBe("accepted");
+    write();
     // Handled, and so its state is there and it is not.
     expect(found().live.messageCount).toBe(0);
     expect(stateOf(found(), 1)).toBe(5);
@@ -116,8 +117,8 @@ describe("a durable tell", () => {
     expect((message.value as { leftMs: number }).leftMs).toBeGreaterThan(clock.nowMs);
   });
 
-  test("whose journal cannot be written is refused at once, and the mesh goes on", async () => {
-    const { main, shard, settle, files, write, control } = await desk(COUNTER);
+  test("whose journal cannot be written is rejected and never applied, and the mesh goes on", async () => {
+    const { main, shard, settle, files, write, control, found } = await desk(COUNTER);
     files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
     const first = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
@@ -132,15 +133,79 @@ describe("a durable tell", () => {
     await expect(second).rejects.toMatchObject({ code: "MESH_JOURNAL_DISK" });
     expect(main.outbox.tell(0, 1, 7, undefined, undefined).status).toBe("accepted");
     settle();
-    expect(shard.ledger.counts[Count.HANDLED]).toBe(2);
+    expect(shard.ledger.counts[Count.HANDLED]).toBe(1);
     expect(control[JOURNAL_ERRNO]).toBe(28);
     files.fault = () => undefined;
     write();
     expect(control[JOURNAL_STATE]).toBe(JournalState.RUNNING);
+    expect(found().live.messageCount).toBe(0);
     const third = main.outbox.tell(0, 1, 1, { durable: true }, undefined);
     settle();
     write();
     expect(await third).toBe("accepted");
+    write();
+    expect(stateOf(found(), 1)).toBe(7 + 1);
+  });
+
+  test("that was written but not synced is rejected, and a crash does not bring it back", async () => {
+    const { main, settle, files, write, found } = await desk({ receive() {} });
+    main.outbox.tell(0, 1, 1, { durable: true }, undefined);
+    settle();
+    write();
+    write();
+    files.fault = (step) => (step.do === "sync" ? { errno: 5 } : undefined);
+    const receipt = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
+    settle();
+    write();
+    expect(receipt.status).toBe("rejected");
+    expect(found().live.messageCount).toBe(0);
+  });
+
+  test("is accepted when the writer's retry succeeds before main has withdrawn it", async () => {
+    const { main, shard, settle, files, write, control } = await desk(COUNTER);
+    files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
+    const receipt = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
+    settle();
+    const { cycle } = main;
+    main.cycle = () => false;
+    write();
+    main.cycle = cycle;
+    expect(tryRetryLock(control, RetryLock.WRITER)).toBe(true);
+    settle();
+    expect(receipt.status).toBe("waiting");
+    releaseRetryLock(control, RetryLock.WRITER);
+    files.fault = () => undefined;
+    write();
+    expect(await receipt).toBe("accepted");
+    expect(shard.ledger.counts[Count.HANDLED]).toBe(1);
+  });
+
+  test("from the turn of a durable message waits for a failing disk, and is stored with that turn", async () => {
+    const receipts = [];
+    const { main, settle, files, write, found } = await desk({
+      ...COUNTER,
+      receive(state, add, ctx) {
+        state.n += add;
+        if (add === 5) receipts.push(ctx.tell(2, 3, { durable: true }));
+      },
+    });
+    main.outbox.tell(0, 1, 5, { durable: true }, undefined);
+    settle();
+    const { cycle } = main;
+    main.cycle = () => false;
+    write();
+    // The message is on disk and not delivered yet when the next write fails.
+    files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
+    main.outbox.tell(0, 3, 1, { durable: true }, undefined);
+    main.commit();
+    write();
+    main.cycle = cycle;
+    write();
+    expect(receipts.map(({ status }) => status)).toEqual(["waiting"]);
+    files.fault = () => undefined;
+    write();
+    expect(await receipts[0]).toBe("accepted");
+    expect([1, 2, 3].map((agent) => stateOf(found(), agent))).toEqual([5, 3, undefined]);
   });
 
   test("more of them than the journal has room for wait, and all come in their order", async () => {
@@ -227,8 +292,9 @@ describe("states that nobody waits for", () => {
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
     write();
+    write();
     expect(stateOf(found(), 1)).toBe(5);
-    shard.agents.restart(1);
+    shard.agents.restart(1, "reset");
     settle();
     write();
     expect(stateOf(found(), 1)).toBeUndefined();
@@ -236,14 +302,14 @@ describe("states that nobody waits for", () => {
 });
 
 test("a turn for whose end the journal has no room waits until it has", async () => {
-  const { main, shard, settle, write } = await desk({
+  const { shard, settle, write } = await desk({
     ...COUNTER,
     snapshot: () => "x".repeat(20_000),
   });
   const receipts = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10].flatMap(() => {
     settle();
     return [...Array(8).keys()].map((agent) =>
-      main.outbox.tell(0, agent, 1, { durable: true }, undefined),
+      shard.outbox.tell(0, agent, 1, { durable: true }, undefined),
     );
   });
   settle();
@@ -296,7 +362,7 @@ describe("a commit", () => {
     expect(seen).toBeGreaterThan(0);
     settle();
     write();
-    expect(stateOf(found(), 1)).toBe(5);
+    expect(found().live.messageCount).toBe(1);
   });
 
   test("that did not come about hands nothing over", async () => {

@@ -13,6 +13,8 @@ import {
   frameFlags,
 } from "../../mailbox/frame.ts";
 import {
+  DEAD_BYTES,
+  type DeadMark,
   ENTRY_BYTES,
   ENTRY_DATA,
   ENTRY_ITEM_BYTES,
@@ -22,12 +24,14 @@ import {
   OPENED_DATA,
   originOf,
   SENT_BYTES,
+  writeDead,
   writeEntry,
   writeSent,
 } from "../../mailbox/journal-entry.ts";
 import {
   JOURNAL_ERRNO,
   JOURNAL_STATE,
+  JOURNAL_UNSAVED,
   JournalState,
   SLOT_AUX,
   SLOT_FRAME,
@@ -38,8 +42,10 @@ import type { JournalPlan } from "../plan/memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { type Header, writeHeader } from "./header.ts";
 import { diskError } from "./journal-error.ts";
-import { JOURNAL_UNSAVED, journalControl, journalRing } from "./journal-memory.ts";
+import { journalControl, journalRing } from "./journal-memory.ts";
+import { isRetryLockFree, RetryLock, releaseRetryLock, tryRetryLock } from "./retry-lock.ts";
 import type { TimerTarget } from "./wheel.ts";
+import { WriteAhead } from "./write-ahead.ts";
 
 /** Something that happens when what was handed over up to a place is on disk. */
 interface Waiting {
@@ -48,6 +54,14 @@ interface Waiting {
   readonly then: () => void;
   /** Told when nothing can be written; without it the wait goes on until it can. */
   readonly fail: ((error: Error) => void) | undefined;
+  /** First words of the entries in the ring that are withdrawn before `fail` is told. */
+  readonly entries?: readonly number[];
+}
+
+/** What names a durable message for ever: see `mailbox/journal-entry.ts`. */
+export interface MessageName {
+  readonly origin: number;
+  readonly sequence: number;
 }
 
 /** How soon what found no room is tried again, ms. */
@@ -66,6 +80,8 @@ const SENT_CELLS = 2;
 export class ThreadJournal implements TimerTarget {
   /** What this thread's durable messages have in `operation`. */
   readonly origin: number;
+  /** Only main has one. */
+  readonly writeAhead: WriteAhead | undefined;
   readonly #dispatcher: Dispatcher;
   readonly #ring: Ring;
   readonly #control: Int32Array;
@@ -77,6 +93,10 @@ export class ThreadJournal implements TimerTarget {
   #handled: number[] = [];
   /** Messages that ended otherwise, which may be told a cycle later. */
   #buried: number[] = [];
+  /** Dead letters that wait for room in the ring, each with its frame if the journal does not have that yet. */
+  readonly #dead: { readonly mark: DeadMark; readonly frame: Uint8Array | undefined }[] = [];
+  /** See {@link deadIn}; 0 for none. */
+  #deadSlot = 0;
   /** Messages that another node answers for since the open cycle. */
   #handedOver: number[] = [];
   /** Operation, agent, outcome, … of the open cycle. */
@@ -99,6 +119,8 @@ export class ThreadJournal implements TimerTarget {
   #waiting: Waiting[] = [];
   /** Some began to wait since the last look. */
   #isFresh = false;
+  /** Entries are to be withdrawn, and the writer was retrying them at the last look. */
+  #isLockedOut = false;
   #headSeen: number;
   #stateSeen = JournalState.RUNNING as number;
 
@@ -108,6 +130,7 @@ export class ThreadJournal implements TimerTarget {
     this.#ring = journalRing(plan, view.thread);
     this.#control = journalControl(plan);
     this.origin = originOf(plan.run, view.thread);
+    this.writeAhead = view.thread === 0 ? new WriteAhead(dispatcher, this) : undefined;
     this.#checkpointMs = plan.checkpointMs;
     this.#isRestored = plan.restored;
     this.#spareCells = 2 * cellsOf(ENTRY_BYTES + dispatcher.plan.maxPayloadBytes);
@@ -144,15 +167,46 @@ export class ThreadJournal implements TimerTarget {
 
   /** Writes down the prepared message; false when there is no room, and then nothing was written. */
   accept(header: Header, codec: PayloadCodec, length: number): boolean {
+    return this.#claimMessage(header, codec, length) !== FULL;
+  }
+
+  /** First word of the message's entry, or FULL. */
+  #claimMessage(header: Header, codec: PayloadCodec, length: number): number {
     const bytes = FRAME_BYTES + length;
     // It may be one of them that has come back.
     this.#writeHandedOver();
-    if (this.#freeCells() < this.#spareCells + 2 * cellsOf(bytes) + SENT_CELLS) return false;
+    if (this.#freeCells() < this.#spareCells + 2 * cellsOf(bytes) + SENT_CELLS) return FULL;
     const word = this.#ring.tryClaim(bytes);
-    if (word === FULL) return false;
+    if (word === FULL) return FULL;
     const { words, doubles } = this.#ring;
     writeHeader(words, doubles, word, bytes, header);
     if (length > 0) codec.copyTo(this.#ring, word + FRAME_DATA, length);
+    return word;
+  }
+
+  /**
+   * Writes down the prepared message, and the end of the dead letter that it `replaces`. Then either `then` is called,
+   * when both are on disk, or `fail`, when the disk has refused them and they never will be. False without room.
+   */
+  acceptOrWithdraw(
+    header: Header,
+    length: number,
+    replaces: MessageName | undefined,
+    then: () => void,
+    fail: (error: Error) => void,
+  ): boolean {
+    if (replaces !== undefined && !this.hasRoomFor([length, 0])) return false;
+    const word = this.#claimMessage(header, this.#dispatcher.codec, length);
+    if (word === FULL) return false;
+    const entries = [word];
+    if (replaces !== undefined) {
+      const done = this.#ring.tryClaim(ENTRY_BYTES + ENTRY_ITEM_BYTES);
+      writeEntry(this.#ring.words, done, ENTRY_BYTES + ENTRY_ITEM_BYTES, EntryKind.DONE, 1, 0);
+      this.#ring.doubles.set([replaces.origin, replaces.sequence], (done + ENTRY_DATA) >>> 1);
+      entries.push(done);
+    }
+    this.#open.push({ position: 0, then, fail, entries });
+    this.#dispatcher.touch();
     return true;
   }
 
@@ -186,10 +240,46 @@ export class ThreadJournal implements TimerTarget {
     writeSent(this.#ring, word, key, place, digest);
   }
 
-  /** A message that was accepted with the end of its turn will not be delivered. */
-  unsent({ operation, sequence }: Header): void {
-    this.#buried.push(operation, sequence);
+  /** A message or dead letter that the journal has is given up. */
+  end({ origin, sequence }: MessageName): void {
+    this.#buried.push(origin, sequence);
     this.#dispatcher.touch();
+  }
+
+  /**
+   * A durable message has become a dead letter; `frame` is the message when the journal does not have it yet. It is
+   * written with the open cycle if there is room, and else as soon as there is.
+   */
+  dead(mark: DeadMark, frame?: Uint8Array): void {
+    if (this.#dead.push({ mark, frame }) === 1) this.#writeDead();
+    this.#dispatcher.touch();
+  }
+
+  /** The same for the message in a custody slot, which is finished next and must not be written down as done. */
+  deadIn(slot: number, mark: DeadMark): void {
+    this.#deadSlot = slot;
+    this.dead(mark);
+  }
+
+  /** True when {@link dead} would write a message with a payload of `length` bytes at once. */
+  hasRoomForDead(length: number): boolean {
+    return this.#dead.length === 0 && this.hasRoomFor([length, 0]);
+  }
+
+  #writeDead(): void {
+    // One of them may have come back from another node.
+    this.#writeHandedOver();
+    const ring = this.#ring;
+    let written = 0;
+    for (const { mark, frame } of this.#dead) {
+      const length = frame === undefined ? 0 : new Int32Array(frame.buffer)[FRAME_LENGTH];
+      if (!this.hasRoomFor(frame === undefined ? [0] : [length - FRAME_BYTES, 0])) break;
+      if (frame !== undefined) ring.bytes.set(frame.subarray(0, length), ring.tryClaim(length) * 4);
+      writeDead(ring, ring.tryClaim(DEAD_BYTES), mark);
+      written++;
+    }
+    this.#dead.splice(0, written);
+    if (this.#dead.length > 0) ring.wantRoom();
   }
 
   /** Takes the message back that was accepted last: it could not be sent. */
@@ -197,12 +287,12 @@ export class ThreadJournal implements TimerTarget {
     this.#ring.abort();
   }
 
-  /** The receipt of the message that was accepted last, or the given one, which settles with the disk. */
+  /**
+   * The receipt of the message that was accepted last, or the given one, which settles with the disk. The message is on
+   * its way and cannot be rejected any more: while the disk fails, the receipt waits.
+   */
   receipt(receipt: WaitingReceipt = new WaitingReceipt()): Receipt {
-    this.onDisk(
-      () => receipt.settle("accepted"),
-      (error) => receipt.fail(error),
-    );
+    this.onDisk(() => receipt.settle("accepted"));
     return receipt;
   }
 
@@ -215,6 +305,10 @@ export class ThreadJournal implements TimerTarget {
   /** A message in custody has ended; `handled` says that a turn did it. */
   finished(slot: number, handled: boolean): void {
     this.#dispatcher.sends.forget(slot);
+    if (slot === this.#deadSlot) {
+      this.#deadSlot = 0;
+      return;
+    }
     const { words, doubles } = this.#dispatcher.view.custody;
     const at = slot + SLOT_FRAME;
     if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return;
@@ -294,6 +388,7 @@ export class ThreadJournal implements TimerTarget {
     this.#writeHandedOver();
     this.#writeItems(EntryKind.OUTCOMES, this.#outcomes, 3, false);
     this.#writeItems(EntryKind.DONE, this.#buried, 2, true);
+    if (this.#dead.length > 0) this.#writeDead();
     for (const agent of this.#ended) {
       if (this.#freeCells() < this.#spareCells) break;
       const word = this.#ring.tryClaim(ENTRY_BYTES);
@@ -328,6 +423,7 @@ export class ThreadJournal implements TimerTarget {
 
   /** Looks how far the disk has come; true when something waited for that. */
   poll(): boolean {
+    if (this.#isLockedOut && isRetryLockFree(this.#control)) this.#isFresh = true;
     const state = Atomics.load(this.#control, JOURNAL_STATE);
     const { head } = this.#ring;
     if (head === this.#headSeen && state === this.#stateSeen && !this.#isFresh) return false;
@@ -335,13 +431,16 @@ export class ThreadJournal implements TimerTarget {
     this.#headSeen = head;
     this.#stateSeen = state;
     const { fault } = this;
-    let settled = 0;
+    let settled = fault === undefined ? 0 : this.#withdraw(fault);
+    if (fault === undefined) this.#isLockedOut = false;
+    if (this.#dead.length + this.#buried.length > 0) this.#dispatcher.touch();
     const kept: Waiting[] = [];
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const each of waiting) {
       if (((each.position - head) | 0) <= 0) each.then();
-      else if (fault !== undefined && each.fail !== undefined) each.fail(fault);
+      else if (fault !== undefined && each.fail !== undefined && each.entries === undefined)
+        each.fail(fault);
       else {
         kept.push(each);
         continue;
@@ -352,6 +451,29 @@ export class ThreadJournal implements TimerTarget {
     settled += this.#letGo();
     if (this.isWaiting) this.#ring.wantRoom();
     return settled > 0;
+  }
+
+  /** Withdraws the entries that the disk has refused and tells their senders; returns how many were told. */
+  #withdraw(fault: Error): number {
+    const isWanted = this.#waiting.some(({ entries }) => entries !== undefined);
+    this.#isLockedOut = isWanted && !tryRetryLock(this.#control, RetryLock.MAIN);
+    if (!isWanted || this.#isLockedOut) return 0;
+    // The writer may have succeeded since the last look. It cannot try again while the lock is held.
+    const isFailing = this.fault !== undefined;
+    const { head, words } = this.#ring;
+    const isRefused = ({ entries, position }: Waiting): boolean =>
+      isFailing && entries !== undefined && ((position - head) | 0) > 0;
+    const refused = this.#waiting.filter(isRefused);
+    for (const word of refused.flatMap(({ entries }) => entries ?? [])) {
+      // An entry that ends no message. It keeps its length, so the journal recovers only when such a message would fit.
+      const length = words[word + FRAME_LENGTH];
+      words.fill(0, word + ENTRY_DATA, word + entryRoom(length) / 4);
+      writeEntry(words, word, length, EntryKind.DONE, 0, 0);
+    }
+    releaseRetryLock(this.#control, RetryLock.MAIN);
+    this.#waiting = this.#waiting.filter((each) => !isRefused(each));
+    for (const { fail } of refused) fail?.(fault);
+    return refused.length;
   }
 
   /** Who waits for room is given turns again when there is some; how many. */
@@ -371,6 +493,7 @@ export class ThreadJournal implements TimerTarget {
     return (
       this.#waiting.length > 0 ||
       this.#open.length > 0 ||
+      this.#dead.length > 0 ||
       this.#held.size > 0 ||
       this.#ending.length > 0
     );
@@ -381,6 +504,7 @@ export class ThreadJournal implements TimerTarget {
     return (
       this.isWaiting &&
       (this.#isFresh ||
+        (this.#isLockedOut && isRetryLockFree(this.#control)) ||
         this.#ring.head !== this.#headSeen ||
         Atomics.load(this.#control, JOURNAL_STATE) !== this.#stateSeen)
     );
@@ -409,14 +533,17 @@ export class ThreadJournal implements TimerTarget {
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
       this.poll();
     }
-    if (this.#changed.size > 0) Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
     this.#dispatcher.commit();
+    if (this.#changed.size + this.#dead.length > 0)
+      Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
   }
 
   /** The writer has ended: what is not on disk will not be. */
   abandon(): void {
     this.poll();
-    for (const { fail } of this.#waiting.concat(this.#open)) fail?.(new MeshStoppedError());
+    const errno = Atomics.load(this.#control, JOURNAL_ERRNO);
+    const error = errno === 0 ? new MeshStoppedError() : diskError(errno);
+    for (const { fail } of this.#waiting.concat(this.#open)) fail?.(error);
     this.#waiting = [];
     this.#open = [];
   }

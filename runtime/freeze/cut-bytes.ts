@@ -1,7 +1,14 @@
 import { createHash } from "node:crypto";
 import { type Belonging, belongingOf, rowOf } from "../../mailbox/belonging.ts";
 import { bytesOfFirstName, FIRST_NAME_BYTES, firstNameOf } from "../../mailbox/first-name.ts";
-import { type Cut, CutError, type CutMessage, type CutMessageKind, checkCut } from "../api/cut.ts";
+import {
+  type Cut,
+  type CutDeadLetter,
+  CutError,
+  type CutMessage,
+  type CutMessageKind,
+  checkCut,
+} from "../api/cut.ts";
 
 /*
  * A frozen mesh as bytes, little-endian
@@ -60,8 +67,17 @@ const PayloadForm = { NOTHING: 0, NUMBER: 1, BYTES: 2 } as const;
 /** What section `about` holds, as JSON: all that is not a list of thousands. */
 type About = Omit<
   Cut,
-  "snapshots" | "messages" | "belongings" | "operations" | "gathers" | "registry" | "arrivals"
+  | "snapshots"
+  | "messages"
+  | "belongings"
+  | "operations"
+  | "gathers"
+  | "registry"
+  | "arrivals"
+  | "deadLetters"
 > & {
+  /** Here and not in a section, so that the layout stays that of 0.1.0. */
+  readonly deadLetters?: readonly WrittenLetter[];
   readonly registry: { readonly rows: number; readonly columns: readonly [string, number][] };
   readonly arrivals: {
     readonly kind: string;
@@ -71,6 +87,12 @@ type About = Omit<
       readonly bytes: number;
     }[];
   };
+};
+
+/** A dead letter as JSON: its payload is base64, of the bytes or of the number's eight. */
+type WrittenLetter = Omit<CutDeadLetter, "payload"> & {
+  readonly bytes?: string;
+  readonly number?: string;
 };
 
 /** The bytes of a cut, in pieces that follow each other. */
@@ -102,9 +124,10 @@ export function encodeCut(cut: Cut): readonly Uint8Array[] {
  */
 export function decodeCut(bytes: Buffer): Cut {
   const sections = readTable(bytes);
-  const about = readAbout(sections.about);
+  const { deadLetters, ...about } = readAbout(sections.about);
   const cut: Cut = {
     ...about,
+    ...(deadLetters !== undefined && { deadLetters: deadLetters.map(readLetter) }),
     snapshots: decodeSnapshots(sections.snapshots),
     messages: decodeMessages(sections.messages),
     belongings: decodeBelongings(sections.belongings),
@@ -157,9 +180,10 @@ function encodeSection(name: SectionName, cut: Cut): Uint8Array[] {
 
 function encodeAbout(cut: Cut): Buffer {
   const { snapshots: _1, messages: _2, belongings: _3, operations: _4, ...others } = cut;
-  const { gathers: _5, registry, arrivals, ...rest } = others;
+  const { gathers: _5, registry, arrivals, deadLetters, ...rest } = others;
   const about: About = {
     ...rest,
+    ...(deadLetters !== undefined && { deadLetters: deadLetters.map(writtenLetter) }),
     registry: {
       rows: registry.rows,
       columns: Object.entries(registry.columns).map(([name, column]) => [name, column.length]),
@@ -170,6 +194,25 @@ function encodeAbout(cut: Cut): Buffer {
     },
   };
   return Buffer.from(JSON.stringify(about));
+}
+
+function writtenLetter({ payload, ...letter }: CutDeadLetter): WrittenLetter {
+  if (payload === undefined) return letter;
+  if ("bytes" in payload)
+    return { ...letter, bytes: Buffer.from(payload.bytes).toString("base64") };
+  return {
+    ...letter,
+    number: Buffer.from(Float64Array.of(payload.number).buffer).toString("base64"),
+  };
+}
+
+function readLetter({ bytes, number, ...letter }: WrittenLetter): CutDeadLetter {
+  if (typeof bytes === "string")
+    return { ...letter, payload: { bytes: new Uint8Array(Buffer.from(bytes, "base64")) } };
+  if (typeof number !== "string") return { ...letter, payload: undefined };
+  const eight = Buffer.from(number, "base64");
+  needs("about", eight, 0, 8);
+  return { ...letter, payload: { number: eight.readDoubleLE() } };
 }
 
 function encodeSnapshots(snapshots: Cut["snapshots"]): Buffer {
@@ -368,6 +411,7 @@ function readAbout(section: Buffer): About {
     Array.isArray(about.arrivals?.shares) &&
     Array.isArray(about.shapes) &&
     Array.isArray(about.routes) &&
+    (about.deadLetters === undefined || Array.isArray(about.deadLetters)) &&
     (about.guards === undefined || Array.isArray(about.guards.circuits)) &&
     typeof about.counts === "object";
   if (isWhole) return about;

@@ -26,8 +26,10 @@ export function joinCuts(parts: readonly CutPart[]): Cut {
   const topology = createTopology(first.topology);
   const own = parts.map((part) => partOf(part, topology));
   const messages = own.flatMap((part) => part.messages);
+  const deadLetters = own.flatMap((part) => part.deadLetters ?? []).sort((a, b) => a.atMs - b.atMs);
   const cut: Cut = {
     ...first,
+    ...(deadLetters.length > 0 && { deadLetters }),
     epoch: Math.max(...parts.map((part) => part.cut.epoch)),
     shapes: [],
     snapshots: own.flatMap((part) => part.snapshots).sort((a, b) => a.agent - b.agent),
@@ -48,7 +50,7 @@ export function joinCuts(parts: readonly CutPart[]): Cut {
 function partOf(
   { cut }: CutPart,
   { spawnBase }: Topology,
-): Pick<Cut, "snapshots" | "messages" | "belongings"> {
+): Pick<Cut, "snapshots" | "messages" | "belongings" | "deadLetters"> {
   const readable = translator(cut.shapes);
   return {
     snapshots: cut.snapshots
@@ -57,17 +59,25 @@ function partOf(
     messages: cut.messages
       .filter(({ target }) => target < spawnBase)
       .map((message) => readableMessage(message, readable, spawnBase)),
+    deadLetters: (cut.deadLetters ?? []).map((letter) => {
+      try {
+        return readableMessage(letter, readable, spawnBase);
+      } catch {
+        // It may be dead because it cannot be decoded.
+        return letter;
+      }
+    }),
     belongings: cut.belongings
       .filter((belonging) => !isOfChild(belonging, spawnBase))
       .map((one) => (one.kind === "timer" ? { ...one, bytes: readable(one.bytes) } : one)),
   };
 }
 
-function readableMessage(
-  message: CutMessage,
+function readableMessage<Message extends Pick<CutMessage, "payload" | "sender">>(
+  message: Message,
   readable: (bytes: Uint8Array) => Uint8Array,
   spawnBase: number,
-): CutMessage {
+): Message {
   const { payload, sender } = message;
   return {
     ...message,

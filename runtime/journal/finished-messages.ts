@@ -11,6 +11,7 @@ import {
   EntryKind,
   type EntryMemory,
   HANDED_OVER,
+  readDead,
 } from "../../mailbox/journal-entry.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { readJournal } from "./journal-segments.ts";
@@ -49,6 +50,11 @@ export class FinishedMessages {
       const at = word >>> 1;
       const [origin, sequence] = [at + FRAME_OPERATION_F64, at + FRAME_SEQUENCE_F64];
       this.#targets.set(doubles[origin], doubles[sequence], words[word + FRAME_TARGET]);
+    }
+    if (kind === EntryKind.DEAD) {
+      const { origin, sequence } = readDead({ words, doubles }, word);
+      const agent = this.#targets.take(origin, sequence);
+      if (agent !== undefined) this.#ended.push(origin, sequence, agent);
     }
     if (kind !== EntryKind.DONE && kind !== EntryKind.BROUGHT) return;
     const [count, detail] = [words[word + ENTRY_SUBJECT], words[word + ENTRY_DETAIL]];

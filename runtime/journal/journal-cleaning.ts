@@ -49,7 +49,10 @@ export class SegmentCleaning {
       if (live.kept(this.#memory, word) !== this.#ordinals[this.#next]) continue;
       draft.add(this.#memory, word);
       bytes += words[word + FRAME_LENGTH];
-      if ((words[word + FRAME_TYPE] & 0xff) !== EntryKind.OPENED) continue;
+      const kind = words[word + FRAME_TYPE] & 0xff;
+      const letter = kind === EntryKind.ACCEPT ? live.letterOf(doubles, word) : undefined;
+      if (letter !== undefined) draft.addDead(letter.mark);
+      if (kind !== EntryKind.OPENED) continue;
       const operation = doubles[(word + ENTRY_DATA) >>> 1];
       const outcomes = [...(live.operations.get(operation)?.outcomes ?? [])];
       draft.addItems(

@@ -1,11 +1,14 @@
 import { FRAME_LENGTH } from "../../mailbox/frame.ts";
 import { JOURNAL_BATCH_BYTES, sealBatch } from "../../mailbox/journal-batch.ts";
 import {
+  DEAD_BYTES,
+  type DeadMark,
   ENTRY_BYTES,
   ENTRY_DATA,
   type EntryMemory,
   entryMemory,
   entryRoom,
+  writeDead,
   writeEntry,
 } from "../../mailbox/journal-entry.ts";
 
@@ -42,6 +45,12 @@ export class JournalDraft {
     const at = this.#claim(ENTRY_BYTES + bytes.length);
     writeEntry(this.#memory.words, at >>> 2, ENTRY_BYTES + bytes.length, kind, bytes.length, 0);
     this.#memory.bytes.set(bytes, at + ENTRY_DATA * 4);
+  }
+
+  /** Adds the entry that makes a message a dead letter. */
+  addDead(mark: DeadMark): void {
+    const at = this.#claim(DEAD_BYTES);
+    writeDead(this.#memory, at >>> 2, mark);
   }
 
   /** Adds an entry of this kind and items of (double, word, word). */

@@ -1,10 +1,12 @@
 import { FRAME_OPERATION_F64, FRAME_SEQUENCE_F64, FRAME_TYPE } from "../../mailbox/frame.ts";
 import {
+  type DeadMark,
   ENTRY_DATA,
   ENTRY_SUBJECT,
   EntryKind,
   type EntryMemory,
   HELD,
+  readDead,
   turnKeyOf,
 } from "../../mailbox/journal-entry.ts";
 
@@ -15,26 +17,39 @@ export interface LiveOperation<Value> {
   readonly outcomes: Map<number, number>;
 }
 
+/** A durable message that has become a dead letter. */
+export interface LiveLetter<Value> {
+  readonly message: Value;
+  readonly mark: DeadMark;
+}
+
+/** The maps of {@link LiveEntries}, which is all that can be passed to another thread. */
+export type LiveParts<Value> = Pick<
+  LiveEntries<Value>,
+  "states" | "messages" | "letters" | "operations" | "sends"
+>;
+
 /**
- * What of a journal still counts: the newest state of each agent, messages that are not over, operations that
- * have not ended. `Value` is what is kept of each such entry: its place, or its bytes.
+ * What of a journal still counts: the newest state of each agent, messages that are not over, dead letters, operations
+ * that have not ended. `Value` is what is kept of each such entry: its place, or its bytes.
  */
 export class LiveEntries<Value> {
   /** By agent: its newest state. */
   readonly states: Map<number, Value> = new Map();
   /** By origin and sequence. */
   readonly messages: Map<number, Map<number, Value>> = new Map();
+  /** By origin and sequence. */
+  readonly letters: Map<number, Map<number, LiveLetter<Value>>> = new Map();
   readonly operations: Map<number, LiveOperation<Value>> = new Map();
   /** By origin and sequence of what an open turn is of: what it has sent, by its place among them. */
   readonly sends: Map<number, Map<number, Map<number, Value>>> = new Map();
 
   /** Of what another thread was told. */
-  static of<Value>(
-    parts: Pick<LiveEntries<Value>, "states" | "messages" | "operations" | "sends">,
-  ): LiveEntries<Value> {
+  static of<Value>(parts: LiveParts<Value>): LiveEntries<Value> {
     const live = new LiveEntries<Value>();
     for (const [agent, value] of parts.states) live.states.set(agent, value);
     for (const [origin, messages] of parts.messages) live.messages.set(origin, messages);
+    for (const [origin, letters] of parts.letters) live.letters.set(origin, letters);
     for (const [operation, standing] of parts.operations) live.operations.set(operation, standing);
     for (const [origin, turns] of parts.sends) live.sends.set(origin, turns);
     return live;
@@ -61,6 +76,9 @@ export class LiveEntries<Value> {
       case EntryKind.DONE:
         for (let i = 0; i < subject; i++)
           this.#done(doubles[data + i * 2], doubles[data + i * 2 + 1]);
+        return;
+      case EntryKind.DEAD:
+        this.#dead(readDead({ words, doubles }, word));
         return;
       case EntryKind.OUTCOMES:
         for (let i = 0; i < subject; i++) {
@@ -89,9 +107,12 @@ export class LiveEntries<Value> {
   kept({ words, doubles }: EntryMemory, word: number): Value | undefined {
     switch (words[word + FRAME_TYPE] & 0xff) {
       case EntryKind.ACCEPT:
-        return this.messages
-          .get(doubles[(word >>> 1) + FRAME_OPERATION_F64])
-          ?.get(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+        return (
+          this.messages
+            .get(doubles[(word >>> 1) + FRAME_OPERATION_F64])
+            ?.get(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]) ??
+          this.letterOf(doubles, word)?.message
+        );
       case EntryKind.STATE:
         return this.states.get(words[word + ENTRY_SUBJECT]);
       case EntryKind.OPENED:
@@ -106,6 +127,13 @@ export class LiveEntries<Value> {
     }
   }
 
+  /** The dead letter that the ACCEPT at `word` has become, if it has. */
+  letterOf(doubles: Float64Array, word: number): LiveLetter<Value> | undefined {
+    return this.letters
+      .get(doubles[(word >>> 1) + FRAME_OPERATION_F64])
+      ?.get(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+  }
+
   /** Messages that are not over. */
   get messageCount(): number {
     let count = 0;
@@ -114,7 +142,7 @@ export class LiveEntries<Value> {
   }
 
   get isEmpty(): boolean {
-    return this.states.size === 0 && this.messages.size === 0 && this.operations.size === 0;
+    return this.states.size + this.messages.size + this.letters.size + this.operations.size === 0;
   }
 
   /** The same with something else kept of each entry. */
@@ -126,6 +154,8 @@ export class LiveEntries<Value> {
       for (const [sequence, value] of messages) changed.set(sequence, change(value));
       other.messages.set(origin, changed);
     }
+    for (const letters of this.letters.values())
+      for (const { message, mark } of letters.values()) other.#keepLetter(change(message), mark);
     for (const [operation, { opened, outcomes }] of this.operations)
       other.operations.set(operation, { opened: change(opened), outcomes: new Map(outcomes) });
     for (const [origin, turns] of this.sends)
@@ -135,6 +165,7 @@ export class LiveEntries<Value> {
   }
 
   #accept(origin: number, sequence: number, value: Value): void {
+    this.#dropLetter(origin, sequence);
     const messages = this.messages.get(origin);
     if (messages === undefined) this.messages.set(origin, new Map([[sequence, value]]));
     else messages.set(sequence, value);
@@ -159,7 +190,26 @@ export class LiveEntries<Value> {
     if (turns?.delete(sequence) === true && turns.size === 0) this.sends.delete(origin);
   }
 
+  #dead(mark: DeadMark): void {
+    const message = this.messages.get(mark.origin)?.get(mark.sequence);
+    // Replayed before this entry was written, or its segment is gone.
+    if (message === undefined) return;
+    this.#done(mark.origin, mark.sequence);
+    this.#keepLetter(message, mark);
+  }
+
+  #keepLetter(message: Value, mark: DeadMark): void {
+    const letters = this.letters.get(mark.origin) ?? new Map<number, LiveLetter<Value>>();
+    this.letters.set(mark.origin, letters.set(mark.sequence, { message, mark }));
+  }
+
+  #dropLetter(origin: number, sequence: number): void {
+    const letters = this.letters.get(origin);
+    if (letters?.delete(sequence) === true && letters.size === 0) this.letters.delete(origin);
+  }
+
   #done(origin: number, sequence: number): void {
+    this.#dropLetter(origin, sequence);
     this.#turnOver(origin, sequence);
     const messages = this.messages.get(origin);
     if (messages?.delete(sequence) === true && messages.size === 0) this.messages.delete(origin);

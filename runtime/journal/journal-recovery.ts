@@ -28,7 +28,8 @@ import {
   operationTurnOf,
 } from "../../mailbox/journal-entry.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
-import { CUT_VERSION, type Cut, type CutMessage } from "../api/cut.ts";
+import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../api/cut.ts";
+import { DEAD_LETTER_REASONS } from "../dispatch/dead-letter-code.ts";
 import { SEQUENCES_AN_EPOCH } from "../dispatch/send-options.ts";
 import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
@@ -173,6 +174,7 @@ export function cutOfJournal(
       .sort(([a], [b]) => a - b)
       .map(([agent, { value }]) => ({ agent, bytes: value as Uint8Array })),
     messages,
+    deadLetters: deadLettersOf(live),
     belongings: sendsOf(live).filter(({ agent }) => agent < agents),
     operations: [],
     gathers: [],
@@ -200,6 +202,18 @@ export function messagesOf(live: LiveEntries<Kept>): CutMessage[] {
   return origins.flatMap(([, messages]) =>
     [...messages].sort(([a], [b]) => a - b).map(([, { value }]) => value as CutMessage),
   );
+}
+
+/** Oldest first. */
+function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
+  return [...letters.values()]
+    .flatMap((ofOrigin) => [...ofOrigin.values()])
+    .map(({ message, mark: { origin, sequence, code, atMs } }) => {
+      const { target, sender, priority, payload } = message.value as CutMessage;
+      const reason = DEAD_LETTER_REASONS[code] ?? "undecodable";
+      return { origin, sequence, reason, atMs, target, sender, priority, payload };
+    })
+    .sort((a, b) => a.atMs - b.atMs || a.sequence - b.sequence);
 }
 
 /** What turns had sent that had not ended. */

@@ -15,7 +15,7 @@ import { journalControl, journalRing } from "../dispatch/journal-memory.ts";
 import type { JournalPlan } from "../plan/memory.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { openJournalFiles } from "./journal-files.ts";
-import { LiveEntries } from "./journal-live.ts";
+import { LiveEntries, type LiveParts } from "./journal-live.ts";
 import type { JournalMesh } from "./journal-recovery.ts";
 import { isCopied } from "./journal-tail.ts";
 import {
@@ -51,7 +51,7 @@ export interface JournalTask {
   /** Main wants to know how far it has come, to copy it to other nodes. */
   readonly isCopied: boolean;
   readonly start: Omit<JournalStart, "live"> & {
-    readonly live: Pick<LiveEntries<number>, "states" | "messages" | "operations" | "sends">;
+    readonly live: LiveParts<number>;
   };
 }
 

@@ -380,3 +380,45 @@ test("whatever is handed over, a reader finds what a model has, at every moment 
     { numRuns: 300 },
   );
 });
+
+test("a dead letter outlives the compaction of its segment and a restart, until it is done", () => {
+  let desk = new JournalDesk();
+  const churn = () => {
+    for (let i = 0; i < 200; i++) {
+      desk.state(1, 4, 1, 400);
+      desk.publish(1);
+      desk.pump();
+    }
+  };
+  desk.accept(1, 1);
+  desk.dead(1, 257, 1);
+  churn();
+  desk = new JournalDesk(desk.files);
+  churn();
+  expect(desk.files.list()).not.toContain("segment-000000000001.journal");
+  const { live } = recoverJournal(desk.files);
+  expect(live.messageCount).toBe(0);
+  expect(live.letters.get(257)?.get(1)?.mark).toEqual({
+    origin: 257,
+    sequence: 1,
+    code: 4,
+    atMs: 7,
+  });
+  desk.done(0, 257, 1);
+  desk.publish(0);
+  churn();
+  expect(recoverJournal(desk.files).live.letters.size).toBe(0);
+});
+
+test("a segment whose first batch failed still says which mesh wrote it", () => {
+  const desk = new JournalDesk();
+  let appends = 0;
+  desk.files.fault = (step) =>
+    step.do === "append" && ++appends === 2 ? { errno: 28 } : undefined;
+  desk.state(1, 4, 1, 40);
+  desk.publish(1);
+  desk.pump();
+  expect(desk.writer.isFailing).toBe(true);
+  desk.pump();
+  expect(recoverJournal(desk.files).mesh).toBeDefined();
+});

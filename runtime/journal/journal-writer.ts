@@ -8,10 +8,11 @@ import {
   JOURNAL_ERRNO,
   JOURNAL_KIB,
   JOURNAL_STATE,
+  JOURNAL_UNSAVED,
   JournalState,
 } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
-import { JOURNAL_UNSAVED } from "../dispatch/journal-memory.ts";
+import { RetryLock, releaseRetryLock, tryRetryLock } from "../dispatch/retry-lock.ts";
 import { SegmentCleaning } from "./journal-cleaning.ts";
 import { JournalDraft } from "./journal-draft.ts";
 import type { JournalExtent } from "./journal-extent.ts";
@@ -152,6 +153,7 @@ export class JournalWriter {
     this.#draft.clear();
     const hasNews = this.hasNews;
     if (!hasNews && this.#cleaning === undefined && !this.#isFailing) return false;
+    if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
     try {
       this.#openSegment();
       // Each segment can be read by itself: those before it will be gone.
@@ -186,7 +188,10 @@ export class JournalWriter {
       this.#fail(error);
       return false;
     }
-    if (this.#isFailing) this.#say(JournalState.RUNNING, 0);
+    if (this.#isFailing) {
+      this.#say(JournalState.RUNNING, 0);
+      releaseRetryLock(this.#ports.control, RetryLock.WRITER);
+    }
     this.#isFailing = false;
     return true;
   }
@@ -373,6 +378,7 @@ export class JournalWriter {
     this.#shapes = "";
     this.#reclaim();
     this.#say(JournalState.FAILING, (error as NodeJS.ErrnoException).errno ?? -5);
+    releaseRetryLock(this.#ports.control, RetryLock.WRITER);
     for (const [thread, ring] of this.#ports.rings.entries())
       if (ring.isWaitedFor()) this.#ports.wake(thread);
   }
@@ -416,7 +422,8 @@ export class JournalWriter {
 function passOf(kind: number, thread: number): number {
   if (kind === EntryKind.BROUGHT) return 2;
   const isOfMessage = kind === EntryKind.ACCEPT || kind === EntryKind.SENT;
-  return kind === EntryKind.DONE || (thread === 0 && isOfMessage) ? 1 : 0;
+  const isEnd = kind === EntryKind.DONE || kind === EntryKind.DEAD;
+  return isEnd || (thread === 0 && isOfMessage) ? 1 : 0;
 }
 
 /** Highest incarnation of the threads with these control blocks by now, and of the runs `before`. */

@@ -7,6 +7,7 @@ import { InvalidOptionError, MeshError, MeshStoppedError } from "../../actors/er
 import type { Log } from "../../actors/ports.ts";
 import { createTopology, topologySize } from "../../coordination/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
 import {
   Command,
   JOURNAL_BATCHES,
@@ -14,19 +15,16 @@ import {
   JOURNAL_ERRNO,
   JOURNAL_KIB,
   JOURNAL_STATE,
+  JOURNAL_UNSAVED,
   JournalState,
 } from "../../mailbox/layout.ts";
-import type { Cut } from "../api/cut.ts";
+import type { Cut, CutDeadLetter } from "../api/cut.ts";
 import type { Incident } from "../api/incident-api.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../api/journal-api.ts";
 import type { MeshOptions } from "../api/mesh-api.ts";
 import { diskError, unsavedError } from "../dispatch/journal-error.ts";
-import {
-  JOURNAL_UNSAVED,
-  journalBytes,
-  journalControl,
-  journalRing,
-} from "../dispatch/journal-memory.ts";
+import { journalBytes, journalControl, journalRing } from "../dispatch/journal-memory.ts";
+import { RetryLock, releaseRetryLock } from "../dispatch/retry-lock.ts";
 import type { ThreadJournal } from "../dispatch/thread-journal.ts";
 import { systemClock } from "../machine/clock.ts";
 import { type FolderLock, lockFolder } from "../machine/folder-lock.ts";
@@ -49,6 +47,7 @@ import {
 import { JournalTail } from "./journal-tail.ts";
 import type { JournalNews, JournalTask } from "./journal-worker.ts";
 import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
+import { entriesOfLetter } from "./letter-entries.ts";
 import { PopulationFile } from "./population-file.ts";
 
 const LOCK = "journal.lock";
@@ -91,6 +90,8 @@ export class MeshJournal implements Journal {
   readonly #behaviorOf: (agent: number) => Behavior;
   /** The mesh starts from a cut that is not this journal's. */
   readonly #inherits: boolean;
+  /** Dead letters of that cut. Of several nodes one takes them, once it is known which. */
+  #inheritedLetters: readonly CutDeadLetter[] = [];
   #worker: Worker | undefined;
   #alarm: JournalAlarm | undefined;
   #resumed = 0;
@@ -148,6 +149,7 @@ export class MeshJournal implements Journal {
     this.#threads = settings.workers + 1;
     const { id, run } = this.#mesh;
     this.#inherits = this.cut === undefined && options.from !== undefined;
+    if (options.nodes === undefined) this.#inheritedLetters = options.from?.deadLetters ?? [];
     const isWhole = this.cut !== undefined || this.#inherits;
     this.plan = planJournal(settings, id + run, this.#threads, isWhole);
     this.#control = journalControl(this.plan);
@@ -165,7 +167,10 @@ export class MeshJournal implements Journal {
   async begin(plan: MeshPlan, log: Log, onIncident: (incident: Incident) => void): Promise<void> {
     const { memory } = plan;
     const { read, live } = this.#recovered;
-    const inherited = this.#inherits ? inheritedEntries(plan) : [];
+    const inherited = this.#inherits
+      ? [...inheritedEntries(plan), ...this.#inheritedLetters.flatMap(entriesOfLetter)]
+      : [];
+    this.#inheritedLetters = [];
     const { run, ...mesh } = this.#mesh;
     const task: JournalTask = {
       dataDir: this.#dataDir,
@@ -201,6 +206,8 @@ export class MeshJournal implements Journal {
     });
     this.#worker.on("error", (error) => {
       Atomics.store(this.#control, JOURNAL_STATE, JournalState.FAILING);
+      releaseRetryLock(this.#control, RetryLock.WRITER);
+      ringDoorbell(controlOf(memory.control, 0));
       alarm.crashed(error);
     });
     if (this.cut !== undefined || this.#restored.tornBytes > 0)
