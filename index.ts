@@ -62,12 +62,14 @@ export {
   type Trinary,
 } from "./actors/result.ts";
 export type { Signal } from "./actors/signal.ts";
+export { UnsupportedValueError } from "./actors/unsupported-value.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
 export type { ArrivalTime } from "./coordination/arrival-time.ts";
 export type { Kpi } from "./coordination/kpi.ts";
 export type { Kpis } from "./coordination/kpis.ts";
 export type { QuorumDecision } from "./coordination/quorum.ts";
 export type { Belonging } from "./mailbox/belonging.ts";
+export type { ValueMode } from "./mailbox/value-rewriter.ts";
 export type * from "./runtime/api/agent-api.ts";
 export type * from "./runtime/api/circuit-api.ts";
 export type * from "./runtime/api/conflict-api.ts";

@@ -17,6 +17,9 @@ import { ERROR_CLASSES, isKnownView, Tag, type Tagged, tagged } from "./tagged-v
  */
 export type ValueMode = "convert" | "exact";
 
+/** All value modes, the default first. */
+export const VALUE_MODES: readonly ValueMode[] = ["convert", "exact"];
+
 /** Levels of objects in one value. Every thread has the stack to encode and decode that many. */
 export const MAX_DEPTH = 1_000;
 /** Levels that the runtime's own records may add around a value that it forwards. */

@@ -45,7 +45,7 @@ const FRAME_MARGIN_BYTES = 16 * 1024;
 
 /** The options, and what the runtime adds of the mesh that they are for. */
 interface Options extends IsolatedAgentOptions {
-  readonly mesh: Pick<MeshOptions, "dataDir" | "maxPayloadBytes">;
+  readonly mesh: Pick<MeshOptions, "dataDir" | "maxPayloadBytes" | "values">;
 }
 
 /** Makes agents with a process of their own; InvalidOptionError names the option. */
@@ -60,6 +60,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     turnMs: read.number("turnMs", 5_000, 10, 3_600_000),
     // An answer and a state.
     frameBytes: 2 * maxPayloadBytes + FRAME_MARGIN_BYTES,
+    values: options.mesh.values,
     reach: {
       read: read.names("read", []),
       network: read.flag("network"),

@@ -3,6 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../actors/errors.ts";
+import { resolvingFlags } from "../runtime/machine/worker-flags.ts";
 import { inNamespaces, whyNoNamespaces } from "./isolated-namespaces.ts";
 import { type View, viewOf } from "./isolated-view.ts";
 
@@ -27,7 +28,7 @@ export function isolatedCommand(module: string, reach: Reach, heapMb: number): s
   const view = viewOf(module, reach.read, reach.dataDir);
   const flags = [`--max-old-space-size=${heapMb}`, "--no-warnings", "--no-addons"];
   const rules = isSource ? ["--import", "tsx"] : permission(view);
-  const node = [process.execPath, ...flags, ...rules, host];
+  const node = [process.execPath, ...flags, ...resolvingFlags(process.execArgv), ...rules, host];
   const why = whyNoNamespaces();
   if (why !== undefined) checkWithout(reach, view, why);
   const command = why === undefined ? inNamespaces(node, view, reach.network) : node;

@@ -8,6 +8,7 @@ import { asResult } from "../actors/result.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import { seededRandom, systemClock } from "../runtime/machine/clock.ts";
+import { exportsOf } from "../runtime/machine/module-exports.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import type { Order, Saying } from "./isolated-messages.ts";
 
@@ -58,9 +59,16 @@ function hear(
   turns?.then(() => turn(order));
 }
 
+/** An agent module in this process: `createAgent` gets no host. */
+interface IsolatedModule {
+  readonly default?: Behavior;
+  configure?(options: unknown): unknown;
+  createAgent?(options: unknown): Behavior;
+}
+
 async function load(url: string, options: unknown): Promise<void> {
   try {
-    const module = await import(url);
+    const module = exportsOf(await import(url)) as IsolatedModule;
     await module.configure?.(options);
     behavior = (module.createAgent?.(options) ?? module.default) as Behavior;
     if (typeof behavior?.init !== "function" || typeof behavior.receive !== "function")

@@ -3,14 +3,15 @@ import type { Mesh, MeshOptions } from "./api/mesh-api.ts";
 import { openJournal } from "./journal/journal.ts";
 import { systemClock } from "./machine/clock.ts";
 import { ThreadedMesh } from "./mesh.ts";
+import { topologyFrom } from "./plan/mesh-plan.ts";
 import { readOptions } from "./plan/options.ts";
 import { renewEndedKeys } from "./trust/ended-keys.ts";
-import { readBehaviors } from "./workers/behavior-modules.ts";
+import { surveyModules } from "./workers/module-survey.ts";
 
 /** See `createMesh`. */
 export async function bootMesh(options: MeshOptions): Promise<Mesh> {
   const settings = readOptions(options);
-  const modules = await readBehaviors(settings, settings.topology, settings.workers + 1);
+  const modules = await surveyModules(settings, topologyFrom(options), options.signal);
   const behaviors = modules.map(({ behavior }) => behavior);
   const capabilities = createCapabilityTable(
     behaviors.flatMap((behavior) => behavior.capabilities ?? []),

@@ -1,3 +1,6 @@
+import { existsSync } from "node:fs";
+import { workerData } from "node:worker_threads";
+import { MeshError } from "../actors/errors.ts";
 import type { Mesh, MeshOptions } from "./api/mesh-api.ts";
 
 /**
@@ -9,7 +12,36 @@ import type { Mesh, MeshOptions } from "./api/mesh-api.ts";
  */
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
   options?.signal?.throwIfAborted();
+  checkNotBundled();
+  checkNotInAgentModule();
   // The modules of agents come by the public door too, in every worker, and need nothing of what runs a mesh.
   const { bootMesh } = await import("./boot-mesh.ts");
   return bootMesh(options);
+}
+
+/** Threads start from the package's own files, which a bundler does not copy. */
+function checkNotBundled(): void {
+  let hasFiles = false;
+  try {
+    const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
+    hasFiles = existsSync(new URL(`./workers/shard.${extension}`, import.meta.url));
+  } catch {
+    // A CommonJS bundle has no `import.meta.url`.
+  }
+  if (hasFiles) return;
+  throw new MeshError(
+    "MESH_BUNDLED",
+    "mesh-30k cannot run from inside a bundle, because its threads start from its own files. Mark the package " +
+      "external (esbuild: --external:mesh-30k) and install it beside the bundle",
+  );
+}
+
+/** Every worker imports the agent module, so each would start another mesh, without end. */
+function checkNotInAgentModule(): void {
+  if (workerData?.meshTrial === undefined) return;
+  throw new MeshError(
+    "MESH_AGENT_MODULE",
+    "createMesh was called while an agent module loaded. Every worker loads that module: put the call inside " +
+      '`if (isMainThread) { … }` (from "node:worker_threads"), or move the agent to its own file',
+  );
 }

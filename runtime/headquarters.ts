@@ -35,6 +35,7 @@ import { MessageTraces } from "./inspection/message-traces.ts";
 import { StatusReader } from "./inspection/status.ts";
 import type { RunningJournal } from "./journal/journal.ts";
 import { seededRandom } from "./machine/clock.ts";
+import { warnOfConversion } from "./machine/conversion-warning.ts";
 import type { Later } from "./machine/later.ts";
 import { MeshReader } from "./mesh-reader.ts";
 import { NodeSide } from "./nodes/node-side.ts";
@@ -166,7 +167,8 @@ export class Headquarters {
     const view = viewMemory(plan, 0, epoch);
     const random = seededRandom(plan.seed);
     const session = outside.openSession?.(epoch);
-    const main = { clock, random, log, sink: this.#sink(), ...(session && { session }) };
+    const warn = (text: string): void => warnOfConversion(plan, text);
+    const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
     const dispatcher = new Dispatcher(plan, view, main);
     this.dispatcher = dispatcher;
     this.requests = new ShardRequests(dispatcher, () => this.halted);

@@ -39,9 +39,22 @@ const ownAddress = {
   },
 };
 
+/** Globals that fake timers replace, and where the package gets them instead. */
+const REAL_TIMERS = Object.fromEntries(
+  [
+    "setTimeout",
+    "clearTimeout",
+    "setInterval",
+    "clearInterval",
+    "setImmediate",
+    "clearImmediate",
+  ].map((name) => [name, [`${root}runtime/machine/real-timers.ts`, name]]),
+);
+
 /** Each with all that it needs itself: what is in no group goes with whoever loads it. */
 const GROUPS = [
-  { name: "words", test: /\/(actors|coordination)\// },
+  // Loaded by the import of the package, so the clock and the timers are taken before a test can fake them.
+  { name: "words", test: /\/(actors|coordination)\/|\/runtime\/machine\/(clock|real-timers)\.ts/ },
   { name: "thread", test: /\/runtime\/(dispatch\/dispatcher|freeze\/cut-file)\.ts/ },
   { name: "remote", test: /\/remote\//, minShareCount: 2 },
 ];
@@ -66,7 +79,7 @@ async function bundleDoors(entries, groups) {
     platform: "node",
     // What the target asks of the compiler comes along; packages do not.
     external: /^(?!@oxc-project)[@\w]/,
-    transform: { target: "node20" },
+    transform: { target: "node20", inject: REAL_TIMERS },
     plugins: [ownAddress],
     checks: { ineffectiveDynamicImport: false },
     output: {

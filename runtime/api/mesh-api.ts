@@ -8,6 +8,7 @@ import type { Kpis } from "../../coordination/kpis.ts";
 import type { PredictorKind } from "../../coordination/prediction.ts";
 import type { ClusterSummary, GlobalStats, SectorSummary } from "../../coordination/summary.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
+import type { ValueMode } from "../../mailbox/value-rewriter.ts";
 import type { RestartType, SupervisionOptions } from "../../supervisors/restart.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
 import type { BreakerOptions, CircuitEvent, Circuits, OpenCircuits } from "./circuit-api.ts";
@@ -458,6 +459,12 @@ export interface MeshOptions {
   /** Threads that run agents. Default: one a core. */
   readonly workers?: number;
   readonly mailbox?: MailboxOptions;
+  /**
+   * How messages, answers and snapshots are copied. `exact` copies them as `structuredClone` does (Map, Set, typed
+   * arrays, Error, RegExp), and throws UnsupportedValueError for what it cannot copy. The default, `convert`, turns a
+   * Map into a plain object, a Set into an array and so on, and warns at the first such conversion.
+   */
+  readonly values?: ValueMode;
   /** Encoded bytes of one message. Default 64 KiB. */
   readonly maxPayloadBytes?: number;
   /** Shared memory for each worker's unfinished messages and snapshots. Default 64 MiB. */

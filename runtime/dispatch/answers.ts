@@ -139,7 +139,7 @@ export class Answers implements AskEnd {
    * The value as another thread would get it, for what stays on this one: no two agents ever share a mutable
    * object. Throws what sending it would throw.
    */
-  copyOf(value: unknown): unknown {
+  copyOf(value: unknown, root: string = "answer"): unknown {
     if (
       value === undefined ||
       value === null ||
@@ -148,9 +148,9 @@ export class Answers implements AskEnd {
     )
       return value;
     const { codec, plan } = this.#dispatcher;
-    const length = codec.encode(value);
+    const length = codec.encode(value, root);
     if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
-    return typeof value === "object" ? codec.decodeOwn(length) : value;
+    return typeof value === "string" ? value : codec.decodeOwn(length);
   }
 
   /** Passes on what another node's agent has answered to the ASK in `slot`; `flag` says why there is no answer. */

@@ -113,7 +113,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   /** As it is now, and refused now: when it is due nobody is there to hear that it cannot be sent. */
   #copyOf(message: unknown): unknown {
-    return this.#cell.dispatcher.answers.copyOf(message);
+    return this.#cell.dispatcher.answers.copyOf(message, "message");
   }
 
   /** The number of the one that was started last; 0 before the first. */

@@ -90,7 +90,10 @@ export class Checkpoints {
   isCurrent(cell: AgentCell): boolean {
     if (!this.has(cell.self)) return false;
     try {
-      const length = this.#dispatcher.codec.encode(cell.behavior.snapshot?.(cell.state));
+      const length = this.#dispatcher.codec.encode(
+        cell.behavior.snapshot?.(cell.state),
+        "snapshot",
+      );
       return this.#equalsScratch(cell.self, length);
     } catch {
       return false;
@@ -101,7 +104,7 @@ export class Checkpoints {
     const { codec, plan } = this.#dispatcher;
     let length: number;
     try {
-      length = codec.encode(snapshot);
+      length = codec.encode(snapshot, "snapshot");
     } catch (cause) {
       throw this.#error("MESH_SNAPSHOT_UNENCODABLE", agent, `cannot be encoded: ${textOf(cause)}`);
     }

@@ -55,7 +55,7 @@ export class Contexts {
   /** FNV-1a over the encoded context; never 0, which is none. A context that cannot be encoded is no context. */
   #hashOf(cell: AgentCell): number {
     const { codec } = this.#dispatcher;
-    const length = codec.encode(cell.behavior.context?.(cell.state));
+    const length = codec.encode(cell.behavior.context?.(cell.state), "context");
     let hash = 0x811c9dc5;
     for (let i = 0; i < length; i++) hash = Math.imul(hash ^ codec.bytes[i], 0x01000193);
     return hash >>> 0 || 1;

@@ -1,6 +1,7 @@
-import { isRefusal, type RefusalError, reasonOf } from "../../actors/refusal.ts";
+import { isRefusal, type RefusalError, reasonOf, refuse } from "../../actors/refusal.ts";
 import { asResult, type Result, ready } from "../../actors/result.ts";
 import type { Signal } from "../../actors/signal.ts";
+import { UnsupportedValueError } from "../../actors/unsupported-value.ts";
 import { observeOutcome } from "../../coordination/profile.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { EnclosedMessage } from "../../mailbox/enclosed-message.ts";
@@ -397,13 +398,14 @@ export class Turns {
    * The current turn threw. A refusal, a snapshot that cannot be saved and a timeout end just this turn. Anything else
    * is a failure: the message is spent, and the supervisor decides on the agent.
    */
-  fail(cell: AgentCell, error: unknown): void {
+  fail(cell: AgentCell, thrown: unknown): void {
     const { view, agents } = this.#dispatcher;
     const slot = cell.slot;
+    const error = thrown instanceof UnsupportedValueError ? this.#asRefusal(cell, thrown) : thrown;
     if (isRefusal(error)) {
-      const refuse = (): void => this.#refuse(cell, error);
-      if (cell.behavior.snapshot === undefined) refuse();
-      else rollBackTurn(this.#dispatcher, cell, refuse);
+      const end = (): void => this.#refuse(cell, error);
+      if (cell.behavior.snapshot === undefined) end();
+      else rollBackTurn(this.#dispatcher, cell, end);
       if (cell.extras?.stopping === true) agents.failures.ended(cell);
       return;
     }
@@ -428,6 +430,13 @@ export class Turns {
     control[CONTROL_CURRENT] = cell.self + 1;
     agents.fail(cell, error);
     control[CONTROL_CURRENT] = 0;
+  }
+
+  /** An answer or a sent message that cannot be copied: a restart would fix nothing. */
+  #asRefusal(cell: AgentCell, { code, message }: UnsupportedValueError): RefusalError {
+    // Logged, because the sender of a tell hears nothing of it.
+    this.#dispatcher.ports.log.warn({ actor: cell.address, code }, message);
+    return refuse(code, message);
   }
 
   /** Ends the turn with its handler's refusal. The agent has worked as it should, so its reliability does not fall. */

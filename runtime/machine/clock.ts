@@ -2,7 +2,9 @@ import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import type { Clock, Random } from "../../actors/ports.ts";
 
+// Taken at import: a test may install fake timers later.
 const { hrtime } = process;
+const { now: wallNow } = Date;
 const MS_PER_S = 1e3;
 const MS_PER_NS = 1e-6;
 /** Readings of both clocks; the pair that lies closest together counts. */
@@ -35,7 +37,7 @@ function findOrigin(): number {
 }
 
 /** The time that people's clocks show: it is set, goes back, and goes on while the machine sleeps. */
-export const wallClock: Clock = { nowMs: () => Date.now() };
+export const wallClock: Clock = { nowMs: () => wallNow() };
 
 /**
  * Ms since 1970 that never go back, and go on by whichever of two clocks has gone further since it was last read: for

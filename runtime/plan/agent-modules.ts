@@ -112,8 +112,8 @@ function moduleOf(source: AgentSource, meshOptions: MeshOptions): Module {
     return { url: moduleUrl(source), options: meshOptions.agentOptions };
   if (!isSource(source)) throw new InvalidOptionError("agent", source, EXPECTED);
   if ("isolation" in source) {
-    const { dataDir, maxPayloadBytes } = meshOptions;
-    const mesh = { dataDir: dataDir && resolvePath(dataDir), maxPayloadBytes };
+    const { dataDir, maxPayloadBytes, values } = meshOptions;
+    const mesh = { dataDir: dataDir && resolvePath(dataDir), maxPayloadBytes, values };
     const module = moduleUrl(source.module);
     return { url: kindUrl("isolated"), options: { ...source, module, mesh } };
   }
@@ -135,7 +135,12 @@ function kindUrl(kind: string): string {
 
 /** Whether a module is a file of the user's, and not that of a kind. */
 export function isUsersFile(url: string): boolean {
-  return url.startsWith("file:") && ![...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
+  return url.startsWith("file:") && !isReadyMade(url);
+}
+
+/** Whether a module is the package's own. */
+export function isReadyMade(url: string): boolean {
+  return [...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
 }
 
 /** Whether a module is that of a kind whose agents may be people, or replay them. */

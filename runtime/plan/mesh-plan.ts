@@ -45,6 +45,7 @@ export function planMesh(
     capabilities: modules.capabilities,
     ...(children !== undefined && { children }),
     seed: settings.seed,
+    values: settings.values,
     hasNodes: options.nodes !== undefined,
     predictor: settings.predictor,
     ...(journal !== undefined && { journal }),

@@ -5,6 +5,7 @@ import { BREAKER_SETTINGS, type BreakerSettings } from "../../coordination/break
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction.ts";
 import { createTopology, type Topology } from "../../coordination/topology.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds, type OverflowPolicy } from "../../mailbox/overflow.ts";
+import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
 import {
   completeSupervision,
   type RestartType,
@@ -41,6 +42,7 @@ export interface Settings extends AgentModules {
   readonly watch: ReloadOptions | undefined;
   readonly checkpointMs: number;
   readonly trust: TrustLevel;
+  readonly values: ValueMode;
   readonly log: LogLevel;
   readonly logBodies: boolean;
   readonly seed: number;
@@ -103,6 +105,7 @@ export function readOptions(options: MeshOptions): Settings {
     checkpointMs: number("checkpointMs", options.checkpointMs ?? 1000, 10, 3_600_000),
     watch: readWatch(options.watch),
     trust: oneOf("trust", options.trust ?? "all", TRUST_LEVELS),
+    values: oneOf("values", options.values ?? "convert", VALUE_MODES),
     log: oneOf("log", options.log ?? "info", LOG_LEVELS),
     logBodies: oneOf("logBodies", options.logBodies ?? false, [true, false]),
     seed: number("seed", options.seed ?? systemSeed(), 0, Number.MAX_SAFE_INTEGER),

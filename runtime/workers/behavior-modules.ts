@@ -5,6 +5,7 @@ import type { AgentHost, AgentModule } from "../api/agent-api.ts";
 import { type Breeds, breedKey, type Origin } from "../dispatch/belongings.ts";
 import { systemClock } from "../machine/clock.ts";
 import { createLog } from "../machine/log.ts";
+import { exportsOf } from "../machine/module-exports.ts";
 import { loadTypeScript } from "../machine/source-loader.ts";
 import type { AgentModules } from "../plan/agent-modules.ts";
 
@@ -25,21 +26,7 @@ export interface MainModule {
   readonly shared: SharedArrayBuffer;
 }
 
-/** The same for main, which runs no agent: `configure` is not called. */
-export async function readBehaviors(
-  { modules, moduleOptions }: Omit<AgentModules, "moduleOf">,
-  topology: Topology,
-  threads: number,
-): Promise<readonly MainModule[]> {
-  return Promise.all(
-    modules.map((url, place) => {
-      const options = moduleOptions[place];
-      return readBehavior(url, options, topology, threads);
-    }),
-  );
-}
-
-/** One module for main. */
+/** Loads a module for a thread that runs no agent: `configure` is not called. */
 export async function readBehavior(
   url: string,
   options: unknown,
@@ -99,7 +86,7 @@ export async function importAhead(urls: readonly string[]): Promise<void> {
 async function importModule(url: string): Promise<AgentModule> {
   try {
     if (/\.[mc]?ts$/.test(new URL(url).pathname)) await loadTypeScript();
-    return unwrapped(await import(url));
+    return exportsOf(await import(url)) as AgentModule;
   } catch (cause) {
     throw new MeshError(
       "MESH_AGENT_MODULE",
@@ -116,13 +103,6 @@ const ES_SYNTAX = /outside a module$|^Unexpected token 'export'$/;
 function cureOf(cause: unknown): string {
   if (!(cause instanceof SyntaxError) || !ES_SYNTAX.test(cause.message)) return "";
   return '; its package.json does not say "type": "module": npm pkg set type=module';
-}
-
-/** Of TypeScript in a package that does not say `"type": "module"`, the exports are the members of the default one. */
-function unwrapped(module: { readonly default?: object }): AgentModule {
-  const inner = module.default;
-  const isWrapped = inner !== undefined && "default" in inner && Object.keys(module).length === 1;
-  return (isWrapped ? inner : module) as AgentModule;
 }
 
 function behaviorOf(url: string, module: AgentModule, options: unknown, host: AgentHost): Behavior {

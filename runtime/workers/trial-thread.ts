@@ -1,19 +1,65 @@
-/** The thread on which a version of a module is loaded first: whatever it does there, it does to nobody else. */
+/** The thread on which a module is loaded first: whatever it does there affects no other thread. */
 import { parentPort, workerData } from "node:worker_threads";
+import type { Behavior } from "../../actors/behavior.ts";
+import { InvalidOptionError, MeshError } from "../../actors/errors.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { turnOfEventLoop } from "../machine/later.ts";
+import { openTelemetry } from "../machine/telemetry.ts";
 import { readBehavior } from "./behavior-modules.ts";
-import type { Trial, TrialEnd } from "./version-trial.ts";
+import type { ModuleOutline, Trial, TrialAnswer } from "./version-trial.ts";
 
-async function load({ url, options, topology, threads }: Trial): Promise<TrialEnd> {
+async function load({ modules, topology: shape, threads }: Trial): Promise<TrialAnswer> {
   try {
-    const { behavior } = await readBehavior(url, options, createTopology(topology), threads);
-    // A promise of the module's that nobody waits for ends the thread only now.
+    const topology = createTopology(shape);
+    const hadTelemetry = (await openTelemetry()) !== undefined;
+    const loaded = await Promise.all(
+      modules.map(({ url, options }) => readBehavior(url, options, topology, threads)),
+    );
+    // An unhandled rejection of the module's ends the thread only now.
     await turnOfEventLoop();
-    return { capabilities: behavior.capabilities ?? [] };
-  } catch (error) {
-    return { why: (error as Error).message };
+    const registersTelemetry = !hadTelemetry && (await openTelemetry()) !== undefined;
+    const outlines = loaded.map(({ module, behavior, shared }) => ({
+      ...membersOf(behavior),
+      sharedBytes: shared.byteLength,
+      attends: module.attend !== undefined,
+      registersTelemetry,
+    }));
+    return { outlines };
+  } catch (thrown) {
+    const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+    if (!isCloneable(error.cause)) delete error.cause;
+    const code = error instanceof MeshError ? error.code : undefined;
+    return { error, code, field: error instanceof InvalidOptionError ? error.field : undefined };
   }
 }
 
-parentPort?.postMessage(await load(workerData as Trial));
+/** Also those that a behavior inherits from its class. */
+function membersOf(behavior: Behavior): Pick<ModuleOutline, "settings" | "hooks"> {
+  const names = new Set<string>();
+  for (
+    let each = behavior;
+    each !== null && each !== Object.prototype;
+    each = Object.getPrototypeOf(each)
+  )
+    for (const name of Object.getOwnPropertyNames(each)) names.add(name);
+  names.delete("constructor");
+  const settings: Record<string, unknown> = {};
+  const hooks: string[] = [];
+  for (const name of names) {
+    const value: unknown = Reflect.get(behavior, name);
+    if (typeof value === "function") hooks.push(name);
+    else if (isCloneable(value)) settings[name] = value;
+  }
+  return { settings, hooks };
+}
+
+function isCloneable(value: unknown): boolean {
+  try {
+    structuredClone(value);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+parentPort?.postMessage({ meshTrial: await load(workerData.meshTrial as Trial) });

@@ -1,37 +1,106 @@
 import { Worker } from "node:worker_threads";
-import { sourceLoader } from "../machine/source-loader.ts";
+import { InvalidOptionError, MeshError } from "../../actors/errors.ts";
+import { agentThreadFlags } from "../machine/worker-flags.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 
-/** A version of a module that is to be loaded, as a mesh would. */
-export interface Trial extends Pick<MeshPlan, "topology" | "threads"> {
+/** An agent module, or a version of one, with its options. */
+export interface TrialModule {
   readonly url: string;
   readonly options: unknown;
 }
 
-/** What its agents can do, or why it cannot be loaded. */
+/** Modules that are to be loaded as a mesh would load them. */
+export interface Trial extends Pick<MeshPlan, "topology" | "threads"> {
+  readonly modules: readonly TrialModule[];
+}
+
+/** What a module and its behavior declare, without their code. */
+export interface ModuleOutline {
+  /** The behavior's properties that are not functions, such as `capabilities` and `durable`. */
+  readonly settings: Readonly<Record<string, unknown>>;
+  /** The names of the behavior's functions. */
+  readonly hooks: readonly string[];
+  readonly sharedBytes: number;
+  /** The module exports `attend`. */
+  readonly attends: boolean;
+  /** An OpenTelemetry SDK was registered while the modules loaded. */
+  readonly registersTelemetry: boolean;
+}
+
+/** What the trial thread answers. An error loses its class between threads, so its code travels beside it. */
+export type TrialAnswer =
+  | { readonly outlines: readonly ModuleOutline[] }
+  | {
+      readonly error: Error;
+      readonly code: string | undefined;
+      readonly field: string | undefined;
+    };
+
+/** What a version's agents can do, or why it cannot be loaded. */
 export type TrialEnd = { readonly capabilities: readonly string[] } | { readonly why: string };
 
 /**
- * Loads a version on a thread of its own, which ends then: a module that ends its process, fails after it was loaded or
- * never comes to an end does that to nobody else.
+ * Loads modules on a dedicated thread, which then ends: a module that exits, throws later or leaves a timer behind
+ * affects no other thread. Rejects with MeshError, or with the reason of `signal`.
  */
-export async function tryVersion(trial: Trial, timeoutMs: number): Promise<TrialEnd> {
+export async function tryModules(
+  trial: Trial,
+  signal?: AbortSignal,
+): Promise<readonly ModuleOutline[]> {
+  signal?.throwIfAborted();
   const isSource = import.meta.url.endsWith(".ts");
   const thread = new URL(isSource ? "./trial-thread.ts" : "./trial-thread.js", import.meta.url);
   const worker = new Worker(thread, {
-    workerData: trial,
-    execArgv: isSource ? sourceLoader() : [],
+    workerData: { meshTrial: trial },
+    execArgv: agentThreadFlags(),
   });
-  let timer: NodeJS.Timeout | undefined;
-  const end = await new Promise<TrialEnd>((resolve) => {
-    worker.on("message", resolve);
-    worker.on("error", (error) =>
-      resolve({ why: `it failed when it was loaded: ${error.message}` }),
-    );
-    worker.on("exit", (code) => resolve({ why: `it ends its process, with code ${code}` }));
-    timer = setTimeout(resolve, timeoutMs, { why: `it was not loaded within ${timeoutMs} ms` });
-  });
-  clearTimeout(timer);
-  await worker.terminate();
-  return end;
+  const { length } = trial.modules;
+  const subject = length === 1 ? trial.modules[0].url : `one of ${length} modules`;
+  const failure = (what: string, cause?: unknown): MeshError =>
+    new MeshError("MESH_AGENT_MODULE", `agent: ${subject} ${what}`, { cause });
+  let abort = (): void => {};
+  try {
+    return await new Promise((resolve, reject) => {
+      abort = () => reject(signal?.reason);
+      signal?.addEventListener("abort", abort);
+      worker.on("message", (answer: { readonly meshTrial?: TrialAnswer } | undefined) => {
+        // The module may post messages too.
+        const end = answer?.meshTrial;
+        if (end === undefined) return;
+        if ("outlines" in end) resolve(end.outlines);
+        else reject(errorOf(end.error, end.code, end.field));
+      });
+      worker.on("error", (error) =>
+        reject(failure(`failed when it was loaded: ${error?.message ?? error}`, error)),
+      );
+      worker.on("exit", (code) => reject(failure(`ends its process, with code ${code}`)));
+    });
+  } finally {
+    signal?.removeEventListener("abort", abort);
+    await worker.terminate();
+  }
+}
+
+function errorOf(sent: Error, code: string | undefined, field: string | undefined): Error {
+  if (code === undefined) return sent;
+  const error =
+    field === undefined
+      ? new MeshError(code, "", { cause: sent.cause })
+      : new InvalidOptionError(field, undefined, "");
+  return Object.assign(error, { message: sent.message, stack: sent.stack ?? sent.message });
+}
+
+/** Tries a new version of a module for at most `timeoutMs`. */
+export async function tryVersion(
+  { url, options, ...mesh }: TrialModule & Omit<Trial, "modules">,
+  timeoutMs: number,
+): Promise<TrialEnd> {
+  const timeout = AbortSignal.timeout(timeoutMs);
+  try {
+    const [{ settings }] = await tryModules({ ...mesh, modules: [{ url, options }] }, timeout);
+    return { capabilities: (settings.capabilities as readonly string[] | undefined) ?? [] };
+  } catch (error) {
+    if (error === timeout.reason) return { why: `it was not loaded within ${timeoutMs} ms` };
+    return { why: (error as Error).message.replace(`agent: ${url} `, "it ") };
+  }
 }
