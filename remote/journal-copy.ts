@@ -42,8 +42,10 @@ export interface JournalCopyPorts {
   readonly log: Log;
   /** Somebody has sealed the log of this name. */
   readonly sealed: (log: string) => Promise<void>;
-  /** The server has nothing of the log: it had come so far in this start, and may have been sealed. */
+  /** The server has lost the log or its end: it had come so far in this start, and may have been sealed. */
   readonly vanished: (at: JournalPlace | undefined) => void;
+  /** False while the journal may hold turns that have to be rolled back before it is copied further. */
+  readonly mayCopy: () => boolean;
   /** After a seal the journal is in another log: resolves when the sectors that this node still has name that one. */
   readonly renamed: () => Promise<void>;
   /** Where others find the log should this node be lost. */
@@ -77,6 +79,7 @@ export class JournalCopy {
   /** It has begun, and is not named yet. */
   #isNew = false;
   #isDoubted = false;
+  #hasLostData = false;
   #isAtWork = false;
   /** There may be more than the step that is under way has seen. */
   #isWanted = false;
@@ -141,15 +144,25 @@ export class JournalCopy {
     const entry = await bus.last(this.name);
     const word = entry && wordOf(this.#codec, entry);
     if (word?.kind === "seal") return false;
-    if (word === undefined) this.#ports.vanished(this.#reached);
+    const reached = this.#reached;
     this.#reached = word && behind(word.part);
+    const isShorter = !this.#reached || (reached !== undefined && isBefore(this.#reached, reached));
+    if (isShorter || this.#hasLostData) this.#ports.vanished(reached);
+    this.#hasLostData = false;
     this.#last = entry?.number ?? 0;
+    // The server gives the numbers of lost entries to new ones.
+    for (const [segment, first] of this.#firsts)
+      if (first > this.#last) this.#firsts.delete(segment);
     this.#at = word === undefined ? tail.begin : behind(word.part);
     return true;
   }
 
-  /** The server may have lost the log: also a journal that does not grow is copied anew then. */
-  doubt(): void {
+  /**
+   * The server may have lost some of the log: also a journal that does not grow is copied anew then. `hasLostData`:
+   * it is known to have lost writes, among which may be a seal.
+   */
+  doubt(hasLostData = true): void {
+    this.#hasLostData ||= hasLostData;
     this.#isDoubted = true;
     void this.go();
   }
@@ -180,7 +193,7 @@ export class JournalCopy {
     this.#isDoubted = false;
     if (this.#isSealed || (this.#at === undefined && !(await this.#resume())))
       await this.#beginAnew();
-    if (this.#isClosed) return false;
+    if (this.#isClosed || !this.#ports.mayCopy()) return false;
     const at = this.#at as JournalPlace;
     const part = tail.read(at, bus.maxBytes / 4);
     if (part !== undefined) {
@@ -262,9 +275,9 @@ export class JournalCopy {
 
   /** Gives up where the server does not answer. */
   async #finish(): Promise<void> {
-    const { bus, clock } = this.#ports;
+    const { bus, clock, mayCopy } = this.#ports;
     const endMs = clock.nowMs() + PATIENCE_MS;
-    while (!this.#isAtEnd && bus.connected && clock.nowMs() < endMs) {
+    while (!this.#isAtEnd && mayCopy() && bus.connected && clock.nowMs() < endMs) {
       await this.go();
       await this.#wait(LOOK_MS);
     }
@@ -306,6 +319,11 @@ export class JournalCopy {
     // Otherwise a seal stands behind it, and somebody reads it.
     if (last?.number === this.#last) await bus.forget(this.name, this.#last + 1);
   }
+}
+
+/** Whether one place of a journal comes before another. */
+export function isBefore(one: JournalPlace, other: JournalPlace): boolean {
+  return (one.segment - other.segment || one.offset - other.offset) < 0;
 }
 
 /** Where the next part begins. */

@@ -1,13 +1,15 @@
 import type { Clock, Log } from "../actors/ports.ts";
 import { topologySize } from "../coordination/topology.ts";
 import type { MessageNames } from "../runtime/journal/finished-messages.ts";
-import { JournalEstate } from "../runtime/journal/journal-estate.ts";
+import { JournalEstate, type LeftMessage } from "../runtime/journal/journal-estate.ts";
 import type { JournalTail } from "../runtime/journal/journal-tail.ts";
 import type { JournalPlace } from "../runtime/journal/journal-writer.ts";
 import type { Later } from "../runtime/machine/later.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
+import type { StateChunk } from "../runtime/nodes/sector-moves.ts";
 import { DiskSectors } from "./disk-sectors.ts";
-import { JournalCopy } from "./journal-copy.ts";
+import { type Fence, FencedTurns } from "./fenced-turns.ts";
+import { isBefore, JournalCopy } from "./journal-copy.ts";
 import type { JournalEstates } from "./journal-estates.ts";
 import { JournalRegister } from "./journal-register.ts";
 import type { NodeBus } from "./node-bus.ts";
@@ -47,6 +49,7 @@ export class OwnJournal {
   readonly #ports: OwnJournalPorts;
   readonly #register: JournalRegister;
   readonly #finished: OwnFinished;
+  readonly #fenced: FencedTurns;
   /** Until it may have, all that the journal has is of an earlier start. */
   #hasPromised = false;
   /** Sectors that this node had when it ended, cut off from the others. */
@@ -61,6 +64,9 @@ export class OwnJournal {
     this.disk = new DiskSectors(tail.files, topologySize(side.topology), later);
     this.#hadAlone = tail.wasAlone ? this.#onDisk : [];
     this.apart = new TimeApart(ports);
+    this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.go() });
+    this.#fenced.lost(this.apart.posts);
+    side.isCopied = () => tail.isConfirmed && !this.#fenced.isPending;
     this.#finished = new OwnFinished(tail, side, later, log);
     this.#register = new JournalRegister({
       ...ports,
@@ -72,6 +78,7 @@ export class OwnJournal {
       register: this.#register,
       sealed: (name) => this.#onSealed(name),
       vanished: (at) => this.#onVanished(at),
+      mayCopy: () => !this.#fenced.isPending,
     });
   }
 
@@ -103,7 +110,8 @@ export class OwnJournal {
   /** Called several times in a lease; `isSettled`: the sectors that were lost have ended here. */
   look(isSettled: boolean): void {
     const { leases, clock, side } = this.#ports;
-    if (clock.nowMs() >= leases.validUntilMs) return;
+    this.#fenced.look(isSettled);
+    if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
     if (!this.#register.has(this.copy.name)) void this.copy.go();
     else if (this.copy.isInStep) {
       this.#hasPromised = true;
@@ -112,11 +120,24 @@ export class OwnJournal {
     }
   }
 
-  /** A sector is about to begin: resolves when what its agents will promise is copied, or that has taken too long. */
-  async beforePromises(): Promise<void> {
+  /** A sector has ended here that was another node's by then; `chunks` is what its agents had become. */
+  lost(post: number, chunks: readonly StateChunk[]): void {
+    this.apart.lost(post, chunks);
+    this.#fenced.lost([post]);
+  }
+
+  /**
+   * A sector is about to begin: resolves when what its agents will promise is copied, when that has taken too long, or
+   * when the node no longer `holds` it.
+   */
+  async beforePromises(post: number, holds: () => boolean): Promise<void> {
     const { tail, clock } = this.#ports;
     const endMs = clock.nowMs() + PATIENCE_MS;
-    while (!this.copy.isInStep && clock.nowMs() < endMs) await this.#wait();
+    const mustWait = (): boolean =>
+      this.#fenced.isPending || (!this.copy.isInStep && clock.nowMs() < endMs);
+    while (holds() && mustWait()) await this.#wait();
+    if (!holds()) return;
+    this.#fenced.regained(post);
     // Then only this disk has it, and says so.
     if (!this.copy.isInStep) tail.copied(false);
     this.#hasPromised = true;
@@ -139,18 +160,22 @@ export class OwnJournal {
     const { at = tail.begin, isGone, estate: copied } = await estates.open(log);
     // The journal has what the server has let go of.
     const estate = isGone ? new JournalEstate(tail.filesUpTo(at)) : copied;
-    const hasHeir = this.copy.wasEntered && this.#register.isInherited(log);
-    const inherited = hasHeir ? estate.messages : [];
+    // This log got nothing since the one before it ended.
+    if (this.#fenced.isPending && !this.copy.wasEntered) return;
+    const { wasEntered } = this.copy;
+    const inherited = (): readonly LeftMessage[] =>
+      wasEntered && this.#register.isInherited(log) ? estate.messages : [];
     if (this.#hasPromised || tail.wasAlone || this.apart.isOpen) {
-      this.#part(estate, at);
-      side.disown(inherited);
+      const arrivalsAreResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
+      this.#part({ before: estate, arrivalsAreResent, inherited }, at);
+      side.disown(inherited());
       return;
     }
     // What it wrote at last was promised to nobody, and the turns that sent it are repeated.
     const unpromised = new JournalEstate(tail.files).messages.filter(
       ({ origin, sequence }) => !estate.isOpen(origin as number, sequence),
     );
-    side.disown([...inherited, ...unpromised]);
+    side.disown([...inherited(), ...unpromised]);
   }
 
   /** The server has lost the log, and any seal on it; `at` is how far that had come, if that is known. */
@@ -159,14 +184,19 @@ export class OwnJournal {
     if (at === undefined) this.#hadAlone = this.#overtaken;
     if (at === undefined && this.#hadAlone.length === 0) return;
     // Better all that the journal has once more: the sectors know what they have finished.
-    const place = at ?? tail.begin;
-    this.#part(new JournalEstate(tail.filesUpTo(place)), place);
+    const place = at ?? tail.copiedUpTo ?? tail.begin;
+    const before = new JournalEstate(tail.filesUpTo(place));
+    // The senders may not have given this node up, and wait for its acknowledgements.
+    this.#part({ before, arrivalsAreResent: false, inherited: () => [] }, place);
   }
 
   /** Others may have gone on from the journal as it was at this place. */
-  #part(before: JournalEstate, at: JournalPlace): void {
-    this.apart.begin(before, { at, posts: [...new Set([...this.#hadAlone, ...this.#onDisk])] });
+  #part(fence: Fence, at: JournalPlace): void {
+    const posts = [...new Set([...this.#hadAlone, ...this.#onDisk])];
+    this.apart.begin(fence.before, { at, posts }, fence.arrivalsAreResent);
     this.apart.had(this.#hadAlone);
+    this.#fenced.lost(this.#hadAlone);
+    this.#fenced.begin(fence);
     this.#hadAlone = [];
     this.#overtaken = [];
   }

@@ -126,6 +126,16 @@ export class SectorLeases {
     return this.#lease.validUntilMs;
   }
 
+  /** When the last successful renewal was begun, ms: the node had not been declared dead by then. */
+  get renewedMs(): number {
+    return this.validUntilMs - this.#options.leaseMs;
+  }
+
+  /** Renews the lease at the next tick. */
+  renewNow(): void {
+    this.#lease.hurry();
+  }
+
   /** Whether this node believes to hold the post. */
   holds(post: number): boolean {
     const { record } = this.#posts[post];

@@ -226,7 +226,7 @@ export class SectorStates {
       // The sector begins all the same: should this node be lost too, it begins anew.
       log.error({ sector: post + 1, error: String(error) }, "states are not in the journal");
     });
-    await this.journal?.beforePromises();
+    await this.journal?.beforePromises(post, () => holds() && !this.#isClosed);
     if (!holds()) return false;
     this.#left.delete(post);
     await this.#noted(this.#disk?.set(post, { epoch: leases.epochOf(post) }));
@@ -269,7 +269,7 @@ export class SectorStates {
   /** A sector has ended here that was another's by then, and `chunks` is what its agents had become. */
   reconcile(post: number, chunks: readonly StateChunk[]): void {
     this.outdated.delete(post);
-    this.journal?.apart.lost(post, chunks);
+    this.journal?.lost(post, chunks);
   }
 
   /** Leaves the states of a sector that is given up for whoever has it next; where they are then. */

@@ -8,6 +8,7 @@ import type { JournalPlace } from "../runtime/journal/journal-writer.ts";
 import type { Later } from "../runtime/machine/later.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
 import type { StateChunk } from "../runtime/nodes/sector-moves.ts";
+import { isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { statesOf } from "./sector-return.ts";
 
 /** In the journal's folder, from when a log of it is found to have ended until all that came after is made good. */
@@ -42,13 +43,15 @@ export interface TimeApartPorts {
 /**
  * What a node has done with sectors that were another's by then is neither believed nor thrown away: the durable
  * messages that it has handled are handled once more where the sector is now, and whoever has that is told of the
- * agents that it has changed.
+ * agents that it has changed. Messages that a repeated turn or another node sends again are left out.
  */
 export class TimeApart {
   readonly #ports: TimeApartPorts;
   /** The journal as others may have gone on from it; undefined while there is nothing to make good. */
   #before: JournalEstate | undefined;
   readonly #lost: LostSector[] = [];
+  /** See `Fence.arrivalsAreResent`; not known after a restart. */
+  #arrivalsAreResent = false;
   #againMs = 0;
   /** Those that are being made good. */
   #atWork: readonly LostSector[] | undefined;
@@ -68,13 +71,19 @@ export class TimeApart {
     return this.#before !== undefined;
   }
 
+  /** Sectors that were lost, and are not made good yet. */
+  get posts(): number[] {
+    return [...this.#lost, ...(this.#atWork ?? [])].map(([post]) => post);
+  }
+
   /** Whether a sector was lost, and that is not made good yet. */
   owes(post: number): boolean {
-    return [...this.#lost, ...(this.#atWork ?? [])].some(([other]) => other === post);
+    return this.posts.includes(post);
   }
 
   /** A log has ended where `before` does. Of several in a row the first counts: nobody has gone on from the next. */
-  begin(before: JournalEstate, parting: Parting): void {
+  begin(before: JournalEstate, parting: Parting, arrivalsAreResent: boolean): void {
+    this.#arrivalsAreResent = arrivalsAreResent && (this.#arrivalsAreResent || !this.isOpen);
     if (this.isOpen) return;
     this.#before = before;
     this.#note((files) => files.replace(NAME, new TextEncoder().encode(JSON.stringify(parting))));
@@ -134,7 +143,11 @@ export class TimeApart {
     const estate = this.#before;
     if (estate === undefined) return;
     await side.flushed();
-    const handled = estate.handledSince(tail.files);
+    const isLost = lostAgents(side, new Set(lost.map(([post]) => post)));
+    const handled = estate.handledSince(
+      tail.files,
+      (message) => !isSentAgain(message, isLost, this.#arrivalsAreResent),
+    );
     const { agentsPerSector } = side.topology;
     const told = lost.map(async ([post, chunks, lostMs]) => {
       const from = post * agentsPerSector;

@@ -4,7 +4,7 @@ import { createTopology, sectorOf } from "../coordination/topology.ts";
 import type { MeshNode } from "../remote/mesh-node.ts";
 import type { Headquarters } from "../runtime/headquarters.ts";
 import { Chance } from "./chance.ts";
-import { bookkeeper, DurableBooks, type Entry } from "./durable-books.ts";
+import { bookkeeper, DurableBooks, type Entry, type Send } from "./durable-books.ts";
 import { JournalDisk } from "./journal-disk.ts";
 import { NodeServer } from "./node-network.ts";
 import { type MeshWorld, meshWorld, passUntil } from "./simulated-mesh.ts";
@@ -25,6 +25,9 @@ const AWAY_MS = 2_500;
 const YOUNG_MS = 200;
 /** A turn that takes its time takes so long at most, ms: more than a sector gets to finish. */
 const TURN_MS = 150;
+/** A durable message leads to chains of at most so many hops, with at most so many sends in a turn. */
+const HOPS = 3;
+const SENDS = 3;
 /** What nodes get to come to rest, ms. */
 const REST_MS = 20_000;
 
@@ -112,6 +115,7 @@ class NodeStorm {
   /** By name of the node, where they have journals. */
   readonly #disks = new Map<string, JournalDisk>();
   #starts = 0;
+  #lastSend = 0;
   /** Until then nothing else goes wrong: the server has lost its memory, and is given it again. */
   #calmMs = 0;
   #isOver = false;
@@ -237,17 +241,26 @@ class NodeStorm {
   }
 
   #promise({ mesh, name }: SimulatedNode, agent: number, id: number): void {
-    const chance = this.#chance;
-    const entry: Entry = {
-      id,
-      ...(chance.happens(0.3) && { to: chance.below(this.#topology.agents) }),
-      ...(chance.happens(0.2) && { takesMs: chance.between(0, TURN_MS) }),
-    };
+    const entry = this.#entry(id, HOPS);
     mesh.inside(() => {
       mesh.headquarters.tell(agent, entry, { durable: true }).then((status) => {
         if (status === "accepted" && mesh.isAlive) this.#books.promised(agent, entry, name);
       });
     });
+  }
+
+  /** With up to `hops` generations of sends, whose numbers are negative. */
+  #entry(id: number, hops: number): Entry {
+    const chance = this.#chance;
+    const count = hops > 0 && chance.happens(0.35) ? 1 + chance.below(SENDS) : 0;
+    const sends = Array.from({ length: count }, (): Send => {
+      return [chance.below(this.#topology.agents), this.#entry(--this.#lastSend, hops - 1)];
+    });
+    return {
+      id,
+      ...(count > 0 && { sends }),
+      ...(chance.happens(0.2) && { takesMs: chance.between(0, TURN_MS) }),
+    };
   }
 
   #fail(): void {
@@ -366,7 +379,6 @@ class NodeStorm {
     this.#books.audit(
       (agent) => (this.#alive.find(runs(agent)) as SimulatedNode).mesh,
       this.#witness,
-      this.#counts.cuts + this.#counts.pauses > 0,
     );
   }
 

@@ -1,4 +1,5 @@
-import { FRAME_TYPE } from "../../mailbox/frame.ts";
+import { broughtSendsAt } from "../../mailbox/brought-sends.ts";
+import { FRAME_TYPE, FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import {
   ENTRY_DATA,
   ENTRY_DETAIL,
@@ -7,6 +8,7 @@ import {
   HANDED_OVER,
 } from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { Shape } from "../../mailbox/shapes.ts";
 import type { CutMessage } from "../api/cut.ts";
 import type { SavedState } from "../dispatch/requests.ts";
 import type { MessageNames } from "./finished-messages.ts";
@@ -27,6 +29,22 @@ export interface LeftMessage extends CutMessage {
   readonly sent: readonly number[];
 }
 
+/** A durable message that a journal has accepted, or begun to handle, after an earlier point. */
+export interface LaterMessage extends CutMessage {
+  /** What sent it, if it has {@link FrameFlag.PROVISIONAL} and was accepted after that point. */
+  readonly provisional: "turn" | "node" | undefined;
+  /** Its turn has sent something durably after that point, and was not over then. */
+  readonly hasSent: boolean;
+}
+
+/** A {@link LaterMessage}, what its turn had sent before it came here, and how it ended. */
+interface LaterEntry {
+  readonly message: LaterMessage;
+  readonly sent: readonly number[];
+  readonly wasOpen: boolean;
+  end: "open" | "handled" | "handed over";
+}
+
 /** What the journal of a mesh that is lost says, for those who go on in its place. */
 export class JournalEstate {
   readonly #journal: RecoveredJournal;
@@ -36,8 +54,7 @@ export class JournalEstate {
   /** Throws JournalCorruptError when the files are not what was written. */
   constructor(files: JournalReader) {
     this.#journal = recoverJournal(files);
-    const { shapes } = this.#journal;
-    this.#codec = new PayloadCodec({ read: () => [...shapes], replace: () => false });
+    this.#codec = codecOf(this.#journal.shapes);
   }
 
   /** See {@link FinishedMessages.between}. */
@@ -56,7 +73,7 @@ export class JournalEstate {
     const found: SavedState[] = [];
     for (let agent = from; agent < to; agent++) {
       const state = states.get(agent);
-      if (state !== undefined) found.push([agent, this.#decode(state.value as Uint8Array)]);
+      if (state !== undefined) found.push([agent, decode(this.#codec, state.value as Uint8Array)]);
     }
     return found;
   }
@@ -84,44 +101,100 @@ export class JournalEstate {
       .map((message) => this.#withValue(message));
   }
 
+  /** Messages that are open in the same journal as its `files` are by now. */
+  openSince(files: JournalReader): LaterMessage[] {
+    const { entries } = this.#readLater(files);
+    return entries.filter(({ end }) => end === "open").map(({ message }) => message);
+  }
+
   /**
-   * Messages that the same journal has accepted since, as its `files` are by now, and finished: what was done with them
-   * nobody has gone on from.
+   * Messages that the same journal has accepted since, as its `files` are by now, and has handled or let go of in the
+   * middle of a turn: no other node has continued from those turns. Only those that `isWanted` are decoded.
    */
-  handledSince(files: JournalReader): LeftMessage[] {
-    const { read } = this.#journal;
-    const since = new JournalEstate(files);
-    const accepted = new NameMap<CutMessage>();
-    const handled: CutMessage[] = [];
+  handledSince(files: JournalReader, isWanted: (message: LaterMessage) => boolean): LeftMessage[] {
+    const { entries, shapes } = this.#readLater(files);
+    const codec = codecOf(shapes);
+    return entries
+      .filter(({ message, wasOpen, end }) => {
+        const isHandled = end === "handled" || (end === "handed over" && message.hasSent);
+        return isHandled && !wasOpen && isWanted(message);
+      })
+      .map(({ message, sent }) => ({ ...message, value: payloadOf(codec, message), sent }));
+  }
+
+  /** The messages of the journal in `files`, in their order, without those that ended before this estate did. */
+  #readLater(files: JournalReader): { entries: LaterEntry[]; shapes: readonly Shape[] } {
+    const { read, live } = this.#journal;
+    const entries = new Set<LaterEntry>();
+    const open = new NameMap<LaterEntry>();
+    /** How many sends each turn has noted. A note may stand before its message in a batch. */
+    const noted = new NameMap<number>();
+    let shapes = "[]";
     readJournal(files, (memory, word, ordinal) => {
-      const { words, doubles } = memory;
+      const { words, doubles, bytes } = memory;
       const kind = words[word + FRAME_TYPE] & 0xff;
-      if (kind === EntryKind.ACCEPT && ordinal >= read.ordinal) {
-        const message = messageAt(memory, word);
-        accepted.set(message.origin as number, message.sequence, message);
-      }
-      if (kind !== EntryKind.DONE || words[word + ENTRY_DETAIL] === HANDED_OVER) return;
+      const subject = words[word + ENTRY_SUBJECT];
       const at = (word + ENTRY_DATA) >>> 1;
-      for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) {
-        const message = accepted.take(doubles[at + i * 2], doubles[at + i * 2 + 1]);
-        if (message !== undefined) handled.push(message);
+      if (kind === EntryKind.SHAPES)
+        shapes = new TextDecoder().decode(bytes.subarray(at * 8, at * 8 + subject));
+      else if (kind === EntryKind.SENT) noted.set(doubles[at], doubles[at + 1], subject + 1);
+      else if (kind === EntryKind.ACCEPT) {
+        const message = messageAt(memory, word);
+        const origin = message.origin as number;
+        const wasOpen = this.isOpen(origin, message.sequence);
+        if (ordinal < read.ordinal && !wasOpen) return;
+        const provisional = wasOpen ? undefined : provisionalOf(words[word + FRAME_TYPE]);
+        const entry: LaterEntry = {
+          message: Object.assign(message, { provisional, hasSent: false }),
+          sent: broughtSendsAt(memory, word),
+          wasOpen,
+          end: "open",
+        };
+        // Compaction writes an open message again.
+        entries.delete(open.get(origin, message.sequence) as LaterEntry);
+        entries.add(entry);
+        open.set(origin, message.sequence, entry);
+      } else if (kind === EntryKind.DONE) {
+        const end = words[word + ENTRY_DETAIL] === HANDED_OVER ? "handed over" : "handled";
+        for (let i = 0; i < subject; i++) {
+          const entry = open.take(doubles[at + i * 2], doubles[at + i * 2 + 1]);
+          if (entry !== undefined) entry.end = end;
+        }
       }
     });
-    return handled.map((message) => since.#withValue(message));
+    for (const { message, sent } of entries) {
+      const { origin, sequence } = message as LaterMessage & { origin: number };
+      const before = Math.max(sent.length, live.sends.get(origin)?.get(sequence)?.size ?? 0);
+      Object.assign(message, { hasSent: (noted.get(origin, sequence) ?? 0) > before });
+    }
+    return { entries: [...entries], shapes: JSON.parse(shapes) as Shape[] };
   }
 
   #withValue(message: CutMessage): LeftMessage {
-    const { payload, origin, sequence } = message;
+    const { origin, sequence } = message;
     const notes = this.#journal.live.sends.get(origin as number)?.get(sequence) ?? [];
     const sent = [...notes].sort(([a], [b]) => a - b).map(([, { value }]) => value as number);
-    if (payload === undefined) return { ...message, value: undefined, sent };
-    const value = "number" in payload ? payload.number : this.#decode(payload.bytes);
-    return { ...message, value, sent };
+    return { ...message, value: payloadOf(this.#codec, message), sent };
   }
+}
 
-  #decode(bytes: Uint8Array): unknown {
-    const padded = new Uint8Array((bytes.length + 7) & ~7);
-    padded.set(bytes);
-    return this.#codec.decode(new Int32Array(padded.buffer), padded, 0, bytes.length);
-  }
+function provisionalOf(type: number): LaterMessage["provisional"] {
+  const flags = frameFlags(type);
+  if ((flags & FrameFlag.PROVISIONAL) === 0) return undefined;
+  return (flags & FrameFlag.NAMED) === 0 ? "turn" : "node";
+}
+
+function codecOf(shapes: readonly Shape[]): PayloadCodec {
+  return new PayloadCodec({ read: () => [...shapes], replace: () => false });
+}
+
+function payloadOf(codec: PayloadCodec, { payload }: CutMessage): unknown {
+  if (payload === undefined) return undefined;
+  return "number" in payload ? payload.number : decode(codec, payload.bytes);
+}
+
+function decode(codec: PayloadCodec, bytes: Uint8Array): unknown {
+  const padded = new Uint8Array((bytes.length + 7) & ~7);
+  padded.set(bytes);
+  return codec.decode(new Int32Array(padded.buffer), padded, 0, bytes.length);
 }

@@ -11,7 +11,7 @@ export interface JournalPart extends JournalPlace {
   readonly isBeginning?: boolean;
 }
 
-/** In the journal's folder while that has more than its copies. */
+/** In the journal's folder while that has more than its copies. Holds how far the copy had come, if that is known. */
 const ALONE = "alone";
 
 /**
@@ -27,7 +27,12 @@ export class JournalTail {
   readonly files: JournalFolder;
   /** Whether its node had promised what nobody else has, when it ended before this start. */
   readonly wasAlone: boolean;
+  /** Up to where the journal was last known to be copied, in this run or before; undefined when it is not known. */
+  copiedUpTo: JournalPlace | undefined;
   readonly #control: Int32Array;
+  /** Batches that the writer may have released before it was made to wait for the copy. */
+  #unawaited = 0;
+  #isConfirmed = false;
   #end: JournalWritten;
   #isAwaited = false;
   #isMarked: boolean;
@@ -39,6 +44,8 @@ export class JournalTail {
     this.#end = { ...end, batches: 0 };
     this.wasAlone = files.list().includes(ALONE);
     this.#isMarked = this.wasAlone;
+    const mark = this.wasAlone ? new TextDecoder().decode(files.read(ALONE)) : "";
+    this.copiedUpTo = mark === "" ? undefined : (JSON.parse(mark) as JournalPlace);
     Atomics.store(control, JOURNAL_COPIED, EVERYTHING);
   }
 
@@ -85,8 +92,12 @@ export class JournalTail {
   copied(isAwaited: boolean): void {
     // Before anything is promised that only this disk has.
     if (isAwaited === this.#isMarked) this.#mark(!isAwaited);
+    const { segment, offset, batches } = this.#end;
+    Atomics.store(this.#control, JOURNAL_COPIED, isAwaited ? batches : EVERYTHING);
+    if (!this.#isAwaited) this.#unawaited = Atomics.load(this.#control, JOURNAL_BATCHES);
     this.#isAwaited = isAwaited;
-    Atomics.store(this.#control, JOURNAL_COPIED, isAwaited ? this.#end.batches : EVERYTHING);
+    this.#isConfirmed = isAwaited && ((batches - this.#unawaited) | 0) >= 0;
+    if (isAwaited) this.copiedUpTo = { segment, offset };
     Atomics.notify(this.#control, JOURNAL_COPIED);
   }
 
@@ -96,8 +107,9 @@ export class JournalTail {
   }
 
   #mark(isAlone: boolean): void {
+    const mark = this.copiedUpTo === undefined ? "" : JSON.stringify(this.copiedUpTo);
     try {
-      if (isAlone) this.files.replace(ALONE, new Uint8Array());
+      if (isAlone) this.files.replace(ALONE, new TextEncoder().encode(mark));
       else this.files.remove(ALONE);
       this.#isMarked = isAlone;
     } catch {
@@ -108,6 +120,11 @@ export class JournalTail {
   /** Whether what is on disk is told of only when it is copied. */
   get isAwaited(): boolean {
     return this.#isAwaited;
+  }
+
+  /** Whether the copy has every batch that the writer has reported as on disk. */
+  get isConfirmed(): boolean {
+    return this.#isConfirmed;
   }
 }
 

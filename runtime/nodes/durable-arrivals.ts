@@ -12,6 +12,7 @@ import {
 } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { CutMessage } from "../api/cut.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { FramePlacer } from "../dispatch/frame-placer.ts";
 import { emptyHeader, type Header } from "../dispatch/header.ts";
@@ -86,6 +87,14 @@ export class DurableArrivals {
       this.#disowned.set(origin as number, sequence, true);
   }
 
+  /** Adds to the disowned messages, including those that an agent here was given. */
+  discard(messages: readonly CutMessage[]): void {
+    for (const { origin, sequence } of messages) {
+      this.#disowned.set(origin as number, sequence, true);
+      this.#accepted.delete(origin as number, sequence);
+    }
+  }
+
   /** Whether an heir has the message of this name. */
   isDisowned(name: DurableName): boolean {
     return this.#disowned.get(...name) === true;
@@ -137,6 +146,7 @@ export class DurableArrivals {
       const body = block.bodyAt(word);
       this.#dispatcher.codec.adopt(body, body.length);
       block.describe(word, offsetMs, header);
+      header.flags |= FrameFlag.PROVISIONAL;
       return body.length;
     });
   }

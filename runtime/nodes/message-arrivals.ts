@@ -28,6 +28,8 @@ interface ArrivalPorts {
   /** Undefined without a journal. */
   readonly durable: DurableArrivals | undefined;
   readonly owed: OwedEnds;
+  /** Calls back once the server has what is on this node's disk now. */
+  readonly whenCopied: (then: () => void) => void;
   /** A message is not for this node. */
   readonly back: (node: string, id: number) => void;
 }
@@ -123,7 +125,8 @@ export class MessageArrivals {
     word: number,
     offsetMs: number,
   ): void {
-    durable.take(block, word, offsetMs, () => this.#ports.owed.finish(number));
+    const { owed, whenCopied } = this.#ports;
+    durable.take(block, word, offsetMs, () => whenCopied(() => owed.finish(number)));
   }
 
   /** No more wait than other nodes hold until they hear of its end. */

@@ -15,6 +15,7 @@ import {
 import { isOfMain } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { CutMessage } from "../api/cut.ts";
 import { DeadLetterCode } from "../dispatch/dead-letter-code.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { Gateway } from "../dispatch/gateway.ts";
@@ -78,6 +79,8 @@ export interface GatewayPorts {
   readonly wanted: (node: string) => void;
   /** There are ends to say to it, which nobody waits for so much. */
   readonly owes: (node: string) => void;
+  /** Whether the server's copy of the journal has all that is on disk. */
+  readonly isCopied: () => boolean;
 }
 
 /**
@@ -128,7 +131,8 @@ export class NodeGateway implements Gateway {
     };
     this.#answers = new NodeAnswers(dispatcher, map, this.#owed, (...words) => this.say(...words));
     this.durable = journal && new DurableArrivals(dispatcher, journal, lanes, superseded);
-    this.#unwritten = journal && new UnwrittenSends(dispatcher, journal, (id) => this.#written(id));
+    this.#unwritten =
+      journal && new UnwrittenSends(dispatcher, journal, ports.isCopied, (id) => this.#written(id));
     const { durable } = this;
     this.#returns = new MessageReturns(dispatcher, durable);
     const back = (node: string, id: number): void => this.say(node, [NodeKind.BACK, [id]]);
@@ -138,6 +142,7 @@ export class NodeGateway implements Gateway {
       lanes,
       durable,
       owed: this.#owed,
+      whenCopied: (then) => this.#unwritten?.whenCopied(then),
       back,
     });
   }
@@ -175,12 +180,22 @@ export class NodeGateway implements Gateway {
     held.isTaken = isTaken;
     if (name !== null) this.#named.set(...name, held);
     held.counted = this.#rows.count(target, words[slot + SLOT_FRAME + FRAME_LENGTH], 1);
-    const isOfTurn = name !== null && !isTaken && !isOfMain(name[0]);
+    const isOfTurn = name !== null && this.#dependsOnCopy(name, slot, isTaken);
     const sender = words[slot + SLOT_FRAME + FRAME_SOURCE];
     held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
     this.#route(held);
     this.departures.begun(this.#held.size);
     return true;
+  }
+
+  /** Whether a durable message could still be rolled back, or names sends that could (`remote/fenced-turns.ts`). */
+  #dependsOnCopy([origin]: DurableName, slot: number, isTaken: boolean): boolean {
+    if (!isTaken && !isOfMain(origin)) return true;
+    const { custody } = this.#dispatcher.view;
+    const at = slot + SLOT_FRAME;
+    const isProvisional =
+      (frameFlags(custody.words[at + FRAME_TYPE]) & FrameFlag.PROVISIONAL) !== 0;
+    return isProvisional || broughtSendsAt(custody, at).length > 0;
   }
 
   /** Whether a durable message is to be held. Of two copies the one is that knows more of what its turn has sent. */
@@ -378,6 +393,15 @@ export class NodeGateway implements Gateway {
     this.durable?.disown(messages);
     for (const [id, { slot, name, isTaken }] of [...this.#held]) {
       if (name !== null && !isTaken && this.durable?.isDisowned(name) === true) this.#end(id, slot);
+    }
+  }
+
+  /** Ends these durable messages without delivering them, now or when they reach main. */
+  discard(messages: readonly CutMessage[]): void {
+    this.durable?.discard(messages);
+    for (const { origin, sequence } of messages) {
+      const held = this.#named.get(origin as number, sequence);
+      if (held !== undefined) this.#end(held.id, held.slot);
     }
   }
 

@@ -1,7 +1,7 @@
 import { indexOfAddress } from "../../coordination/address.ts";
 import { sectorOf, type Topology } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Cut } from "../api/cut.ts";
+import type { Cut, CutMessage } from "../api/cut.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { SavedState } from "../dispatch/requests.ts";
 import type { ShardRequests } from "../dispatch/shard-requests.ts";
@@ -43,6 +43,8 @@ export class NodeSide {
   wanted: (node: string) => void = () => {};
   /** The same of what can wait for a moment, so that more is said at once. */
   owes: (node: string) => void = () => {};
+  /** Whether the server's copy of the journal has all that is on disk. */
+  isCopied: () => boolean = () => true;
   /** Where nodes tell each other of themselves; made when the mesh is. */
   news: NewsDesk | undefined;
   listener: SectorListener | undefined;
@@ -82,6 +84,7 @@ export class NodeSide {
     const gateway = new NodeGateway(dispatcher, map, rows, {
       wanted: (node) => this.wanted(node),
       owes: (node) => this.owes(node),
+      isCopied: () => this.isCopied(),
     });
     this.gateway = gateway;
     const say = (node: string, message: NodeMessage): void => gateway.say(node, message);
@@ -194,6 +197,13 @@ export class NodeSide {
   disown(messages: readonly LeftMessage[]): void {
     this.#now();
     this.gateway.disown(messages);
+    this.#dispatcher.nudge();
+  }
+
+  /** See {@link NodeGateway.discard}. */
+  discard(messages: readonly CutMessage[]): void {
+    this.#now();
+    this.gateway.discard(messages);
     this.#dispatcher.nudge();
   }
 

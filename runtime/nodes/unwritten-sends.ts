@@ -6,16 +6,21 @@ import type { JournalPlan } from "../plan/memory.ts";
 
 /** Between two looks at the disk, ms. */
 const LOOK_MS = 1;
+/** The same while the journal is not copied to the server, which may last. */
+const UNCOPIED_LOOK_MS = 10;
 
 /**
- * What agents send durably to other nodes, until the journal has that they did: should this node be lost before, their
- * turns are repeated elsewhere, and would send it again under another name. What their agents send next waits behind.
+ * What agents send durably to other nodes, until the server's copy of the journal has that they did: should this node
+ * lose their sector before, their turns are repeated elsewhere, and would send it again under another name. What their
+ * agents send next waits behind. Acknowledgements of other nodes' durable messages wait for the copy, too.
  */
 export class UnwrittenSends {
   readonly #dispatcher: Dispatcher;
   readonly #journal: ThreadJournal;
   readonly #rings: readonly Ring[];
   readonly #go: (id: number) => void;
+  readonly #isCopied: () => boolean;
+  readonly #acknowledgements: (() => void)[] = [];
   /** Id, sender, …: those that wait for the rings to be written up to `#tails`, and those that came since. */
   #awaited: number[] = [];
   #next: number[] = [];
@@ -24,8 +29,14 @@ export class UnwrittenSends {
   readonly #waiting = new Map<number, number>();
   readonly #timer = { onTimer: (): void => this.#look() };
 
-  /** `go`: the message with this id may leave. */
-  constructor(dispatcher: Dispatcher, journal: ThreadJournal, go: (id: number) => void) {
+  /** `isCopied`: the server has all that is on disk. `go`: the message with this id may leave. */
+  constructor(
+    dispatcher: Dispatcher,
+    journal: ThreadJournal,
+    isCopied: () => boolean,
+    go: (id: number) => void,
+  ) {
+    this.#isCopied = isCopied;
     const { plan } = dispatcher;
     this.#dispatcher = dispatcher;
     this.#journal = journal;
@@ -40,20 +51,39 @@ export class UnwrittenSends {
   keeps(id: number, sender: number, isOfTurn: boolean): boolean {
     const waiting = this.#waiting.get(sender);
     if (!isOfTurn && waiting === undefined) return false;
-    if (this.#waiting.size === 0) this.#lookLater();
+    if (this.#isIdle) this.#lookLater();
     this.#waiting.set(sender, (waiting ?? 0) + 1);
     this.#next.push(id, sender);
     return true;
   }
 
+  /** Calls `acknowledge` once the server has what is on disk now. */
+  whenCopied(acknowledge: () => void): void {
+    if (this.#acknowledgements.length === 0 && this.#isCopied()) {
+      acknowledge();
+      return;
+    }
+    if (this.#isIdle) this.#lookLater();
+    this.#acknowledgements.push(acknowledge);
+  }
+
+  get #isIdle(): boolean {
+    return this.#waiting.size === 0 && this.#acknowledgements.length === 0;
+  }
+
   #look(): void {
+    if (!this.#isCopied()) {
+      this.#lookLater(UNCOPIED_LOOK_MS);
+      return;
+    }
+    for (const acknowledge of this.#acknowledgements.splice(0)) acknowledge();
     this.#release();
     if (this.#awaited.length === 0) {
       [this.#awaited, this.#next] = [this.#next, this.#awaited];
       for (const [i, ring] of this.#rings.entries()) this.#tails[i] = ring.tail;
       this.#release();
     }
-    if (this.#waiting.size > 0) this.#lookLater();
+    if (!this.#isIdle) this.#lookLater();
   }
 
   #release(): void {
@@ -71,8 +101,8 @@ export class UnwrittenSends {
     awaited.length = 0;
   }
 
-  #lookLater(): void {
+  #lookLater(ms = LOOK_MS): void {
     const { wheel, nowMs } = this.#dispatcher;
-    wheel.schedule(nowMs + LOOK_MS, this.#timer, 0);
+    wheel.schedule(nowMs + ms, this.#timer, 0);
   }
 }

@@ -23,6 +23,7 @@ const LOG = { debug() {}, info() {}, warn() {}, error() {} };
 const DEAF = {
   sealed: async () => {},
   vanished() {},
+  mayCopy: () => true,
   renamed: async () => {},
   register: { has: () => true, enter: async () => {} },
 };
@@ -58,6 +59,7 @@ beforeEach(async () => {
     log: LOG,
     sealed: async (log) => void events.push(`sealed ${log}`),
     renamed: async () => void events.push(`renamed ${copy.name}`),
+    mayCopy: () => true,
     vanished: (at) => void (at && events.push(`vanished at ${at.offset}`)),
     register: { has: (log) => registered.has(log), enter: async (log) => void registered.add(log) },
   });
