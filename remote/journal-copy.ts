@@ -80,6 +80,7 @@ export class JournalCopy {
   #isNew = false;
   #isDoubted = false;
   #hasLostData = false;
+  #isUnverified = false;
   #isAtWork = false;
   /** There may be more than the step that is under way has seen. */
   #isWanted = false;
@@ -157,13 +158,16 @@ export class JournalCopy {
     return true;
   }
 
-  /**
-   * The server may have lost some of the log: also a journal that does not grow is copied anew then. `hasLostData`:
-   * it is known to have lost writes, among which may be a seal.
-   */
-  doubt(hasLostData = true): void {
-    this.#hasLostData ||= hasLostData;
+  /** The server has lost writes, maybe of this log or its seal: also a journal that does not grow is copied anew. */
+  doubt(): void {
     this.#isDoubted = true;
+    this.#hasLostData = true;
+    void this.go();
+  }
+
+  /** The server is back, and each of its streams may have lost its end: an idle journal finds out by an empty entry. */
+  verify(): void {
+    this.#isUnverified = true;
     void this.go();
   }
 
@@ -202,6 +206,8 @@ export class JournalCopy {
       return this.#append(at === this.#beginning ? { ...part, isBeginning: true } : part);
     }
     if (this.#isAtEnd) {
+      if (this.#isUnverified && this.#last > 0)
+        return this.#append({ segment: at.segment, offset: at.offset, bytes: new Uint8Array() });
       if (this.#isNew) {
         await this.#ports.renamed();
         this.#note(false);
@@ -233,6 +239,7 @@ export class JournalCopy {
   async #append(part: JournalPart): Promise<boolean> {
     const { bus, tail, clock } = this.#ports;
     const word = encodeWord(this.#codec, { kind: "part", madeMs: clock.nowMs(), part });
+    this.#isUnverified = false;
     const written = await bus.append(this.name, word, this.#last);
     if (!written.ok) {
       // Of what became of it the log itself tells.

@@ -39,6 +39,10 @@ const JOIN_MS = 60_000;
 const FROZEN_MS = 50;
 /** What a node that ends while its mesh stands still gets beyond its deadline to leave its states, ms. */
 const SAY_MS = 5_000;
+/** After a sector could not be handed over, ms; doubled each time. So many failures in a row are an incident. */
+const RETAIN_MS = 250;
+const LONGEST_RETAIN_MS = 30_000;
+const RETAIN_TRIES = 3;
 
 /** What a node needs. */
 export interface MeshNodePorts {
@@ -81,6 +85,8 @@ export class MeshNode {
   readonly #rows: ToldRows;
   /** Posts that are given up, and only have to be written off, with where the states of their agents are. */
   readonly #released = new Map<number, number | undefined>();
+  /** Sectors that could not be handed over: how often, and when to try again (Infinity during a try). */
+  readonly #retained = new Map<number, { readonly tries: number; untilMs: number }>();
   /** Keys of nodes that are about to leave in good order. */
   readonly #leaving = new Set<string>();
   /** By name, when a node was given up. */
@@ -202,6 +208,11 @@ export class MeshNode {
   #look(): void {
     const { clock, side } = this.#ports;
     const nowMs = clock.nowMs();
+    for (const [post, retained] of this.#retained) {
+      if (nowMs < retained.untilMs) continue;
+      retained.untilMs = Number.POSITIVE_INFINITY;
+      this.#leases.retain(post);
+    }
     for (const write of this.#leases.tick(nowMs)) this.#write(write);
     for (const [post, states] of [...this.#released]) {
       const write = this.#leases.release(post, states);
@@ -276,6 +287,7 @@ export class MeshNode {
         const address = addressOf(side.topology, coordinatorOf(side.topology, post));
         onLoss(address, "its lease went to another node: what this one did since does not count");
         this.#released.delete(post);
+        this.#retained.delete(post);
         this.#states.outdated.add(post);
         this.#then(post, async () => {
           // That its agents end here must not be what others find.
@@ -302,13 +314,35 @@ export class MeshNode {
 
   async #giveUp(post: number, holds: () => boolean): Promise<void> {
     const { side, options } = this.#ports;
-    if (!holds()) return;
+    if (!holds() || !(await this.#mayHandOver(post, holds))) return;
     let left: number | undefined;
     const chunks = await side.giveUp(post, options.drainMs, async (states) => {
       left = await this.#states.leave(post, states, holds);
     });
     if (holds()) this.#released.set(post, left);
     else if (!this.#stopped) this.#states.reconcile(post, chunks);
+  }
+
+  /** A sector whose states cannot be left keeps running here, and is tried again later. */
+  async #mayHandOver(post: number, holds: () => boolean): Promise<boolean> {
+    const { side, clock, onLoss } = this.#ports;
+    let why = "the NATS server does not store its states; check the limits of JetStream";
+    const canLeave = await this.#states.canLeave(post).catch((error) => {
+      why = `its states cannot be read: ${String(error)}`;
+    });
+    if (!holds()) return false;
+    if (canLeave === true) {
+      this.#retained.delete(post);
+      return true;
+    }
+    const tries = (this.#retained.get(post)?.tries ?? 0) + 1;
+    const waitMs = Math.min(RETAIN_MS * 2 ** (tries - 1), LONGEST_RETAIN_MS);
+    this.#retained.set(post, { tries, untilMs: clock.nowMs() + waitMs });
+    if (tries === RETAIN_TRIES) {
+      const address = addressOf(side.topology, coordinatorOf(side.topology, post));
+      onLoss(address, `it stays on this node: ${why}`);
+    }
+    return false;
   }
 
   async #takeOver(post: number, epoch: number, holds: () => boolean): Promise<void> {

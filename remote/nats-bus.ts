@@ -10,10 +10,12 @@ import type { BucketRecord, BucketWrite, LeaseWritten } from "./lease-records.ts
 import { withoutLogin } from "./nats-login.ts";
 import { connectNats, type NatsConnection, noClient, wordsOf } from "./nats-transport.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
+import { type RecordVersion, SeenRecords } from "./seen-records.ts";
 
 type KvModule = typeof import("@nats-io/kv");
 type Kvm = InstanceType<KvModule["Kvm"]>;
 type Bucket = Awaited<ReturnType<Kvm["create"]>>;
+type Entry = NonNullable<Awaited<ReturnType<Bucket["get"]>>>;
 type Streams = Awaited<ReturnType<Kvm["js"]["jetstreamManager"]>>["streams"];
 
 /** Between two tries to reach the server, or its JetStream, ms. */
@@ -34,8 +36,8 @@ const LOOK_MS = 1_000;
 const CLUSTER = 3;
 /** A cluster that starts has its JetStream within this time, ms. */
 const ELECTION_MS = 30_000;
-/** Tries of a node that starts, at a server that does not answer. */
-const UNANSWERED = 3;
+/** Tries of a node that starts at a single server, which may be busy making the same streams for another node. */
+const START_TRIES = 3;
 
 /** What the client calls a login that does not hold, or no more. */
 const REFUSALS: ReadonlySet<string> = new Set([
@@ -60,8 +62,8 @@ async function loadKv(): Promise<KvModule> {
 }
 
 /**
- * Connects to the server and opens the bucket of the mesh `name`. MeshError MESH_JOIN when it cannot be reached or has
- * no JetStream, MESH_NO_NATS when its client is not installed.
+ * Connects to the server and creates every bucket and stream of the mesh `name`. MeshError MESH_JOIN when the server
+ * cannot be reached, has no JetStream or refuses one of them, MESH_NO_NATS when its client is not installed.
  */
 export async function openNatsBus(options: NodeOptions, name: string, log: Log): Promise<NodeBus> {
   const kv = await loadKv();
@@ -93,6 +95,7 @@ export async function openNatsBus(options: NodeOptions, name: string, log: Log):
     await bus.open();
   } catch (error) {
     await bus.close();
+    if ((error as Error).name === "JetStreamApiError") throw refusedStreams(name, options, error);
     throw new MeshError(
       "MESH_JOIN",
       `nodes.join: expected a server with JetStream (nats-server -js), got: ${wordsOf(error)}`,
@@ -100,6 +103,17 @@ export async function openNatsBus(options: NodeOptions, name: string, log: Log):
     );
   }
   return bus;
+}
+
+function refusedStreams(name: string, { frames }: NodeOptions, cause: unknown): MeshError {
+  const streams = [`KV_${name}`, `KV_${name}-states`, `${name}-journals`];
+  if (frames === "jetstream") streams.push(`${name}-frames`);
+  return new MeshError(
+    "MESH_JOIN",
+    `nodes.join: expected a JetStream account with room for ${streams.length} streams (${streams.join(", ")}), ` +
+      `got: ${wordsOf(cause)}. Check the account's limits, such as max_streams`,
+    { cause },
+  );
 }
 
 class NatsBus implements NodeBus {
@@ -114,7 +128,8 @@ class NatsBus implements NodeBus {
   #bucket: Bucket | undefined;
   /** Those that have the logs. */
   #streams: Streams | undefined;
-  /** The bucket of states, once it is asked for. */
+  readonly #seen = new SeenRecords();
+  /** The bucket of states; undefined when it has to be looked for again. */
   #opened: Promise<Bucket> | undefined;
   /** When the server made the bucket, by its own clock: another one is of another time. */
   #madeMs = Number.NaN;
@@ -123,6 +138,8 @@ class NatsBus implements NodeBus {
   #closed = false;
   /** Of the watch that counts; those before it are over. */
   #watching = 0;
+  /** The records are being read anew. */
+  #isReopening = false;
 
   constructor(
     connection: NatsConnection,
@@ -149,16 +166,15 @@ class NatsBus implements NodeBus {
   }
 
   async open(): Promise<void> {
-    const most = this.#replicas === 1 ? 1 : ELECTION_MS / AGAIN_MS;
+    const most = this.#replicas === 1 ? START_TRIES : ELECTION_MS / AGAIN_MS;
     for (let tries = 1; ; tries++) {
       try {
         await this.#openBucket();
+        await this.#withStates(async () => {});
         await this.#openFrames();
         break;
       } catch (error) {
-        // Seen of a busy server while another node made the bucket.
-        const isUnanswered = (error as Error).name === "TimeoutError" && tries < UNANSWERED;
-        if (tries >= most && !isUnanswered) throw error;
+        if (tries >= most) throw error;
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
       }
     }
@@ -181,7 +197,9 @@ class NatsBus implements NodeBus {
     this.#madeMs = madeMs;
     this.#bucket = bucket;
     this.#opened = undefined;
-    if (isAnother) this.#listener?.onBucket(madeMs);
+    if (!isAnother) return;
+    this.#seen.clear();
+    this.#listener?.onBucket(madeMs);
   }
 
   async #makeLogs(manager: Kvm): Promise<void> {
@@ -217,10 +235,17 @@ class NatsBus implements NodeBus {
         this.#reopen();
       }
     }
+    const error = await this.#connection.closed();
+    if (error && !this.#closed)
+      this.#log.error(
+        { error: wordsOf(error) },
+        "the NATS connection is closed: restart this node",
+      );
   }
 
   async #reopen(): Promise<void> {
     let watching = ++this.#watching;
+    this.#isReopening = true;
     while (!this.#closed) {
       try {
         await whileItMoves(LOOK_MS, async (moved) => {
@@ -228,6 +253,8 @@ class NatsBus implements NodeBus {
           await this.#watch(moved);
         });
         if (watching !== this.#watching) return;
+        this.#isReopening = false;
+        void this.#restoreStreams();
         this.#listener?.onConnection(true);
         return;
       } catch (error) {
@@ -237,6 +264,16 @@ class NatsBus implements NodeBus {
         if (watching !== this.#watching) return;
         watching = ++this.#watching;
       }
+    }
+  }
+
+  /** The server may have lost some streams and kept the bucket. */
+  async #restoreStreams(): Promise<void> {
+    try {
+      await this.#makeLogs(new this.#kv.Kvm(this.#connection));
+      await this.#withStates(async () => {});
+    } catch (error) {
+      if (!this.#closed) this.#log.warn({ error: wordsOf(error) }, "JetStream may lack a stream");
     }
   }
 
@@ -299,8 +336,12 @@ class NatsBus implements NodeBus {
     const bytes = new TextEncoder().encode(JSON.stringify(value));
     try {
       const options = { previousSeq: revision, timeout: WRITE_MS };
-      return { ok: true, revision: await bucket.put(key, bytes, options) };
+      const written = await bucket.put(key, bytes, options);
+      if (bucket === this.#bucket) this.#seen.note(key, written);
+      return { ok: true, revision: written };
     } catch (error) {
+      // In a cluster the server that has lost its last writes need not be the one that this node is connected to.
+      if (revisionIn(error) < revision && !this.#isReopening) void this.#reopen();
       if (isConflict(error)) return { ok: false, why: "conflict" };
       this.#log.warn({ key, error: wordsOf(error) }, "a record was not written");
       return { ok: false, why: "unknown" };
@@ -319,18 +360,24 @@ class NatsBus implements NodeBus {
     const bucket = this.#bucket as Bucket;
     const watching = this.#watching;
     moved();
+    const before = this.#seen.snapshot();
+    const entries: Entry[] = [];
     for (const key of await this.#keys()) {
       const entry = await bucket.get(key);
       moved();
       if (watching !== this.#watching) return;
-      if (entry !== null && entry.operation === "PUT") this.#tell(entry);
+      if (entry !== null) entries.push(entry);
     }
+    if (this.#seen.compare(before, entries.map(versionOf))) {
+      this.#log.warn({}, "the NATS server has lost its last writes: this node repeats its own");
+      this.#listener?.onBucket(this.#madeMs);
+    }
+    for (const entry of entries) if (entry.operation === "PUT") this.#tell(entry);
     const changes = await bucket.watch();
     const follow = async (): Promise<void> => {
       for await (const entry of changes) {
         if (watching !== this.#watching || this.#closed) break;
-        if (entry.operation === "PUT") this.#tell(entry);
-        else this.#listener?.onForeign(entry.key, entry.revision);
+        this.#tell(entry);
       }
     };
     follow().catch((error) => this.#log.debug({ error: wordsOf(error) }, "a watch has ended"));
@@ -344,7 +391,13 @@ class NatsBus implements NodeBus {
     return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(prefix.length));
   }
 
-  #tell(entry: { key: string; value: Uint8Array; revision: number }): void {
+  #tell(entry: Entry): void {
+    const version = versionOf(entry);
+    this.#seen.note(version.key, version.revision, version.writtenMs);
+    if (entry.operation !== "PUT" || this.#seen.isStale(version)) {
+      this.#listener?.onForeign(entry.key, entry.revision);
+      return;
+    }
     let value: BucketRecord;
     try {
       value = JSON.parse(new TextDecoder().decode(entry.value));
@@ -472,6 +525,15 @@ async function whileItMoves(ms: number, act: (moved: () => void) => Promise<void
 /** Whether there is no such bucket, or log. */
 function isMissing(error: unknown): boolean {
   return (error as { code?: number }).code === NO_STREAM;
+}
+
+function versionOf({ key, revision, created }: Entry): RecordVersion {
+  return { key, revision, writtenMs: created.getTime() };
+}
+
+/** The revision that the server has, by its refusal of a write; NaN for any other error. */
+function revisionIn(error: unknown): number {
+  return Number(/wrong last sequence: (\d+)/i.exec(wordsOf(error))?.[1]);
 }
 
 /** Whether somebody else has written before. */

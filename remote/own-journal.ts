@@ -50,6 +50,8 @@ export class OwnJournal {
   readonly #register: JournalRegister;
   readonly #finished: OwnFinished;
   readonly #fenced: FencedTurns;
+  /** Where the journal ended when this node started. */
+  readonly #startedAt: JournalPlace;
   /** Until it may have, all that the journal has is of an earlier start. */
   #hasPromised = false;
   /** Sectors that this node had when it ended, cut off from the others. */
@@ -63,6 +65,7 @@ export class OwnJournal {
     const { side, tail, later, log } = ports;
     this.disk = new DiskSectors(tail.files, topologySize(side.topology), later);
     this.#hadAlone = tail.wasAlone ? this.#onDisk : [];
+    this.#startedAt = tail.end;
     this.apart = new TimeApart(ports);
     this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.go() });
     this.#fenced.lost(this.apart.posts);
@@ -165,7 +168,14 @@ export class OwnJournal {
     const { wasEntered } = this.copy;
     const inherited = (): readonly LeftMessage[] =>
       wasEntered && this.#register.isInherited(log) ? estate.messages : [];
-    if (this.#hasPromised || tail.wasAlone || this.apart.isOpen) {
+    const mayHavePromised = this.#hasPromised || tail.wasAlone || this.apart.isOpen;
+    // The writer waits for the copy after each batch, so a copy that lacks several was cut short by the server.
+    const isCutShort =
+      !mayHavePromised &&
+      !isGone &&
+      new JournalEstate(tail.filesUpTo(this.#startedAt)).nextBatch > estate.nextBatch + 1;
+    if (isCutShort) this.#hadAlone = this.#onDisk;
+    if (mayHavePromised || isCutShort) {
       const arrivalsAreResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
       this.#part({ before: estate, arrivalsAreResent, inherited }, at);
       side.disown(inherited());

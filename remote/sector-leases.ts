@@ -278,6 +278,11 @@ export class SectorLeases {
     return this.#write(post, recordOf({ epoch: this.epochOf(post) }, states));
   }
 
+  /** A post that was to be given up stays for now; it is chosen again if this node still has too many. */
+  retain(post: number): void {
+    this.#posts[post].leaving = false;
+  }
+
   /** Says that a sector that nobody has begins with these states; undefined when that cannot be written now. */
   layOut(post: number, states: PostRecord["states"]): LeaseWrite | undefined {
     if (this.#posts[post].writing) return undefined;

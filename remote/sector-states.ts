@@ -1,6 +1,7 @@
 import type { Clock, Log } from "../actors/ports.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
 import type { MessageNames } from "../runtime/journal/finished-messages.ts";
+import { JournalCorruptError } from "../runtime/journal/journal-segments.ts";
 import type { JournalTail } from "../runtime/journal/journal-tail.ts";
 import type { Later } from "../runtime/machine/later.ts";
 import { type DurablePast, NO_PAST } from "../runtime/nodes/durable-arrivals.ts";
@@ -16,14 +17,14 @@ import type { OrderBook } from "./order-book.ts";
 import { OwnJournal } from "./own-journal.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 import { parcelOf, returnSectors } from "./sector-return.ts";
-import { isEmpty, StateParcel } from "./state-parcel.ts";
+import { isEmpty, StateParcel, StatesMissingError } from "./state-parcel.ts";
 
 /** Between two looks at a record that is to change, and two tries to read what a node has left, ms. */
 const LOOK_MS = 10;
 const AGAIN_MS = 250;
-/** To leave states at a server that answers. */
-const TRIES = 20;
-/** A sector does not wait longer than that for what cannot be had, ms. */
+/** No lease has this epoch, so nobody continues from a parcel that is left under it. */
+const TRIAL_EPOCH = 0;
+/** A sector does not wait longer than that for states that the server does not have, ms. */
 const PATIENCE_MS = 10_000;
 
 /** Who has said nothing for so much of a lease may be lost. */
@@ -119,11 +120,15 @@ export class SectorStates {
     leases.isReturning = this.#unknown.size > 0;
   }
 
-  /** The server has lost all that it had. */
+  /** The server has lost all that it had, or its last writes. */
   onBucket(): void {
     this.#estates.forgetAll();
     this.#copy?.doubt();
-    // Whoever has such a sector by now waits for them.
+    this.#leaveAgain();
+  }
+
+  /** Whoever has a sector that this node gave up may be waiting for a parcel that the server has lost. */
+  #leaveAgain(): void {
     for (const [post, { epoch, left }] of this.#left)
       if (left !== undefined && !isEmpty(left)) void this.#parcel.leave(post, epoch, left);
   }
@@ -132,12 +137,13 @@ export class SectorStates {
   connected(isConnected: boolean): void {
     // Without it nobody waits for what may be under way.
     if (!isConnected) this.#ports.tail?.copied(false);
-    void this.#copy?.go();
+    else this.#leaveAgain();
+    this.#copy?.verify();
   }
 
   /**
    * The states with which the agents of a sector begin here; `own` when this node's journal has them, `cut` when they
-   * begin as in that. When they cannot be had for long, none.
+   * begin as in that. None when they are missing or damaged for long; a server that fails is waited for.
    */
   async fetch(post: number, holds: () => boolean): Promise<Found> {
     const { leases, clock, log } = this.#ports;
@@ -161,8 +167,9 @@ export class SectorStates {
         return await this.#inherit(post, states);
       } catch (error) {
         const said = { sector: post + 1, states, error: String(error) };
-        // Who is cut off knows nothing of what the server has.
-        if (!this.#ports.bus.connected) endMs = Math.max(endMs, clock.nowMs() + PATIENCE_MS);
+        const isGone = error instanceof StatesMissingError || error instanceof JournalCorruptError;
+        if (!isGone || !this.#ports.bus.connected)
+          endMs = Math.max(endMs, clock.nowMs() + PATIENCE_MS);
         if (clock.nowMs() > endMs) {
           log.error(said, `${ANEW}: its states cannot be had`);
           return found([]);
@@ -272,24 +279,33 @@ export class SectorStates {
     this.journal?.lost(post, chunks);
   }
 
+  /**
+   * Whether the states of a running sector can be left for another node, tried with the states as they are now. Rejects
+   * when they cannot be read.
+   */
+  async canLeave(post: number): Promise<boolean> {
+    const { side, leases, clock } = this.#ports;
+    const trial = { chunks: await side.currentStates(post), finished: [] };
+    if (isEmpty(trial)) return true;
+    return clock.nowMs() < leases.validUntilMs && this.#parcel.leave(post, TRIAL_EPOCH, trial);
+  }
+
   /** Leaves the states of a sector that is given up for whoever has it next; where they are then. */
   async leave(
     post: number,
     chunks: readonly StateChunk[],
     holds: () => boolean,
   ): Promise<number | undefined> {
-    const { leases, clock, bus } = this.#ports;
+    const { leases, clock } = this.#ports;
     const epoch = leases.epochOf(post);
     const left = { chunks, finished: (await this.journal?.finishedOf(post)) ?? [] };
-    // A server that does not take them does not hold the sector up: then they are missed, and not forgotten. One that
-    // is away does, for nobody can have the sector yet.
-    for (let tries = 0; tries < TRIES && !isEmpty(left); ) {
+    // The sector stays this node's until the server has them.
+    while (!isEmpty(left)) {
       // Others find what the journal has.
       if (this.#isClosed || !holds()) return undefined;
       // Who may have been given up would put them in the place of those that count.
       const isLeased = clock.nowMs() < leases.validUntilMs;
       if (isLeased && (await this.#parcel.leave(post, epoch, left))) break;
-      if (isLeased && bus.connected) tries++;
       await this.#wait(AGAIN_MS);
     }
     const where = isEmpty(left) ? undefined : epoch;

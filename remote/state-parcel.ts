@@ -18,6 +18,9 @@ export function isEmpty({ chunks, finished }: Parcel): boolean {
   return finished.length === 0 && chunks.every(({ states }) => states.length === 0);
 }
 
+/** The server answers, and does not have the states. */
+export class StatesMissingError extends Error {}
+
 type Part = StateChunk | MessageNames;
 
 /**
@@ -46,14 +49,16 @@ export class StateParcel {
     return this.#bus.keep(`${sector + 1}`, this.#encode([epoch, parts.length]));
   }
 
-  /** What was left under `epoch`. Rejects when it is not all there. */
+  /** What was left under `epoch`. Rejects with StatesMissingError when it is not all there. */
   async fetch(sector: number, epoch: number): Promise<Parcel> {
     const manifest = await this.#read<number>(`${sector + 1}`, epoch);
     const names = Array.from({ length: manifest ?? 0 }, (_, i) => nameOf(sector, i));
     const read = await Promise.all(names.map((name) => this.#read<Part>(name, epoch)));
     const parts = read.filter((part) => part !== undefined);
     if (parts.length !== manifest)
-      throw new Error(`of what was left under epoch ${epoch} the server has ${parts.length} parts`);
+      throw new StatesMissingError(
+        `of what was left under epoch ${epoch} the server has ${parts.length} parts`,
+      );
     const chunks = parts.filter((part) => "states" in part);
     return { chunks, finished: parts.flatMap((part) => ("states" in part ? [] : part)) };
   }

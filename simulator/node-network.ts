@@ -1,5 +1,6 @@
 import type { LeaseWrite, LeaseWritten, NodeRecord, PostRecord } from "../remote/lease-records.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "../remote/node-bus.ts";
+import { SeenRecords } from "../remote/seen-records.ts";
 import type { Chance } from "./chance.ts";
 import { LineMeter, type Words } from "./line-traffic.ts";
 import type { VirtualTime } from "./virtual-time.ts";
@@ -12,6 +13,7 @@ const MAX_BYTES = 1024 * 1024;
 interface Stored {
   readonly value: NodeRecord | PostRecord;
   readonly revision: number;
+  readonly writtenMs: number;
 }
 
 /**
@@ -52,9 +54,27 @@ export class NodeServer {
     for (const line of this.lines) if (line.connected) line.compare();
   }
 
+  /** Syncs its disk. Returns what a power cut does later: it restarts with what it had now. */
+  sync(): () => void {
+    const { revision, madeMs } = this;
+    const maps: Map<string, unknown>[] = [this.records, this.parcels, this.logs];
+    const synced = maps.map((map) => [...map]);
+    return () => {
+      if (madeMs !== this.madeMs) return;
+      const lines = [...this.lines].filter(({ connected }) => connected);
+      for (const line of lines) line.cut();
+      for (const [i, map] of maps.entries()) {
+        map.clear();
+        for (const [key, value] of synced[i]) map.set(key, value);
+      }
+      this.revision = revision;
+      for (const line of lines) line.mend();
+    };
+  }
+
   write({ key, value, revision }: LeaseWrite): LeaseWritten {
     if ((this.records.get(key)?.revision ?? 0) !== revision) return { ok: false, why: "conflict" };
-    const stored = { value, revision: ++this.revision };
+    const stored = { value, revision: ++this.revision, writtenMs: this.time.currentMs };
     this.records.set(key, stored);
     for (const line of this.lines) line.tell(key, stored);
     return { ok: true, revision: stored.revision };
@@ -81,6 +101,7 @@ export class NodeLine implements NodeBus {
   readonly #inside: (act: () => void) => void;
   readonly #subscriptions: [pattern: RegExp, hear: (bytes: Uint8Array, subject: string) => void][] =
     [];
+  readonly #seen = new SeenRecords();
   #listener: RecordListener | undefined;
   /** What is said arrives in its order: not before this time. */
   #outMs = 0;
@@ -103,7 +124,14 @@ export class NodeLine implements NodeBus {
 
   mend(): void {
     this.connected = true;
+    const isSameBucket = this.#madeMs === this.#server.madeMs;
     this.compare();
+    const versions = [...this.#server.records].map(([key, stored]) => ({ key, ...stored }));
+    const before = this.#seen.snapshot();
+    this.#in(() => {
+      const hasLost = isSameBucket && this.#seen.compare(before, versions);
+      if (hasLost) this.#listener?.onBucket(this.#madeMs);
+    });
     // What has changed meanwhile is told first.
     for (const [key, stored] of this.#server.records) this.tell(key, stored);
     this.#in(() => this.#listener?.onConnection(true));
@@ -115,14 +143,18 @@ export class NodeLine implements NodeBus {
     if (this.#madeMs === madeMs) return;
     this.#in(() => {
       this.#madeMs = madeMs;
+      this.#seen.clear();
       this.#listener?.onBucket(madeMs);
     });
   }
 
-  tell(key: string, { value, revision }: Stored): void {
+  tell(key: string, { value, revision, writtenMs }: Stored): void {
     this.#in(() => {
       this.heard.count("records", lengthOf(value));
-      this.#listener?.onEntry(key, value, revision);
+      this.#seen.note(key, revision, writtenMs);
+      if (this.#seen.isStale({ key, revision, writtenMs }))
+        this.#listener?.onForeign(key, revision);
+      else this.#listener?.onEntry(key, value, revision);
     });
   }
 

@@ -33,12 +33,12 @@ const REST_MS = 20_000;
 
 /**
  * What goes wrong: a node dies, is cut off, stands still; one of its workers dies; the server loses its memory; a node
- * is stopped in good order.
+ * is stopped in good order; the server restarts without its last writes.
  */
-export type NodeFault = "kills" | "cuts" | "pauses" | "workers" | "resets" | "stops";
+export type NodeFault = "kills" | "cuts" | "pauses" | "workers" | "resets" | "stops" | "rewinds";
 
 const NODE_FAULTS: readonly NodeFault[] = ["kills", "cuts", "pauses", "workers", "resets"];
-const DURABLE_FAULTS: readonly NodeFault[] = [...NODE_FAULTS, "stops"];
+const DURABLE_FAULTS: readonly NodeFault[] = [...NODE_FAULTS, "stops", "rewinds"];
 
 export interface NodeStormOptions {
   readonly seed: number;
@@ -67,6 +67,7 @@ export interface NodeStormOutcome {
   readonly pauses: number;
   readonly workers: number;
   readonly resets: number;
+  readonly rewinds: number;
   readonly digest: string;
 }
 
@@ -110,6 +111,7 @@ class NodeStorm {
     pauses: 0,
     workers: 0,
     resets: 0,
+    rewinds: 0,
   };
   readonly #books = new DurableBooks();
   /** By name of the node, where they have journals. */
@@ -294,6 +296,9 @@ class NodeStorm {
         this.#counts.workers++;
         mesh.threads.die(1 + this.#faults.below(WORKERS), "crashed");
         break;
+      case "rewinds":
+        this.#rewindLater(awayMs);
+        break;
       case "resets":
         if (isDurable ? !this.#isOnDisks : !this.#faults.happens(0.3)) break;
         if (isDurable) this.#calmMs = this.#time.currentMs + LEASE_MS;
@@ -301,6 +306,19 @@ class NodeStorm {
         this.#server.forget();
     }
     this.#time.later(this.#faults.wait(FAULT_MS), () => this.#fail());
+  }
+
+  /** The server loses what is written from now on, unless it then has something that no node can give back. */
+  #rewindLater(afterMs: number): void {
+    const rewind = this.#server.sync();
+    const { rewinds } = this.#counts;
+    this.#time.later(afterMs, () => {
+      const isCalm = this.#time.currentMs < this.#calmMs;
+      if (this.#isOver || isCalm || rewinds !== this.#counts.rewinds || !this.#isOnDisks) return;
+      this.#calmMs = this.#time.currentMs + LEASE_MS;
+      this.#counts.rewinds++;
+      rewind();
+    });
   }
 
   /** Whether all that the server has is also with nodes that can give it back at once. */

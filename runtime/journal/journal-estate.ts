@@ -62,6 +62,11 @@ export class JournalEstate {
     return this.#journal.finished.between(from, to);
   }
 
+  /** The number of its next batch. */
+  get nextBatch(): number {
+    return this.#journal.read.sequence;
+  }
+
   /** Whether it had accepted a message and not finished it. */
   isOpen(origin: number, sequence: number): boolean {
     return this.#journal.live.messages.get(origin)?.has(sequence) === true;

@@ -213,6 +213,12 @@ export class NodeSide {
     return this.#moves.giveUp(...words);
   }
 
+  /** See {@link SectorMoves.currentStates}. */
+  currentStates(sector: number): Promise<readonly StateChunk[]> {
+    this.#now();
+    return this.#moves.currentStates(sector);
+  }
+
   /** See {@link SectorMoves.lastStates}. */
   lastStates(sector: number): Promise<readonly StateChunk[]> {
     this.#now();

@@ -18,6 +18,10 @@ const LOOK_MS = 10;
 const LOOKS = 2;
 /** Orders to one worker that are tried before its successor is left to do it. */
 const TRIES = 6;
+/** The longest wait for a worker's answer about states, ms. */
+const LONGEST_REQUEST_MS = 600_000;
+/** After a worker had no room for states, ms. */
+const UNFIT_MS = 1_000;
 
 /** States of the agents of a range that have any, on their way from one node to another. */
 export interface StateChunk {
@@ -160,13 +164,22 @@ export class SectorMoves {
   }
 
   /** What the agents of a sector are, in parts that fit into a message each; from then on they do nothing here. */
-  async lastStates(sector: number): Promise<readonly StateChunk[]> {
+  lastStates(sector: number): Promise<readonly StateChunk[]> {
+    return this.#states(sector, true);
+  }
+
+  /** The same of agents that keep running. Rejects when a state cannot be read. */
+  async currentStates(sector: number): Promise<readonly StateChunk[]> {
+    return this.#ports.map.isHere(sector) ? this.#states(sector, false) : [];
+  }
+
+  async #states(sector: number, isLast: boolean): Promise<readonly StateChunk[]> {
     const { topology } = this.#ports.dispatcher.view;
     const { clustersPerSector, agentsPerCluster } = topology;
     const first = sector * clustersPerSector;
     const chunks = Array.from({ length: clustersPerSector }, async (_, i) => {
       const from = (first + i) * agentsPerCluster;
-      return this.#statesOf(from, from + agentsPerCluster);
+      return this.#statesOf(from, from + agentsPerCluster, isLast);
     });
     const all = (await Promise.all(chunks)).flat();
     // Otherwise with those that are empty: nothing older counts for these agents either.
@@ -174,20 +187,25 @@ export class SectorMoves {
   }
 
   /** In halves where all are too much for one message; without those that are too much by themselves. */
-  async #statesOf(from: number, to: number): Promise<StateChunk[]> {
+  async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
     const { dispatcher, requests } = this.#ports;
     const { topology } = dispatcher.view;
     const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
     try {
-      const request = { verb: "states", from, to, isLast: true } as const;
-      const answer = await requests.ask(lead, request, REQUEST_MS);
-      const states = (answer as { states?: readonly SavedState[] } | undefined)?.states ?? [];
+      const request = { verb: "states", from, to, isLast } as const;
+      let answer: unknown;
+      // No answer does not mean no states: the worker is busy, or is being replaced.
+      for (let timeoutMs = REQUEST_MS; answer === undefined; timeoutMs = longer(timeoutMs))
+        answer = await requests.ask(lead, request, timeoutMs);
+      const states = (answer as { states?: readonly SavedState[] }).states ?? [];
       return [{ from, to, states }];
     } catch (error) {
       if (to - from > 1) {
         const middle = (from + to) >>> 1;
-        return [...(await this.#statesOf(from, middle)), ...(await this.#statesOf(middle, to))];
+        const first = await this.#statesOf(from, middle, isLast);
+        return [...first, ...(await this.#statesOf(middle, to, isLast))];
       }
+      if (!isLast) throw error;
       dispatcher.ports.log.warn({ agent: from, error: String(error) }, "a state does not move");
       return [];
     }
@@ -206,7 +224,7 @@ export class SectorMoves {
     const { from, to, states } = chunk;
     const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
     // Later each time: what a worker has not read yet stays in its lane.
-    for (let timeoutMs = REQUEST_MS; tenure.holds(); timeoutMs *= 2) {
+    for (let timeoutMs = REQUEST_MS; tenure.holds(); timeoutMs = longer(timeoutMs)) {
       try {
         const answer = await requests.ask(lead, { verb: "adopt", ...chunk }, timeoutMs);
         if (answer !== undefined) return true;
@@ -219,8 +237,8 @@ export class SectorMoves {
           const second = { from: middle, to, states: states.slice(first.length) };
           return this.#adopt([{ from, to: middle, states: first }, second], tenure);
         }
-        log.warn({ agent: from, error: String(error) }, "states are lost");
-        return true;
+        log.error({ agent: from, error: String(error) }, "a sector waits: states do not fit here");
+        await this.#wait(UNFIT_MS);
       }
     }
     return false;
@@ -280,4 +298,8 @@ export class SectorMoves {
   #wait(ms: number): Promise<void> {
     return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
   }
+}
+
+function longer(timeoutMs: number): number {
+  return Math.min(2 * timeoutMs, LONGEST_REQUEST_MS);
 }
