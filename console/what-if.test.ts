@@ -27,7 +27,7 @@ describe("what-if", () => {
     );
     assert.match(out, /\nFaults +none: none happened\n/);
     assert.match(out, /\nREADY 2 observe wave cascades/);
-    assert.match(out, /\ncoordination success rate +100\.00% +≥ 99% +yes +2\n/);
+    assert.match(out, /\ncoordination success rate +100\.00% +≥ 99% +yes +2 +[\d.]+%\n/);
     assert.notMatch(calls.join("\n"), /cascade|scatter|kill/);
   });
 

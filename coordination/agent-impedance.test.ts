@@ -34,6 +34,7 @@ describe("an agent's impedance for people", () => {
       lastHeartbeat: "2024-11-30T12:00:00.000Z",
       impedanceScore: 132.5,
       lastingScore: 80,
+      usualScore: 52.5,
       reliabilityScore: 0.75,
       driftCoefficient: 0.25,
       operationalState: "active",

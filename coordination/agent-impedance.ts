@@ -1,7 +1,9 @@
 /** The row of an agent as an object for people and for machines outside (spec 2.3). */
+
 import { addressOf, clusterAddress, sectorAddress } from "./address.ts";
 import { ACTIVE, type OperationalState, operationalState } from "./agent-state.ts";
 import { type CapabilityTable, capabilitiesOf } from "./capability.ts";
+import { usualScore } from "./heartbeat.ts";
 import { type ImpedanceClass, impedanceClassName } from "./impedance-class.ts";
 import { FLAG_DEGRADED, type Registry } from "./registry.ts";
 import { clusterOf, sectorOf, type Topology } from "./topology.ts";
@@ -25,6 +27,8 @@ export interface AgentImpedance {
   readonly impedanceScore: number;
   /** The lowest score of the last five to ten minutes; 0 for who has not been followed for five. */
   readonly lastingScore: number;
+  /** The score that is normal for this agent when no message waits for it. */
+  readonly usualScore: number;
   /** 0–1. */
   readonly reliabilityScore: number;
   /** Spread of the latency in proportion to itself. */
@@ -61,6 +65,7 @@ export function readRow(
     lastHeartbeat: isoTime(registry.lastHeartbeatMs[index]),
     impedanceScore: registry.score[index],
     lastingScore,
+    usualScore: usualScore(registry, index),
     reliabilityScore: registry.reliability[index],
     driftCoefficient: registry.drift[index],
     operationalState: isFlagged ? "degraded" : operationalState(registry.state[index]),

@@ -62,6 +62,17 @@ function scoreOf(registry: Registry, row: number, points: number): number {
   return MAX_SCORE - registry.reliability[row] * (MAX_SCORE - points);
 }
 
+/**
+ * The score that is normal for a row when nothing waits for it: its average of about an hour or, before it has one,
+ * what its present latency and processing time give.
+ */
+export function usualScore(registry: Registry, row: number): number {
+  const baseline = registry.baselineScore[row];
+  return baseline !== 0 && registry.handled[row] >= KNOWN_AFTER
+    ? baseline
+    : pointsOf(registry, row, 0);
+}
+
 /** Whether a row in this state sends heartbeats, that is, takes messages. */
 export function isBeating(state: number): boolean {
   return state >= LEAST_UP && state <= MOST_UP;

@@ -300,3 +300,58 @@ test("everything told is plain data", () => {
   expect(JSON.parse(JSON.stringify(kpis)).cascadeLatencyP95).toEqual(kpis.cascadeLatencyP95);
   expect(structuredClone(kpis)).toEqual(kpis);
 });
+
+describe("the last hour", () => {
+  const healthy = { ready: 100, conflict: 0, within50: 97 };
+
+  test("rolls by the minute, across the hour of the clock", () => {
+    book.addOperation(operation({ ...healthy, endedMs: NOON - 600_000, achieved: false }));
+    book.addOperation(operation({ ...healthy, endedMs: NOON + 600_000 }));
+    const soon = book.kpis(NOON + 49 * 60_000).lastHour;
+    expect(soon.coordinationSuccessRate).toMatchObject({ value: 0.5, count: 2 });
+    expect(soon.missed).toEqual(["coordinationSuccessRate"]);
+    const later = book.kpis(NOON + 51 * 60_000);
+    expect(later.lastHour).toMatchObject({ coordinationSuccessRate: { value: 1 }, missed: [] });
+    expect(later.coordinationSuccessRate.value).toBe(0.5);
+  });
+
+  test("adds up the availability of its minutes", () => {
+    for (let second = 0; second <= 600; second += 30)
+      book.sampleAvailability(NOON + second * 1_000, second < 60 ? 0 : 1);
+    expect(book.kpis(NOON + 600_000).lastHour.meshAvailability).toMatchObject({
+      value: 0.9,
+      count: 600_000,
+    });
+  });
+
+  test("excuses the warm-up and the wait for a chosen T, and nothing else", () => {
+    const slow = { ...healthy, kind: "cascade", elapsedMs: 2_100 } as const;
+    book.addOperation(operation({ ...slow, within50: 0, isWarmUp: true }));
+    book.addOperation(operation({ ...slow, chosenWaitMs: 2_000 }));
+    expect(book.kpis(NOON).lastHour).toMatchObject({
+      cascadeLatencyP95: { met: false },
+      missed: [],
+    });
+    book.addOperation(operation({ ...slow, within50: 0 }));
+    expect(book.kpis(NOON).lastHour.missed).toEqual([
+      "impedancePredictionAccuracy",
+      "cascadeLatencyP95",
+    ]);
+  });
+});
+
+test("each rate has the skipped share of the operations that it is over", () => {
+  book.addOperation(operation({ skipped: 25 }));
+  book.addOperation(operation({ skipped: 100, timed: 0, hits: 0, within50: 0 }));
+  book.addOperation(operation({ kind: "broadcast", timed: 0, hits: 0, within50: 0 }));
+  const kpis = book.kpis(NOON);
+  expect(INDICATORS.map((name) => kpis[name].skippedShare)).toEqual([
+    125 / 325,
+    0.2,
+    0.2,
+    125 / 425,
+    undefined,
+    undefined,
+    undefined,
+  ]);
+});

@@ -485,6 +485,7 @@ export class FakeMesh {
       lastHeartbeat: null,
       impedanceScore: index * 10,
       lastingScore: index * 10,
+      usualScore: 100,
       reliabilityScore: 1 - index / 100,
       driftCoefficient: 0.1,
       operationalState: index === 3 ? "degraded" : "active",

@@ -12,7 +12,7 @@ const MOST_TODO = 5;
 /** `health`. */
 export const healthCommand: MeshCommand = meshCommand({
   name: "health",
-  help: "Make the daily check: threats, breakers, keys, conflicts, churn, impedance, workers, backups; and what to do.",
+  help: "Make the daily check: threats, breakers, keys, KPIs, conflicts, churn, impedance, workers, backups; and what to do.",
   details:
     "Each line is ok, attention (within the day) or critical (now), with the command that does something about it. " +
     "Exit code 0 when all is ok, 1 when anything needs attention.",

@@ -81,11 +81,6 @@ function renderPresent(kpis: Indicators, paint: Paint): string {
   return `Since the start\n${kpiTable(kpis, paint)}\n\nLast hour\n${lastHour}`;
 }
 
-/** An indicator and its target in words: `conflict rate 2.50% (target ≤ 1%)`. */
-export function describeKpi(name: string, indicator: Indicator): string {
-  return `${wordsOf(name)} ${figure(indicator)} (target ${target(indicator)})`;
-}
-
 /** All indicators against their targets. */
 export function kpiTable(kpis: Indicators, paint: Paint): string {
   const rows = indicatorsOf(kpis).map(([name, indicator]) => [

@@ -61,9 +61,15 @@ function checkUp(made: FakeMesh): Promise<HealthReport> {
 }
 
 /** An hour of answers, of which this share were conflicts. */
-function answers(book: unknown, hoursAgo: number, total: number, conflict: number): void {
+function answers(
+  book: unknown,
+  hoursAgo: number,
+  total: number,
+  conflict: number,
+  achieved = true,
+): void {
   const counts = { addressed: total, ready: total - conflict, conflict, transit: 0 };
-  const none = { timed: 0, hits: 0, within50: 0, elapsedMs: 1, quorumMs: 1, achieved: true };
+  const none = { timed: 0, hits: 0, within50: 0, elapsedMs: 1, quorumMs: 1, achieved };
   (book as KpiBook).addOperation({
     endedMs: NOW_MS - hoursAgo * HOUR_MS,
     kind: "cascade",
@@ -186,11 +192,21 @@ describe("what is not well has its grade, and the command to type", () => {
       ({ review }) => (review as unknown[]).push(conflictOf(1)),
     ],
     [
-      "many conflicts",
+      "a missed quorum",
+      "KPIs",
+      "attention",
+      "kpis",
+      ({ book }) => answers(book, 0.9, 1_000, 0, false),
+    ],
+    [
+      "rising conflicts",
       "conflict trend",
       "attention",
       "conflicts list --last 1h",
-      ({ book }) => answers(book, 0, 1_000, 20),
+      ({ book }) => {
+        answers(book, 5, 1_000, 1);
+        answers(book, 0, 1_000, 8);
+      },
     ],
   ];
   for (const [what, name, grade, cure, spoil] of cases) {
@@ -256,7 +272,7 @@ describe("what is no trouble is not said to be one", () => {
         Object.assign((made.rows as object[])[12], { lastHeartbeat: null });
       },
     ],
-    ["two conflicts in few answers", ({ book }) => answers(book, 0, 20, 2)],
+    ["a quorum missed over an hour ago", ({ book }) => answers(book, 1.1, 20, 0, false)],
     ["conflicts of the week before", ({ book }) => answers(book, 170, 1_000, 500)],
     [
       "an open conflict that is being resolved",
@@ -358,7 +374,7 @@ describe("the command", () => {
     const made = wellMesh();
     const { conflicts, incidents, agents, sectors, open, review, threats: none } = made;
     const its = { conflicts, incidents, agents, sectors, open, review, threats: none, dataDir };
-    Object.assign(host.mesh, its);
+    Object.assign(host.mesh, its, { kpis: made.kpis });
     host.mesh.status_ = made.status_;
     const well = await host.say("health");
     assert.equal(well.code, 0, well.out);

@@ -7,7 +7,13 @@ import { BY_OPERATOR } from "../../runtime/api/incident-api.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import type { CheckLine } from "../terminal/check-line.ts";
-import { formatBytes, formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
+import {
+  formatBytes,
+  formatDuration,
+  formatMs,
+  formatNumber,
+  formatShare,
+} from "../terminal/format.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { type KeptCopies, keptCopies } from "./kept-copies.ts";
 import { statusDocument } from "./status.ts";
@@ -58,6 +64,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     ...storeLines(mesh, nowMs),
     ...storedStateLines(mesh, nowMs),
     ...keyLines(mesh, nowMs),
+    kpiLine(mesh),
     conflictTrend(mesh, nowMs),
     ...(await unresolvedLines(mesh)),
     churnLine(mesh, nowMs),
@@ -141,6 +148,30 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
   return [
     line("nodes", isCut ? "critical" : lost.length > 0 ? "attention" : "ok", found, "status"),
   ];
+}
+
+function kpiLine(mesh: Mesh): HealthLine {
+  const { lastHour } = mesh.kpis();
+  const { skippedShare = 0 } = lastHour.conflictRate;
+  const skipped =
+    skippedShare > 0 ? `; ${percentOf(skippedShare)} of the selected agents were skipped` : "";
+  if (lastHour.missed.length === 0)
+    return line("KPIs", "ok", `no fault in the last hour${skipped}`, "");
+  const missed = lastHour.missed.map((key) => {
+    const { name, value = 0, target, unit } = lastHour[key];
+    const format = unit === "share" ? percentOf : formatMs;
+    return `${name.replaceAll("_", " ")} ${format(value)} (target ${format(target)})`;
+  });
+  return line(
+    "KPIs",
+    "attention",
+    `missed in the last hour: ${missed.join(", ")}${skipped}`,
+    "kpis",
+  );
+}
+
+function percentOf(share: number): string {
+  return `${Number((share * 100).toFixed(2))}%`;
 }
 
 /** The last hour against the day before it. */

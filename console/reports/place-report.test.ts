@@ -85,6 +85,13 @@ describe("the report on a place", () => {
     assert.include(page, "- Notable: Cluster 1-2 has 2 agents with impedance > 500ms");
   });
 
+  test("does not name agents that are as slow as they always are", () => {
+    const fake = meshOf({ "sector-1/cluster-2/agent-1": 847 });
+    const rows = fake.agents;
+    fake.agents = (filter) => rows(filter).map((row) => ({ ...row, usualScore: 700 }));
+    assert.deepInclude(reportOf(fake, "sector-1"), { slow: [], notable: [], recommendation: null });
+  });
+
   test("of a cluster is of that cluster only", () => {
     const report = reportOf(meshOf({ "sector-1/cluster-2/agent-1": 847 }), "sector-1/cluster-1");
     assert.equal(report.agents.total, 4);

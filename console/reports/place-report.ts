@@ -11,6 +11,8 @@ import { statusDocument } from "./status.ts";
 
 /** An agent with a higher score is slow, ms on the scale of 0–1000. */
 const SLOW_SCORE = 500;
+/** A slow agent stands out only above this multiple of its usual score: some agents are always slow. */
+const UNUSUAL = 1.5;
 /** At most so many slow agents are looked at. */
 const MOST_SLOW = 50;
 /** Freezes and circuits that people are shown. */
@@ -36,7 +38,7 @@ export interface PlaceReport {
   readonly lastCascadeMs: number | null;
   /** Clusters with slow agents, most of them first. */
   readonly notable: readonly { readonly cluster: string; readonly slow: number }[];
-  /** The slow agents, slowest first. */
+  /** The agents that are slow, and slower than they usually are; slowest first. */
   readonly slow: readonly { readonly address: string; readonly impedance: number }[];
   /** Agents with delegated tasks that take longer than they should, and how long they have had them, ms. */
   readonly overdue: readonly { readonly address: string; readonly sinceMs: number }[];
@@ -64,7 +66,10 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
   const slow = mesh
     // Of those that work: who is in quarantine or away is told of by itself, and no traffic goes there.
     .agents({ within: target, state: "active", slow: true, limit: total })
-    .filter(({ impedanceScore }) => impedanceScore > SLOW_SCORE)
+    .filter(
+      ({ impedanceScore, usualScore }) =>
+        impedanceScore > Math.max(SLOW_SCORE, UNUSUAL * usualScore),
+    )
     .slice(0, MOST_SLOW);
   const notable = notableOf(slow);
   const quarantined = mesh.agents({ within: target, state: "quarantined", limit: MOST_SLOW });

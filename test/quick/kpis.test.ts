@@ -72,3 +72,17 @@ test("a delegation that fails is one, too", async () => {
   ).rejects.toMatchObject({ code: "MESH_AGENT_FAILED" });
   expect(mesh.kpis().operations.map(({ kind }) => kind)).toEqual(["delegate", "delegate"]);
 });
+
+test("skipped agents and missed quorums show in the last hour", async () => {
+  await using mesh = await start();
+  mesh.route.avoid("sector-4");
+  await mesh.cascade(
+    { payload: { do: "conflict", detail: { type: "DATA_CONTRADICTION" } }, at: "now" },
+    { strategy: "parallel" },
+  );
+  const { lastHour } = mesh.kpis();
+  expect(lastHour.coordinationSuccessRate).toMatchObject({ value: 0, skippedShare: 0.25 });
+  expect(lastHour.missed).toEqual(
+    expect.arrayContaining(["coordinationSuccessRate", "conflictRate"]),
+  );
+});
