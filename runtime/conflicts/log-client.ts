@@ -76,6 +76,9 @@ export async function openLog(task: LogTask, listener: LogListener = NOBODY): Pr
   return log as unknown as ConflictLog;
 }
 
+/** How long to wait for the thread of a closed log to end, ms. */
+const EXIT_MS = 2_000;
+
 class LogClient {
   readonly opened: Promise<unknown>;
   readonly #worker: Worker;
@@ -110,7 +113,19 @@ class LogClient {
     const id = ++this.#lastId;
     const answer = this.#answerTo(id);
     this.#worker.postMessage({ id, verb, args } satisfies LogRequest);
-    return answer;
+    return verb === "close" ? answer.finally(() => this.#untilExit()) : answer;
+  }
+
+  /** libsql removes the log's temporary files only when its thread ends. Until then the directory cannot be copied. */
+  #untilExit(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#gone !== undefined) return resolve();
+      const late = setTimeout(resolve, EXIT_MS);
+      this.#worker.once("exit", () => {
+        clearTimeout(late);
+        resolve();
+      });
+    });
   }
 
   #answerTo(id: number): Promise<unknown> {
