@@ -17,6 +17,7 @@ import type { MeshStatus } from "./api/mesh-api.ts";
 import { MeshListeners } from "./api/mesh-listeners.ts";
 import type { OperatorOptions } from "./api/mode-api.ts";
 import { ConflictFacets } from "./conflicts/conflict-facets.ts";
+import { MainDeadLetterHost } from "./dead-letter-host.ts";
 import { isEnclosing } from "./dispatch/admittance.ts";
 import { resolve } from "./dispatch/cell.ts";
 import { Dispatcher } from "./dispatch/dispatcher.ts";
@@ -216,13 +217,8 @@ export class Headquarters {
     });
     this.unfinished = new UnfinishedOperations(dispatcher, this.orchestrator, operations);
     this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
-    this.office = new DeadLetterOffice({
-      topology: view.topology,
-      nowMs: () => clock.nowMs(),
-      resend: async (letter) => (await this.tell(letter.target, letter.message)) === "accepted",
-      onLetter: (letter) => this.listeners.emit("deadLetter", letter),
-      onWindow: (counts, windowMs) => log.warn({ counts, windowMs }, "dead letters"),
-    });
+    this.office = new DeadLetterOffice(new MainDeadLetterHost(this));
+    if (!isShared) this.office.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(plan, view, workers, clock);
     this.losses = new WorkerLosses({
       dispatcher,
@@ -287,6 +283,7 @@ export class Headquarters {
         routes: this.route.list(),
         gathers: this.gathers.carried(),
         guards: this.guards.carried(),
+        deadLetters: this.office.records(),
       }),
       state: () => this.#state,
       become: (state) => this.become(state),
@@ -419,7 +416,10 @@ export class Headquarters {
     this.#from = undefined;
     const isFirst = this.sharedCut === undefined || this.guards.modes.leads();
     this.unfinished.goOn(isFirst ? from : undefined, this.#clock.nowMs());
-    if (this.sharedCut !== undefined) this.#guardAsIn(this.sharedCut);
+    if (this.sharedCut === undefined) return;
+    this.#guardAsIn(this.sharedCut);
+    // One node takes them, or each could be replayed once on every node.
+    if (isFirst) this.office.restore(this.sharedCut.deadLetters ?? [], true);
   }
 
   /** Each node opens its own circuits; threats are the orchestrator's, but for what the orders isolate. */

@@ -18,7 +18,7 @@ import type { FailureReport } from "./failure-api.ts";
 import type { FreezeOptions, FreezeResult, Frozen, ThawResult } from "./freeze-api.ts";
 import type { HealOptions, HealResult } from "./heal-api.ts";
 import type { Incident } from "./incident-api.ts";
-import type { Journal } from "./journal-api.ts";
+import type { Journal, JournalStatus } from "./journal-api.ts";
 import type { AgentCounts, Live } from "./live-api.ts";
 import type { LogEntry } from "./log-api.ts";
 import type { ModeEvent, Modes, OperatorOptions } from "./mode-api.ts";
@@ -96,6 +96,10 @@ export interface MeshStatus {
   readonly trust?: TrustStatus;
   /** Where the log of conflicts is kept, and whether it can be reached. */
   readonly store?: StoreStatus;
+  /** This node's journal; absent without a `dataDir`. */
+  readonly journal?: JournalStatus;
+  /** Log lines of this process, from all threads, that were dropped because the log could not be written. */
+  readonly droppedLogLines?: number;
   /** Threats that are open and what is in force because of them; absent when there was none. */
   readonly threats?: ThreatStatus;
   /** Agents behind these count as active, and get no traffic or little; absent when all are CLOSED. */
@@ -193,6 +197,8 @@ export interface DeadLetter {
   readonly priority: number;
   /** Decoded when still at hand and decodable. */
   readonly message: unknown;
+  /** Present when the message was durable: the letter is stored, and is listed again after a restart, with a new id. */
+  readonly durable?: true;
 }
 
 export interface DeadLetters {
@@ -210,7 +216,8 @@ export interface DeadLetters {
   };
   /**
    * Sends a dead letter again to its target; true when it was accepted and so left the list. Of another node's letter
-   * its name goes along; MESH_NODE_SILENT when that does not answer.
+   * its name goes along; MESH_NODE_SILENT when that does not answer. A durable letter is sent durably and at most
+   * once, also across a crash; MESH_JOURNAL_DISK when the journal cannot be written, and then the letter stays.
    */
   replay(id: number, node?: string): Promise<boolean>;
 }

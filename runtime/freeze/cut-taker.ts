@@ -39,6 +39,7 @@ import {
   CUT_VERSION,
   type Cut,
   type CutCounts,
+  type CutDeadLetter,
   type CutGather,
   type CutGuards,
   type CutMessage,
@@ -72,6 +73,7 @@ export interface MainsShare {
   readonly routes: readonly AvoidedRoute[];
   readonly gathers: readonly CutGather[];
   readonly guards: CutGuards;
+  readonly deadLetters?: readonly CutDeadLetter[];
 }
 
 /**
@@ -81,7 +83,7 @@ export interface MainsShare {
 export function takeCut(
   plan: MeshPlan,
   view: ThreadView,
-  { routes, gathers, guards }: MainsShare,
+  { routes, gathers, guards, deadLetters = [] }: MainsShare,
   takenMs: number,
 ): Cut {
   const snapshots: CutSnapshot[] = [];
@@ -110,6 +112,7 @@ export function takeCut(
     shapes: view.shapes.read(),
     snapshots: snapshots.sort((a, b) => a.agent - b.agent),
     messages,
+    ...(deadLetters.length > 0 && { deadLetters }),
     belongings,
     operations,
     gathers,

@@ -1,10 +1,23 @@
 import { addressOf } from "../../coordination/address.ts";
 import type { Topology } from "../../coordination/topology.ts";
-import { FRAME_SOURCE, FRAME_TARGET, FRAME_TYPE, framePriority } from "../../mailbox/frame.ts";
+import {
+  FRAME_DATA,
+  FRAME_HASH,
+  FRAME_PAYLOAD,
+  FRAME_RELEASE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import type { CutDeadLetter } from "../api/cut.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../api/mesh-api.ts";
-import { DEAD_LETTER_REASONS } from "../dispatch/dead-letter-code.ts";
+import { DEAD_LETTER_REASONS, STORED_LETTER } from "../dispatch/dead-letter-code.ts";
+import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
-/** Letters kept for listing and replay; older ones are only counted. */
+/** Letters that are not durable, kept for listing and replay; older ones are only counted. */
 const KEPT = 10_000;
 /** Ids that are remembered of letters that were sent again. */
 const REPLAYED = 100;
@@ -21,17 +34,33 @@ function noCounts(): Counts {
 export interface DeadLetterHost {
   readonly topology: Topology;
   nowMs(): number;
-  /** Sends the message again; true when it was accepted. */
-  resend(letter: DeadLetter): Promise<boolean>;
+  /** Sends the message again; true when it was accepted. That also takes a stored letter's `record` off the disk. */
+  resend(letter: DeadLetter, record?: CutDeadLetter): Promise<boolean>;
+  /** The message of a stored letter; throws when it cannot be decoded. */
+  decode(record: CutDeadLetter): unknown;
+  /** Writes a letter to the journal, and deletes one from there. */
+  store(record: CutDeadLetter): void;
+  erase(record: CutDeadLetter): void;
+  /** So many stored letters were deleted at their limit; at most once a window. */
+  onEvicted(count: number): void;
   onLetter(letter: DeadLetter): void;
   /** One line a window that had any. */
   onWindow(counts: Readonly<Partial<Counts>>, windowMs: number): void;
 }
 
-/** The messages that nobody will handle, with the reason: the last ones whole, all of them counted. */
+/** The messages that nobody will handle, with the reason: the durable ones and the last others whole, all counted. */
 export class DeadLetterOffice implements DeadLetters {
   readonly #host: DeadLetterHost;
   #letters: DeadLetter[] = [];
+  readonly #stored = new StoredLetters((record) => {
+    this.#host.erase(record);
+    this.#evicted++;
+  });
+  /** Stored letters deleted at the limit since that was last reported, and when it was, ms. */
+  #evicted = 0;
+  #evictedReportMs = Number.NEGATIVE_INFINITY;
+  /** Ids of the letters that are being sent again just now. */
+  readonly #replaying = new Set<number>();
   #total: Counts = noCounts();
   #window: Counts = noCounts();
   #windowSinceMs: number;
@@ -46,33 +75,89 @@ export class DeadLetterOffice implements DeadLetters {
 
   /** Takes a DEAD_LETTER frame; see `Outbox` for its fields. */
   receive(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void {
-    const { topology } = this.#host;
     const at = word >>> 1;
     const code = doubles[at + 2] % 16;
     const unlisted = Math.floor(doubles[at + 2] / 16);
-    const reason = DEAD_LETTER_REASONS[code] ?? "undecodable";
-    const source = words[word + FRAME_SOURCE];
-    this.#count(reason, 1 + unlisted);
-    const letter: DeadLetter = {
-      id: this.#nextId++,
+    const facts = {
       atMs: doubles[at + 5],
-      reason,
-      target: addressOf(topology, words[word + FRAME_TARGET]),
-      sender:
-        source < 0 || source === topology.orchestrator ? undefined : addressOf(topology, source),
+      reason: DEAD_LETTER_REASONS[code] ?? "undecodable",
+      target: words[word + FRAME_TARGET],
+      sender: words[word + FRAME_SOURCE],
       sequence: doubles[at + 3],
       priority: framePriority(words[word + FRAME_TYPE]),
-      message,
     };
-    this.#letters.push(letter);
+    this.#count(facts.reason, 1 + unlisted);
+    const isStored = words[word + FRAME_HASH] === STORED_LETTER;
+    const letter = this.#letterOf(facts, message, isStored);
+    if (isStored) {
+      const record = {
+        ...facts,
+        origin: doubles[at + 4],
+        payload: payloadAt(words, doubles, word),
+      };
+      this.#stored.add({ letter, record, isOrphan: false });
+    } else this.#letters.push(letter);
     // Trimmed in large steps, so that a flood does not move the whole list for each letter.
     if (this.#letters.length > KEPT * 1.25) this.#letters = this.#letters.slice(-KEPT);
     this.#host.onLetter(letter);
   }
 
+  /** Lists the stored letters of an earlier run. `isNew` says that this mesh's journal does not have them yet. */
+  restore(records: readonly CutDeadLetter[], isNew: boolean): void {
+    for (const record of records) {
+      if (isNew) this.#host.store(record);
+      let message: unknown;
+      try {
+        message = this.#host.decode(record);
+      } catch {
+        // It may be dead because it cannot be decoded. Its bytes stay.
+      }
+      const isOrphan = record.target >= this.#host.topology.spawnBase;
+      this.#stored.add({ letter: this.#letterOf(record, message, true), record, isOrphan });
+    }
+  }
+
+  /** The stored letters, oldest first, for a cut. */
+  records(): readonly CutDeadLetter[] {
+    return this.#stored.all().map(({ record }) => record);
+  }
+
+  #letterOf(
+    { atMs, reason, target, sender, sequence, priority }: Omit<CutDeadLetter, "origin" | "payload">,
+    message: unknown,
+    isStored: boolean,
+  ): DeadLetter {
+    const { topology } = this.#host;
+    return {
+      id: this.#nextId++,
+      atMs,
+      reason,
+      target: addressOf(topology, target),
+      sender:
+        sender < 0 || sender === topology.orchestrator ? undefined : addressOf(topology, sender),
+      sequence,
+      priority,
+      message,
+      ...(isStored && { durable: true }),
+    };
+  }
+
+  /** Oldest first. */
+  #all(): readonly DeadLetter[] {
+    const stored = this.#stored.all().map(({ letter }) => letter);
+    return stored.length === 0
+      ? this.#letters
+      : stored.concat(this.#letters).sort((a, b) => a.id - b.id);
+  }
+
   /** Closes the window when its time is over; called by main's timer. */
   tick(): void {
     const nowMs = this.#host.nowMs();
+    if (this.#evicted > 0 && nowMs - this.#evictedReportMs >= WINDOW_MS) {
+      this.#host.onEvicted(this.#evicted);
+      this.#evicted = 0;
+      this.#evictedReportMs = nowMs;
+    }
     if (nowMs - this.#windowSinceMs < WINDOW_MS) return;
     const counts = Object.fromEntries(
       Object.entries(this.#window).filter(([, count]) => count > 0),
@@ -86,7 +171,7 @@ export class DeadLetterOffice implements DeadLetters {
     options: { reason?: DeadLetterReason; target?: string; limit?: number } = {},
   ): readonly DeadLetter[] {
     const { reason, target, limit = 100 } = options;
-    return this.#letters
+    return this.#all()
       .filter(
         (letter) =>
           (reason === undefined || letter.reason === reason) &&
@@ -102,8 +187,10 @@ export class DeadLetterOffice implements DeadLetters {
 
   /** Those with an id above `id`, oldest first, at most `most`. */
   after(id: number, most: number): readonly DeadLetter[] {
-    const from = this.#letters.findIndex((letter) => letter.id > id);
-    return from < 0 ? [] : this.#letters.slice(from, from + most);
+    if (id >= this.lastId) return [];
+    const all = this.#all();
+    const from = all.findIndex((letter) => letter.id > id);
+    return from < 0 ? [] : all.slice(from, from + most);
   }
 
   summary(): ReturnType<DeadLetters["summary"]> {
@@ -115,17 +202,45 @@ export class DeadLetterOffice implements DeadLetters {
   }
 
   async replay(id: number): Promise<boolean> {
-    const place = this.#letters.findIndex((letter) => letter.id === id);
-    if (place < 0) return false;
-    const accepted = await this.#host.resend(this.#letters[place]);
-    if (!accepted) return false;
-    this.#letters = this.#letters.filter((letter) => letter.id !== id);
+    const stored = this.#stored.get(id);
+    const letter = stored?.letter ?? this.#letters.find((each) => each.id === id);
+    if (letter === undefined || this.#replaying.has(id)) return false;
+    if (stored !== undefined && !this.#canResend(stored)) return false;
+    this.#replaying.add(id);
+    try {
+      // Decoded again: a listener may have changed the message that is listed.
+      const fresh = stored && { ...letter, message: this.#host.decode(stored.record) };
+      if (!(await this.#host.resend(fresh ?? letter, stored?.record))) return false;
+    } finally {
+      this.#replaying.delete(id);
+    }
+    if (stored !== undefined) this.#stored.delete(id);
+    else this.#letters = this.#letters.filter((each) => each.id !== id);
     this.replayed = [...this.replayed, id].slice(-REPLAYED);
     return true;
+  }
+
+  /** Sending nothing in place of a message that cannot be decoded would lose its bytes. */
+  #canResend({ letter, record, isOrphan }: StoredLetter): boolean {
+    return !isOrphan && (letter.message !== undefined || record.payload === undefined);
   }
 
   #count(reason: DeadLetterReason, count: number): void {
     this.#total[reason] += count;
     this.#window[reason] += count;
   }
+}
+
+/** A copy of the payload of the frame at `word`. */
+function payloadAt(
+  words: Int32Array,
+  doubles: Float64Array,
+  word: number,
+): CutDeadLetter["payload"] {
+  const flags = frameFlags(words[word + FRAME_TYPE]);
+  if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
+  if ((flags & FrameFlag.NUMBER) !== 0)
+    return { number: doubles[(word >>> 1) + FRAME_RELEASE_F64] };
+  const from = words.byteOffset + (word + FRAME_DATA) * 4;
+  return { bytes: new Uint8Array(words.buffer, from, words[word + FRAME_PAYLOAD]).slice() };
 }

@@ -1,0 +1,91 @@
+import type { Priority, TellOptions } from "../actors/context.ts";
+import type { Receipt } from "../actors/receipt.ts";
+import type { Topology } from "../coordination/topology.ts";
+import type { CutDeadLetter } from "./api/cut.ts";
+import type { DeadLetter } from "./api/mesh-api.ts";
+import type { MeshListeners } from "./api/mesh-listeners.ts";
+import type { Dispatcher } from "./dispatch/dispatcher.ts";
+import type { DeadLetterHost } from "./inspection/dead-letters.ts";
+import type { Incidents } from "./inspection/incidents.ts";
+import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "./inspection/stored-letters.ts";
+import { frameOfLetter, markOfLetter } from "./journal/letter-entries.ts";
+
+/** The parts of main that dead letters use. */
+export interface DeadLetterPorts {
+  readonly dispatcher: Dispatcher;
+  readonly incidents: Incidents;
+  readonly listeners: MeshListeners;
+  tell(target: string, message: unknown, options?: TellOptions): Receipt;
+}
+
+/** Connects the dead letters to main's outbox, journal, log and listeners. */
+export class MainDeadLetterHost implements DeadLetterHost {
+  readonly topology: Topology;
+  readonly #main: DeadLetterPorts;
+
+  constructor(main: DeadLetterPorts) {
+    this.#main = main;
+    this.topology = main.dispatcher.view.topology;
+  }
+
+  nowMs(): number {
+    return this.#main.dispatcher.ports.clock.nowMs();
+  }
+
+  async resend(
+    { target, message, priority }: DeadLetter,
+    record?: CutDeadLetter,
+  ): Promise<boolean> {
+    const writeAhead = this.#main.dispatcher.journal?.writeAhead;
+    if (record === undefined || writeAhead === undefined)
+      return (await this.#main.tell(target, message)) === "accepted";
+    const replaced = { origin: record.origin, sequence: record.sequence, isGone: false };
+    let receipt: Receipt;
+    writeAhead.replacing = replaced;
+    try {
+      receipt = this.#main.tell(target, message, { durable: true, priority: priority as Priority });
+    } finally {
+      writeAhead.replacing = undefined;
+    }
+    await receipt;
+    return replaced.isGone;
+  }
+
+  decode(record: CutDeadLetter): unknown {
+    const bytes = frameOfLetter(record);
+    return this.#main.dispatcher.inbox.decodeAt(new Int32Array(bytes.buffer), bytes, 0);
+  }
+
+  store(record: CutDeadLetter): void {
+    const { dispatcher } = this.#main;
+    dispatcher.journal?.dead(markOfLetter(record), frameOfLetter(record));
+    dispatcher.nudge();
+  }
+
+  erase(record: CutDeadLetter): void {
+    const { dispatcher } = this.#main;
+    dispatcher.journal?.end(record);
+    dispatcher.nudge();
+  }
+
+  onLetter(letter: DeadLetter): void {
+    this.#main.listeners.emit("deadLetter", letter);
+  }
+
+  onWindow(counts: object, windowMs: number): void {
+    this.#main.dispatcher.ports.log.warn({ counts, windowMs }, "dead letters");
+  }
+
+  onEvicted(count: number): void {
+    const limit = `${MAX_STORED_LETTERS} letters or ${MAX_STORED_BYTES / 2 ** 20} MiB`;
+    const error = `the ${count} oldest durable dead letters were deleted: at most ${limit} are stored`;
+    const atMs = this.nowMs();
+    this.#main.incidents.add({
+      atMs,
+      subject: "dead-letters",
+      error,
+      decision: "shed",
+      delayMs: 0,
+    });
+  }
+}

@@ -1,0 +1,99 @@
+// A mesh whose process can write no more. `prlimit` sets a file size limit of 0, which needs no privileges.
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { agentModule, call, startMesh, until } from "../mesh.ts";
+import { Program } from "../program.ts";
+
+const AGENT = "sector-1/cluster-1/agent-1";
+const DURABLE = { durable: true };
+const hasPrlimit = spawnSync("prlimit", ["--version"]).status === 0;
+
+let root: string;
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "full-disk-"));
+});
+afterEach(() => rmSync(root, { recursive: true, force: true }));
+
+const limitFiles = (pid, bytes) =>
+  execFileSync("prlimit", ["--pid", String(pid), `--fsize=${bytes}:`]);
+
+/** Runs `task` while this process, which runs this file only, cannot write to any file. */
+async function whileFull(task) {
+  limitFiles(process.pid, 0);
+  try {
+    await task();
+  } finally {
+    limitFiles(process.pid, "unlimited");
+  }
+}
+
+describe.runIf(hasPrlimit)("on a full disk", () => {
+  const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 };
+  const start = (options = {}) =>
+    startMesh("bank", { dataDir: join(root, "data"), topology, workers: 1, ...options });
+
+  test("rejected sends are never applied, the failure is reported, and the mesh recovers", async () => {
+    const logFile = join(root, "mesh.log");
+    {
+      await using mesh = await start({ log: "warn", logFile });
+      await mesh.tell(AGENT, { add: 1 }, DURABLE);
+      await whileFull(async () => {
+        const receipts = [10, 100].map((add) => mesh.tell(AGENT, { add }, DURABLE));
+        for (const receipt of receipts)
+          await expect(receipt).rejects.toMatchObject({ code: "MESH_JOURNAL_DISK" });
+        await until("the incident", () =>
+          mesh.incidents().some(({ subject }) => subject === "journal"),
+        );
+        const { droppedLogLines, journal } = mesh.status();
+        expect(journal.state).toBe("failing");
+        expect(await call(mesh, AGENT, { log: "from a worker" })).toBe(1);
+        expect(mesh.status().droppedLogLines).toBe(droppedLogLines + 1);
+      });
+      await until("the journal", () => mesh.journal.status().state === "running");
+      expect(await mesh.tell(AGENT, { add: 1000 }, DURABLE)).toBe("accepted");
+      expect(await call(mesh, AGENT, { log: "again" })).toBe(1001);
+    }
+    expect(readFileSync(logFile, "utf8")).toContain('"lines":1,"msg":"log lines were dropped');
+    await using mesh = await start();
+    expect(await call(mesh, AGENT, {})).toBe(1001);
+  });
+
+  test("stop rejects when it cannot save, and the next start has what was saved before", async () => {
+    const mesh = await start();
+    await mesh.tell(AGENT, { add: 1 }, DURABLE);
+    await whileFull(async () => {
+      await call(mesh, AGENT, { add: 10 });
+      await expect(mesh.stop({ deadlineMs: 100 })).rejects.toThrow(/could not save.*EFBIG/);
+    });
+    await using next = await start();
+    expect(await call(next, AGENT, {})).toBe(1);
+  });
+
+  test("read-only commands answer, and changes are refused until there is space", async () => {
+    const size = ["--sectors", "1", "--clusters", "1", "--agents", "2", "--workers", "1"];
+    const agent = fileURLToPath(agentModule("bank"));
+    const mesh = new Program(
+      root,
+      ["start", ...size, "--agent", agent, "--no-http", "--no-repl"],
+      "nothing",
+    );
+    onTestFinished(() => mesh.child.kill("SIGKILL"));
+    await mesh.says(/mesh ready/);
+    const run = (...words) => new Program(root, words, "nothing").ended;
+    const add = () => run("ask", AGENT, '{"add":1}');
+
+    limitFiles(mesh.child.pid, 0);
+    expect(await run("status")).toMatchObject({ code: 0 });
+    expect(await add()).toMatchObject({ code: 1, talk: expect.stringContaining("audit") });
+    limitFiles(mesh.child.pid, "unlimited");
+    expect(await add()).toMatchObject({ code: 0 });
+    expect(await run("audit", "verify")).toMatchObject({ code: 0 });
+    expect(
+      JSON.parse((await run("audit", "list", "--what", "status", "--json")).out).entries,
+    ).toHaveLength(1);
+  });
+});
