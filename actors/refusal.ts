@@ -46,10 +46,15 @@ export function isRefusal(value: unknown): value is RefusalError {
   return typeof value === "object" && value !== null && BRAND in value;
 }
 
-/** The part of a refusal that is sent to the caller, within the limits of {@link refuse}. */
-export function reasonOf({ code, message }: RefusalReason): RefusalReason {
+/** The part of a refusal that is sent to the caller, cut to the limits of {@link refuse} and to `maxBytes` encoded. */
+export function reasonOf(
+  { code, message }: RefusalReason,
+  maxBytes: number = Number.POSITIVE_INFINITY,
+): RefusalReason {
+  // A character takes up to three bytes; the keys and headers take less than twenty characters do.
+  const room = Math.floor(maxBytes / 3) - MAX_CODE_LENGTH - 20;
   return {
     code: String(code).slice(0, MAX_CODE_LENGTH),
-    message: String(message).slice(0, MAX_MESSAGE_LENGTH),
+    message: String(message).slice(0, Math.min(MAX_MESSAGE_LENGTH, room)),
   };
 }

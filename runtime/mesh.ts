@@ -70,6 +70,7 @@ import { withdrawConsents } from "./operators.ts";
 import type { MeshPlan } from "./plan/memory.ts";
 import { planMesh } from "./plan/mesh-plan.ts";
 import type { Settings } from "./plan/options.ts";
+import { checkRestored, unrestoredStatus } from "./restore-check.ts";
 import { passOn, TrustDesk } from "./trust/trust-desk.ts";
 import { WhyReader } from "./why.ts";
 import { AgentDesks } from "./workers/agent-desks.ts";
@@ -115,6 +116,8 @@ export class ThreadedMesh implements Mesh {
   readonly #signal: AbortSignal | undefined;
   readonly #watch: ReloadOptions | undefined;
   /** Nobody awaits this stop: a failure to save is in the log, and a later `stop()` rejects with it. */
+  /** The agents that had a snapshot at the start, until it is known that their modules restore them. */
+  readonly #snapshotAgents: number[];
   readonly #abort = (): unknown => this.stop({ deadlineMs: 0 }).catch(() => {});
   readonly #droppedLines = droppedLinesCounter();
   #duty: Promise<void> = Promise.resolve();
@@ -133,6 +136,7 @@ export class ThreadedMesh implements Mesh {
     this.agentOptions = options.agentOptions;
     this.#signal = options.signal;
     this.#watch = settings.watch;
+    this.#snapshotAgents = options.from?.snapshots.map(({ agent }) => agent) ?? [];
     const trust = this.#trustDesk(settings, options.nodes);
     this.#trust = trust;
     const memory = modules.map(({ shared }) => shared);
@@ -177,8 +181,8 @@ export class ThreadedMesh implements Mesh {
         clock: systemClock,
         log,
       });
-    const { losses, dispatcher, statusReader, interventions } = this.#headquarters;
-    this.audits = this.#headquarters.conflicts.audits;
+    const { losses, dispatcher, statusReader, interventions, conflicts } = this.#headquarters;
+    this.audits = conflicts.audits;
     this.traces = this.nodes?.traces ?? this.#headquarters.traces();
     this.#why = new WhyReader(this.#plan, dispatcher.view, statusReader, interventions);
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
@@ -209,9 +213,8 @@ export class ThreadedMesh implements Mesh {
       versions,
     );
     this.nodes?.reload(this.#reloads);
-    this.#watchdog = new Watchdog(this.#plan, systemClock, settings.watchdogMs, (hang) =>
-      losses.onHang(hang),
-    );
+    const onHang = losses.onHang.bind(losses);
+    this.#watchdog = new Watchdog(this.#plan, systemClock, settings.watchdogMs, onHang);
   }
 
   #trustDesk(settings: Settings, nodes: MeshOptions["nodes"]): TrustDesk | undefined {
@@ -308,6 +311,9 @@ export class ThreadedMesh implements Mesh {
     });
     await logOpen;
     await this.nodes?.join(this.#signal);
+    await checkRestored(this.#headquarters.dispatcher, this.#snapshotAgents.splice(0), (agent) =>
+      this.#headquarters.incidents.of(addressOf(this.topology, agent)),
+    );
     onProgress?.({ ready: total, total });
     const { log } = this.#headquarters.dispatcher.ports;
     this.#ticks = setInterval(() => {
@@ -328,6 +334,7 @@ export class ThreadedMesh implements Mesh {
     const trust = this.trust?.status();
     const own = {
       ...this.#headquarters.status(),
+      ...unrestoredStatus(this.#headquarters.dispatcher),
       ...(trust && { trust }),
       ...(this.journal && { journal: this.journal.status() }),
       droppedLogLines: Atomics.load(this.#droppedLines, 0) >>> 0,

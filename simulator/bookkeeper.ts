@@ -2,6 +2,7 @@ import { type Behavior, defineAgent } from "../actors/behavior.ts";
 import type { ActorContext, OperationEnvelope } from "../actors/context.ts";
 import type { ActorRef } from "../actors/ref.ts";
 import { type Ready, ready } from "../actors/result.ts";
+import type { Misdeeds } from "./misdeeds.ts";
 import type { Witness } from "./witness.ts";
 
 /** A numbered message of a stream, which is of one sender to one target at one priority. */
@@ -44,7 +45,8 @@ function snapshot({ handled, sent, prepared, acted }: Books): Snapshot {
   return [lines, targets, prepared, acted];
 }
 
-function restore(saved: unknown): Books {
+/** The books that a bookkeeper's decoded snapshot stands for. */
+export function restoreBooks(saved: unknown): Books {
   const [lines, targets, prepared, acted] = saved as Snapshot;
   const books: Books = {
     handled: new Map(),
@@ -69,19 +71,22 @@ export function streamOf(from: number, to: number): string {
  * An agent of the mesh itself that keeps books of all that it handles, acts on and sends. Its state has a snapshot, so
  * each message must have its effect on the books exactly once, whatever dies: what contradicts them is accused.
  */
-export function bookkeeper(witness: Witness): Behavior<Books> {
+export function bookkeeper(witness: Witness, misdeeds: Misdeeds): Behavior<Books> {
   return defineAgent<Books, unknown, unknown>({
     capabilities: ["books"],
 
     init: (): Books => ({ handled: new Map(), sent: new Map(), prepared: [], acted: [] }),
     snapshot,
-    restore,
+    restore: restoreBooks,
+    // The default of a mesh with a data directory, which a simulated one does not have.
+    onFailure: "restore",
 
     // Not async: what a turn sends is only then one with its completion, and cannot be sent again after a death.
     receive(books, message, ctx) {
       const { self, envelope } = ctx;
       witness.turn(self, envelope.sequence, envelope.deadlineMs);
-      if (envelope.operation !== undefined) return prepare(books, envelope.operation, ctx, witness);
+      if (envelope.operation !== undefined)
+        return prepare(books, envelope.operation, ctx, witness, misdeeds);
       if (!isEntry(message)) return ready(books.acted.length);
       const { takesMs, n } = message;
       const booked = (): Ready<number> => {
@@ -109,6 +114,7 @@ async function prepare(
   { id, verb }: OperationEnvelope,
   ctx: ActorContext,
   witness: Witness,
+  misdeeds: Misdeeds,
 ): Promise<Ready<undefined>> {
   // What only looks may be done twice, also on behalf of another, and is not saved.
   const counts = verb !== "observe";
@@ -116,6 +122,8 @@ async function prepare(
     witness.accuse("once", `agent ${ctx.self} was READY for ${id} and is asked again`);
   await ctx.timers.sleep(2 + ctx.random.next() * 20);
   if (counts) remember(books.prepared, id);
+  // After the change, which the restart must drop.
+  misdeeds.crash(ctx.self);
   witness.answered(ctx.self, id, 1);
   return ready();
 }

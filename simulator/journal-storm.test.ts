@@ -15,14 +15,21 @@ function storm(seed: number, sabotage?: JournalSabotage): Promise<JournalStormOu
 test(`${SEEDS} storms: nothing promised is lost, nothing acts twice, all in order`, async () => {
   // These by default; with JOURNAL_STORMS so many others.
   const first = process.env.JOURNAL_STORMS === undefined ? FIRST : printedSeed();
-  const sums = { accepted: 0, workerDeaths: 0, mainDeaths: 0, diskFaults: 0, tornBytes: 0 };
+  const sums = {
+    accepted: 0,
+    workerDeaths: 0,
+    mainDeaths: 0,
+    failedTurns: 0,
+    diskFaults: 0,
+    tornBytes: 0,
+  };
   for (let seed = first; seed < first + SEEDS; seed++) {
     const outcome = await storm(seed);
     expect({ seed, violation: outcome.violation }).toEqual({ seed, violation: undefined });
     for (const name of Object.keys(sums) as (keyof typeof sums)[]) sums[name] += outcome[name];
   }
   // Each kind of fault has really happened.
-  for (const sum of Object.values(sums)) expect(sum).toBeGreaterThan(0);
+  for (const [name, sum] of Object.entries(sums)) expect(sum, name).toBeGreaterThan(0);
   process.stdout.write(`${JSON.stringify(sums)}\n`);
 }, 60_000);
 
@@ -53,6 +60,24 @@ function files(change: (file: JournalFile) => Partial<JournalFile>): JournalSabo
 const LOST_OR_SEEN = /^(lost|sound: JournalCorruptError)/;
 
 const MUTANTS: readonly Mutant[] = [
+  {
+    name: "a failure that deletes the stored state",
+    found: /^stored/,
+    sabotage: {
+      thread: ({ agents }) => {
+        agents.checkpoints.survivesFailure = () => false;
+      },
+    },
+  },
+  {
+    name: "a rollback that keeps the changes of its turn",
+    found: /^stored/,
+    sabotage: {
+      thread: ({ agents }) => {
+        agents.reloadState = () => {};
+      },
+    },
+  },
   {
     name: "a repeated turn that sends again what it had sent",
     found: /^once/,

@@ -1,6 +1,7 @@
 import { type Behavior, defineAgent } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
 import type { ActorRef } from "../actors/ref.ts";
+import { refuse } from "../actors/refusal.ts";
 import { type Ready, ready } from "../actors/result.ts";
 import { createTopology } from "../coordination/topology.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
@@ -46,7 +47,11 @@ interface Entry {
   readonly stream: string;
   readonly n: number;
   readonly to?: number;
+  /** Instead of booking it, the turn damages the books and then ends in this way. */
+  readonly fault?: (typeof TURN_FAULTS)[number];
 }
+
+const TURN_FAULTS = ["throw", "refuse", "outgrow"] as const;
 
 /** Ways to put something wrong in: for tests of what must hold. */
 export interface JournalSabotage {
@@ -68,6 +73,8 @@ export interface JournalStormOutcome {
   readonly accepted: number;
   readonly workerDeaths: number;
   readonly mainDeaths: number;
+  /** Turns that threw, refused or left too large a state. */
+  readonly failedTurns: number;
   /** Writes that failed, and bytes torn off by deaths. */
   readonly diskFaults: number;
   readonly tornBytes: number;
@@ -85,6 +92,7 @@ export async function journalStorm(options: JournalStormOptions): Promise<Journa
 class JournalStorm {
   readonly #options: JournalStormOptions;
   readonly #chance: Chance;
+  readonly #turnChance: Chance;
   readonly #disk: JournalDisk;
   readonly #behavior: Behavior;
   #main!: Dispatcher;
@@ -99,12 +107,16 @@ class JournalStorm {
   #workerDeaths = 0;
   #mainDeaths = 0;
   #given = 0;
+  #failedTurns = 0;
+  /** By agent: its books before a turn of this worker failed, which its next turn must find. */
+  readonly #beforeFailure = new Map<number, string>();
   /** By stream, numbers that were said to be on disk. */
   readonly #accepted = new Map<string, number[]>();
 
   constructor(options: JournalStormOptions) {
     this.#options = options;
     this.#chance = new Chance(options.seed, "journal");
+    this.#turnChance = new Chance(options.seed, "turns");
     const disk = new Chance(options.seed, "disk");
     this.#disk = new JournalDisk(() => disk.between(0, 1));
     this.#behavior = this.#bookkeeper() as unknown as Behavior;
@@ -132,6 +144,7 @@ class JournalStorm {
       accepted,
       workerDeaths: this.#workerDeaths,
       mainDeaths: this.#mainDeaths,
+      failedTurns: this.#failedTurns,
       diskFaults: this.#disk.faults,
       tornBytes: this.#disk.torn,
     };
@@ -144,6 +157,7 @@ class JournalStorm {
   async #step(): Promise<void> {
     const chance = this.#chance;
     if (chance.happens(0.3)) for (let i = chance.below(6); i >= 0; i--) this.#tell();
+    if (this.#turnChance.happens(0.03)) this.#tellFault();
     if (chance.happens(0.6)) this.#main.cycle();
     if (chance.happens(0.6)) this.#shard.cycle();
     if (chance.happens(0.4)) this.#writer.pump();
@@ -193,18 +207,40 @@ class JournalStorm {
     );
   }
 
+  #tellFault(): void {
+    const entry = { stream: "faults", n: 0, fault: this.#turnChance.pick(TURN_FAULTS) };
+    this.#main.outbox.tell(-1, this.#turnChance.below(AGENTS), entry, undefined, undefined);
+  }
+
   #bookkeeper(): Behavior<Books, Entry, number> {
     return defineAgent<Books, Entry, number>({
       init: () => ({ seen: {}, sent: {} }),
       snapshot: (books) => books,
       restore: (saved) => saved as Books,
       receive: (books, entry, ctx) => {
+        this.#checkStored(books, ctx.self);
+        if (entry.fault !== undefined) return this.#failTurn(books, entry, ctx.self);
         this.#passOn(books, entry, ctx);
         // Every other agent takes its time, and sends on all the while.
         if (ctx.self % 2 === 0) return this.#book(books, entry, ctx.self);
         return this.#slowly(books, entry, ctx);
       },
     });
+  }
+
+  #failTurn(books: Books, { fault }: Entry, self: number): undefined {
+    this.#failedTurns++;
+    this.#beforeFailure.set(self, JSON.stringify(books));
+    books.seen.damage = new Array(fault === "outgrow" ? PAYLOAD_BYTES : 1).fill(0);
+    if (fault === "throw") throw new Error("the turn fails, as simulated");
+    if (fault === "refuse") throw refuse("SIMULATED");
+    return undefined;
+  }
+
+  #checkStored(books: Books, self: number): void {
+    const expected = this.#beforeFailure.get(self);
+    if (!this.#beforeFailure.delete(self) || JSON.stringify(books) === expected) return;
+    this.#accuse(`stored: agent ${self} does not have the state it had before its failed turn`);
   }
 
   async #slowly(books: Books, entry: Entry, ctx: ActorContext): Promise<Ready<number>> {
@@ -272,6 +308,8 @@ class JournalStorm {
   /** What dead agents await never comes. */
   #bury(): void {
     this.#sleepers = [];
+    // The successor goes back to the last commit, which may be earlier.
+    this.#beforeFailure.clear();
     for (let agent = 0; agent < AGENTS; agent++) {
       const cell = this.#shard.agents.cellOf(agent);
       if (cell !== undefined) cell.alive = false;
@@ -339,7 +377,8 @@ function planOf(run: number, restored: boolean): MeshPlan & Required<Pick<MeshPl
     maxPayloadBytes: PAYLOAD_BYTES,
     maxDeliveries: 1e6,
     heartbeatMs: 5000,
-    supervision: completeSupervision(),
+    // Always restarted, and at once: the messages of a quarantined agent would be dead letters.
+    supervision: completeSupervision({ intensity: { maxRestarts: 1000 }, backoff: { firstMs: 0 } }),
     restart: "transient",
     modules: [],
     moduleOptions: [],

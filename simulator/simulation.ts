@@ -1,5 +1,6 @@
 import type { Behavior } from "../actors/behavior.ts";
 import type { Log } from "../actors/ports.ts";
+import { indexOfAddress } from "../coordination/address.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { type ImpedanceClass, impedanceClassName } from "../coordination/impedance-class.ts";
 import type { Kpis } from "../coordination/kpis.ts";
@@ -18,7 +19,7 @@ import { SETTLE_TURNS } from "../runtime/workers/duty.ts";
 import { Watchdog } from "../runtime/workers/watchdog.ts";
 import { completeSupervision } from "../supervisors/restart.ts";
 import { Accounts } from "./accounts.ts";
-import { type Books, bookkeeper } from "./bookkeeper.ts";
+import { bookkeeper } from "./bookkeeper.ts";
 import { Chance } from "./chance.ts";
 import { Chaos } from "./chaos.ts";
 import { Disk } from "./disk.ts";
@@ -37,6 +38,7 @@ import { type LivePicture, measuredOf } from "./live-picture.ts";
 import { Misdeeds } from "./misdeeds.ts";
 import { Network } from "./network.ts";
 import { Replays } from "./replays.ts";
+import { StoredStates } from "./stored-states.ts";
 import { Threads } from "./threads.ts";
 import { Transitions } from "./transitions.ts";
 import { VirtualTime } from "./virtual-time.ts";
@@ -144,6 +146,7 @@ class Simulation {
   readonly #accounts = new Accounts();
   readonly #invariants: Invariants;
   readonly #transitions: Transitions;
+  readonly #stored: StoredStates;
   readonly #watchdog: Watchdog;
   readonly #disk = new Disk(this.#time);
   readonly #counts = noFaults();
@@ -181,7 +184,7 @@ class Simulation {
       elsewhereAgent({ elsewhere, misdeeds, witness, threadOf, capabilities }) as Behavior<never>;
     const behaviors = (
       live === undefined
-        ? [agentOf(["elsewhere"]), bookkeeper(witness)]
+        ? [agentOf(["elsewhere"]), bookkeeper(witness, misdeeds)]
         : live.skills.map((skills) => agentOf(skills))
     ) as readonly Behavior[];
     const plan = planOf(options, topology, behaviors, moduleOf);
@@ -235,6 +238,7 @@ class Simulation {
       bookkeepers: this.#bookkeepers,
     });
     this.#invariants = new Invariants(headquarters.dispatcher, witness);
+    this.#stored = new StoredStates(headquarters.dispatcher, this.#bookkeepers, witness);
     this.#transitions = new Transitions(headquarters, time, witness, options.live?.mode);
     this.#countsEvery = agents > LARGE_AGENTS ? COUNTS_EVERY_LARGE : 1;
   }
@@ -390,12 +394,7 @@ class Simulation {
   }
 
   #audit(): void {
-    const books = new Map<number, Books>();
-    const { placement } = this.#headquarters.dispatcher.view;
-    for (const agent of this.#bookkeepers) {
-      const cell = this.#threads.dispatcherOf(placement[agent])?.agents.cellOf(agent);
-      if (cell?.alive === true) books.set(agent, cell.state as Books);
-    }
+    const books = this.#stored.look();
     const { total } = this.#headquarters.office.summary();
     const all = Object.values(total).reduce((sum, count) => sum + count, 0);
     this.#accounts.audit(books, all - this.#trace.count("dead-letter"), this.#witness);
@@ -416,9 +415,12 @@ class Simulation {
       if (isFalse && state === "open")
         this.#witness.accuse("threats", `${id}: ${kind}: ${evidence}`);
     });
-    listeners.on("incident", ({ delayMs }) =>
-      this.#trace.note(this.#time.elapsedMs, Event.incident, delayMs, 0),
-    );
+    listeners.on("incident", ({ delayMs, subject }) => {
+      this.#trace.note(this.#time.elapsedMs, Event.incident, delayMs, 0);
+      // At once, before a lost state shows as messages out of order.
+      const agent = indexOfAddress(this.#headquarters.dispatcher.view.topology, subject);
+      if (this.#countsEvery === 1 && this.#bookkeepers.includes(agent)) this.#stored.look();
+    });
   }
 
   #tick(): void {
@@ -428,6 +430,8 @@ class Simulation {
       this.#invariants.lookAtTree(this.#time.currentMs);
       this.#invariants.lookAtLog(this.#disk);
       this.#transitions.look();
+      // Reading every snapshot costs too much to do each second in a large mesh.
+      if (this.#countsEvery === 1) this.#stored.look();
       this.#options.onProgress?.(this.#time.elapsedMs);
     });
   }

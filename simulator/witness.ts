@@ -6,6 +6,7 @@ export const INVARIANTS = {
   conservation: "accepted = handled + expired + dead-lettered + in flight",
   monotone: "what has been counted stays counted, conflicts among it",
   lost: "nothing acknowledged is lost",
+  stored: "no stored state is lost",
   once: "nothing acts twice",
   order: "messages of one sender, target and priority are handled in their order",
   deadline: "no work begins after its deadline",

@@ -16,6 +16,8 @@ export function gatherOf(agents: number, nth: number): Omit<CascadeResult, "quor
     conflict: 0,
     transit: 0,
     failed: 0,
+    refused: 0,
+    refusals: [],
     skipped: 0,
     skippedBy: {},
     responseRate: 1,

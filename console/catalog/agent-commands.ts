@@ -89,17 +89,41 @@ export const agentsCommand: MeshCommand = meshCommand({
   render: (rows, paint) => agentTable(rows, paint),
 });
 
-/** `restart`: new state, same mailbox. */
+/** `restart`: same mailbox and, unless it is kept, a new state. */
 export const restartCommand: MeshCommand = meshCommand({
   name: "restart",
   help: "Restart an agent, a cluster or a sector: new state, same mailbox.",
-  parameters: { address: ADDRESS },
-  examples: ["restart sector-7/cluster-4/agent-12", "restart sector-7"],
+  details:
+    "Stored states are reset, unless --keep-state is given. `undo` brings them back for as long as their workers run.",
+  parameters: {
+    address: ADDRESS,
+    keepState: { schema: flag().optional(), help: "restart from the last snapshot" },
+    restore: {
+      schema: text("the reset id of an earlier restart").optional(),
+      help: "bring back the stored states that an earlier restart reset",
+      value: "id",
+    },
+  },
+  examples: ["restart sector-7/cluster-4/agent-12", "restart sector-7 --keep-state"],
   changes: true,
-  run: async ({ mesh }, { address }) => ({ address, ...(await mesh.restart(address)) }),
-  render: ({ address, restarted }, paint) =>
-    `${address}: ${paint.green(`${formatCount(restarted, "agent")} restarted`)}`,
+  run: async ({ mesh }, { address, keepState, restore }) => {
+    const options = {
+      ...(keepState === true && { keepState }),
+      ...(restore !== undefined && { restore }),
+    };
+    return { address, ...(await mesh.restart(address, options)) };
+  },
+  render: ({ address, restarted, statesReset = 0, statesRestored, resetId }, paint) => {
+    const done = `${address}: ${paint.green(`${formatCount(restarted, "agent")} restarted`)}`;
+    if (statesRestored !== undefined)
+      return `${done}, ${formatCount(statesRestored, "stored state")} brought back`;
+    if (statesReset === 0) return done;
+    const reset = paint.yellow(`${formatCount(statesReset, "stored state")} reset`);
+    return `${done}, ${reset}\nTo reverse that: undo, or restart ${address} --restore ${resetId}`;
+  },
   changed: ({ restarted }) => restarted > 0,
+  inverse: ({ address }, { resetId }) =>
+    resetId === undefined ? undefined : { command: "restart", args: { address, restore: resetId } },
 });
 
 /** `kill`: for seeing what the supervisors do. */

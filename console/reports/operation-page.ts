@@ -21,12 +21,17 @@ const SKIP_COLUMNS: readonly Column[] = [
 
 /** The page of `scatter` and `cascade`. */
 export function renderOperation(document: OperationDocument, paint: Paint): string {
-  const { addressed, ready, conflict, transit, failed, skipped, selected } = document;
+  const { addressed, ready, conflict, transit, failed, refused, skipped, selected } = document;
   const { achieved, count, p50Ms, p95Ms, p99Ms, elapsedMs } = document;
   const pairs: [string, string][] = [
     ["ready", `${formatNumber(ready)} (${formatShare(ready, addressed)})`],
     ["conflict", formatNumber(conflict)],
-    ["transit", formatNumber(transit) + (failed > 0 ? `, ${formatNumber(failed)} failed` : "")],
+    [
+      "transit",
+      formatNumber(transit) +
+        (failed > 0 ? `, ${formatNumber(failed)} failed` : "") +
+        (refused > 0 ? `, ${formatNumber(refused)} refused` : ""),
+    ],
     [
       "skipped",
       `${formatNumber(skipped)} of ${formatNumber(selected)} selected${skipReasons(document.skippedBy)}`,
@@ -52,6 +57,10 @@ export function renderOperation(document: OperationDocument, paint: Paint): stri
     tame(`${address}: ${detail.type}`),
   );
   if (conflicts.length > 0) pairs.push(["in conflict", conflicts.join("\n")]);
+  const refusals = document.refusals.map(({ address, code, message }) =>
+    tame(`${address}: ${code}: ${message}`),
+  );
+  if (refusals.length > 0) pairs.push(["refused", refusals.join("\n")]);
   pairs.push(["operation", document.operationId]);
   return `${headline(document, paint)}\n${facts(pairs, paint)}`;
 }

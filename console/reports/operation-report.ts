@@ -12,12 +12,13 @@ import type {
   ConflictReport,
   ErrorSummary,
   GatherResult,
+  RefusalReport,
   SkipCounts,
   TierReceipt,
 } from "../../runtime/api/operation-api.ts";
 import { addSkipCounts } from "../../runtime/operations/skips.ts";
 
-/** Conflicts that a document names; all of them are counted. */
+/** Conflicts, and refusals, that a document names; all of them are counted. */
 const MAX_CONFLICTS = 20;
 const COUNTS = [
   "selected",
@@ -26,6 +27,7 @@ const COUNTS = [
   "conflict",
   "transit",
   "failed",
+  "refused",
   "skipped",
 ] as const;
 
@@ -67,6 +69,7 @@ export interface OperationDocument {
   readonly conflict: number;
   readonly transit: number;
   readonly failed: number;
+  readonly refused: number;
   readonly skipped: number;
   readonly skippedBy: SkipCounts;
   /** READY ÷ addressed. */
@@ -104,6 +107,7 @@ export interface OperationDocument {
   readonly phases?: readonly PhaseDocument[];
   /** The first of them. */
   readonly conflicts: readonly ConflictReport[];
+  readonly refusals: readonly RefusalReport[];
 }
 
 /** What the operations have in common. */
@@ -127,6 +131,7 @@ export class OperationTally {
     conflict: 0,
     transit: 0,
     failed: 0,
+    refused: 0,
     skipped: 0,
   };
   readonly #arrival = new ErrorTally();
@@ -138,6 +143,7 @@ export class OperationTally {
     agents: new TierTally(),
   };
   readonly #conflicts: ConflictReport[] = [];
+  readonly #refusals: RefusalReport[] = [];
   #skippedBy: SkipCounts = {};
   #achieved = 0;
   #last: GatherResult | CascadeResult | undefined;
@@ -168,6 +174,7 @@ export class OperationTally {
       this.#tiers.agents.add(result.agents);
     }
     this.#conflicts.push(...result.conflicts.slice(0, MAX_CONFLICTS - this.#conflicts.length));
+    this.#refusals.push(...result.refusals.slice(0, MAX_CONFLICTS - this.#refusals.length));
   }
 
   /** The document of all that were taken; RangeError when there was none. */
@@ -222,6 +229,7 @@ export class OperationTally {
         })),
       }),
       conflicts: this.#conflicts,
+      refusals: this.#refusals,
     };
   }
 }

@@ -1,6 +1,8 @@
 /** What people may ask of many agents at once, and what they are told: types of `mesh.scatterGather` and its kin. */
+
 import type { AskOptions, Priority } from "../../actors/context.ts";
 import type { MeshMessage, Verb } from "../../actors/message.ts";
+import type { RefusalReason } from "../../actors/refusal.ts";
 import type { Answer, ConflictDetail, Trinary } from "../../actors/result.ts";
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
@@ -157,8 +159,15 @@ export interface AgentOutcome {
   readonly actErrorMs?: number;
   /** The handler threw. */
   readonly failed: boolean;
+  /** The handler called `refuse`; the state is 0. */
+  readonly refusal?: RefusalReason;
   /** With `answers: true`. */
   readonly value?: unknown;
+}
+
+/** An agent that refused an operation, and why. */
+export interface RefusalReport extends RefusalReason {
+  readonly address: string;
 }
 
 export interface ConflictReport {
@@ -180,9 +189,13 @@ export interface GatherResult {
   readonly addressed: number;
   readonly ready: number;
   readonly conflict: number;
-  /** Addressed and not heard of by the end; includes `failed`. */
+  /** Addressed and neither READY nor in CONFLICT by the end; includes `failed` and `refused`. */
   readonly transit: number;
   readonly failed: number;
+  /** Agents whose handler called `refuse`. */
+  readonly refused: number;
+  /** Those agents; after the first 10,000 without their messages. */
+  readonly refusals: readonly RefusalReport[];
   /** Selected and not sent to. */
   readonly skipped: number;
   /** The same by reason; `outcomes()` names the agents. */
@@ -317,7 +330,8 @@ export interface AskGroups<Value = unknown> {
   readonly responses: number;
   readonly groups: readonly {
     readonly count: number;
-    readonly outcome: Answer<Value> | { readonly error: string };
+    /** An error has a `code` when it is a refusal. */
+    readonly outcome: Answer<Value> | { readonly error: string; readonly code?: string };
     /** At most ten of them. */
     readonly agents: readonly string[];
   }[];

@@ -19,11 +19,20 @@ import { seedProfile } from "../../coordination/profile.ts";
 import { FLAG_LOST, FLAG_UNRESTORED } from "../../coordination/registry.ts";
 import type { ChildBelonging } from "../../mailbox/belonging.ts";
 import {
+  FRAME_LENGTH,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import {
   CONTROL_BOOTED,
   CONTROL_CURRENT,
   CONTROL_CURRENT_SLOT,
   CONTROL_SINCE_F64,
   Count,
+  SLOT_FRAME,
 } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
@@ -362,9 +371,37 @@ export class Agents {
     }
     this.end(cell, "stopped");
     this.#dispatcher.view.registry.flags[cell.self] |= FLAG_UNRESTORED;
+    const { mailboxes, operations, burials } = this.#dispatcher;
+    const waiting: number[] = [];
+    for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self))
+      waiting.push(slot);
     this.#close(cell, STOPPED, DeadLetterCode.STOPPED, "failed");
+    for (const slot of waiting) {
+      if (operations.has(slot)) operations.skip(slot, cell.self);
+      else if (!this.holdForRestore(slot)) burials.bury(slot, DeadLetterCode.STOPPED);
+    }
     this.failures.restoreFailed(cell, error);
     this.#dispatcher.nudge();
+  }
+
+  /**
+   * Keeps a durable message that was accepted before its agent's restore failed in the mailbox, and so in the journal:
+   * the release that restores the state also gets the message. False for any other message.
+   */
+  holdForRestore(slot: number): boolean {
+    const { view, mailboxes } = this.#dispatcher;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const agent = words[at + FRAME_TARGET];
+    const type = words[at + FRAME_TYPE];
+    if ((frameFlags(type) & FrameFlag.DURABLE) === 0 || !this.#isUnrestored(agent)) return false;
+    mailboxes.push(agent, framePriority(type), slot, words[at + FRAME_LENGTH]);
+    return true;
+  }
+
+  #isUnrestored(agent: number): boolean {
+    const { registry, topology } = this.#dispatcher.view;
+    return agent < topology.agents && isUnrestored(registry, agent);
   }
 
   /** Whether the snapshot of an agent that is not running waits for its next start. */
@@ -476,8 +513,9 @@ export class Agents {
 
   /** Stops for good: `stopped` runs, waiting messages become dead letters, watchers hear of it. */
   stop(cell: AgentCell, reason: EndReason): void {
-    // One that waits for its restart (offline) has no incarnation to end, but a mailbox and watchers.
-    if (!cell.alive && this.#dispatcher.view.registry.state[cell.self] !== OFFLINE) return;
+    // One that waits for its restart (offline) or restore has no incarnation to end, but a mailbox and watchers.
+    const isOffline = this.#dispatcher.view.registry.state[cell.self] === OFFLINE;
+    if (!cell.alive && !isOffline && !this.#isUnrestored(cell.self)) return;
     if (cell.alive) this.#farewells.bid(cell);
     if (this.#stopping) this.#dispatcher.turns.cutOff(cell, true);
     this.end(cell, reason);

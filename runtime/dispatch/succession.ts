@@ -211,7 +211,7 @@ function redeliver(
     ledger.counts[Count.REDELIVERED]++;
     if (isOperation) {
       operations.begin(slot);
-    } else {
+    } else if (!dispatcher.agents.holdForRestore(slot)) {
       inbox.deliver(slot);
     }
   }

@@ -441,15 +441,19 @@ export class Turns {
 
   /** Ends the turn with its handler's refusal. The agent has worked as it should, so its reliability does not fall. */
   #refuse(cell: AgentCell, refusal: RefusalError): void {
-    const { view, answers, operations, burials, ledger } = this.#dispatcher;
+    const { view, answers, operations, outbox, burials, ledger, plan } = this.#dispatcher;
     const { slot } = cell;
+    const reason = reasonOf(refusal, plan.maxPayloadBytes);
     unstashRunning(cell);
     observeOutcome(view.registry, cell.self, true);
     const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
     if (kind === FrameKind.OPERATION) {
+      const part = operations.partIn(slot);
+      if (part !== undefined && !operations.isStandIn(slot, cell.self))
+        outbox.respond(cell.self, part.operation, 0, reason);
       operations.note(slot, cell.self, 0);
     } else if (kind === FrameKind.ASK) {
-      answers.answerRefusal(slot, reasonOf(refusal), cell.behavior.durable === true);
+      answers.answerRefusal(slot, reason, cell.behavior.durable === true);
       ledger.counts[Count.HANDLED]++;
       this.#dispatcher.finish(slot, true);
     } else {
@@ -483,7 +487,9 @@ export class Turns {
     unstashRunning(cell);
     const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
     observeOutcome(view.registry, cell.self, false);
-    if (kind === FrameKind.ASK) answers.refuse(slot, FrameFlag.FAILED, reason.slice(0, 1000));
+    // A character takes up to three bytes.
+    const maxReason = Math.min(1000, Math.floor(this.#dispatcher.plan.maxPayloadBytes / 3) - 8);
+    if (kind === FrameKind.ASK) answers.refuse(slot, FrameFlag.FAILED, reason.slice(0, maxReason));
     if (kind === FrameKind.OPERATION) {
       operations.note(slot, cell.self, 0);
     } else {

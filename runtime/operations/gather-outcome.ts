@@ -19,6 +19,7 @@ import type {
   AgentPlan,
   GatherResult,
   OperationProgress,
+  RefusalReport,
   ResumeOptions,
   SkipCounts,
 } from "../api/operation-api.ts";
@@ -53,7 +54,8 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const counts = sumOf(gathers);
   const sentTo = gathers.reduce((sum, gather) => sum + gather.selected, 0);
   const addressed = sentTo - counts.skipped;
-  const { ready, conflict, failed } = counts;
+  const { ready, conflict } = counts;
+  const refusals = refusalsOf(gathers, facts.topology);
   const { leftOut, skips, skippedBy } = facts;
   const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
   // Of nobody there is no quorum, and who was skipped why is in the plan.
@@ -77,7 +79,10 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     ready,
     conflict,
     transit: addressed - ready - conflict,
-    failed,
+    // To a sector both are turns without a result.
+    failed: counts.failed - refusals.length,
+    refused: refusals.length,
+    refusals,
     skipped,
     skippedBy,
     responseRate: addressed === 0 ? 0 : ready / addressed,
@@ -117,6 +122,20 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
       joined(outcomesOf(gathers, topology, skips), leftOutOutcomes(leftOut, topology)),
     resume: (options) => facts.resume(options),
   };
+}
+
+/** Only those that their sectors have reported too, so that the counts add up. */
+function refusalsOf(gathers: readonly Gather[], topology: Topology): RefusalReport[] {
+  const { agentsPerSector } = topology;
+  const reports: RefusalReport[] = [];
+  for (const { refusals, shares } of gathers) {
+    for (const [agent, reason] of refusals) {
+      const share = shares.get(Math.floor(agent / agentsPerSector));
+      if (share?.has(ProgressMap.FAILED, agent % agentsPerSector) === true)
+        reports.push({ address: addressOf(topology, agent), ...reason });
+    }
+  }
+  return reports;
 }
 
 /** What an operation's predictions are judged by: nothing of one without T. Times are ms, early ones negative. */
@@ -257,6 +276,8 @@ function* outcomesOf(
   for (const { gather, share, bit, agent, address, row } of agentsOf(gathers, topology)) {
     const { values, plan } = gather;
     const skip = skipOf.get(agent);
+    const hasNoResult = share.has(ProgressMap.FAILED, bit);
+    const refusal = hasNoResult ? gather.refusals.get(agent) : undefined;
     const readyErrorMs = row?.[ROW_READY_ERROR] ?? Number.NaN;
     const actErrorMs = row?.[ROW_ACT_ERROR] ?? Number.NaN;
     yield {
@@ -264,7 +285,8 @@ function* outcomesOf(
       state: share.stateOf(bit),
       skipped: skip !== undefined,
       ...(skip !== undefined && { reason: skip.reason }),
-      failed: share.has(ProgressMap.FAILED, bit),
+      failed: hasNoResult && refusal === undefined,
+      ...(refusal !== undefined && { refusal }),
       ...(plan.arrivalMs > 0 && !Number.isNaN(readyErrorMs) && { readyErrorMs }),
       ...(!Number.isNaN(actErrorMs) && { actErrorMs }),
       ...(values?.has(agent) === true && { value: values.get(agent) }),

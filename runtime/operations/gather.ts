@@ -1,3 +1,4 @@
+import type { RefusalReason } from "../../actors/refusal.ts";
 import type { ConflictDetail, Trinary } from "../../actors/result.ts";
 import { FRAME_CREATED_F64 } from "../../mailbox/frame.ts";
 import {
@@ -25,7 +26,7 @@ import type { SkipCounts, SkipReason } from "../api/operation-api.ts";
 import type { Part } from "../dispatch/part.ts";
 import type { OperationFacts } from "../dispatch/shared-payloads.ts";
 
-/** Details of conflicts that an operation keeps; all are counted. */
+/** Details of conflicts, and messages of refusals, that an operation keeps; all are counted. */
 const MAX_CONFLICTS = 10_000;
 
 /** All numbers of an operation, as its frames carry them. Times are ms of the mesh clock. */
@@ -262,6 +263,8 @@ export class Gather {
   readonly gate: number;
   readonly counts: GatherCounts = { ready: 0, conflict: 0, failed: 0, skipped: 0, acted: 0 };
   readonly conflicts: { readonly agent: number; readonly detail: ConflictDetail }[] = [];
+  /** By agent. */
+  readonly refusals: Map<number, RefusalReason> = new Map();
   readonly values: Map<number, unknown> | undefined;
   /** Sectors whose final report is in. */
   finals = 0;
@@ -361,10 +364,16 @@ export class Gather {
     counts.acted += sign * share.count(ProgressMap.ACTED);
   }
 
-  /** What one agent answered. */
+  /** What one agent answered; 0 is a refusal. */
   respond(agent: number, trinary: number, value: unknown): void {
     if (trinary === 1) this.values?.set(agent, value);
-    else if (this.conflicts.length < MAX_CONFLICTS)
+    else if (trinary === 0) {
+      const { code, message } = value as RefusalReason;
+      this.refusals.set(agent, {
+        code,
+        message: this.refusals.size < MAX_CONFLICTS ? message : "",
+      });
+    } else if (this.conflicts.length < MAX_CONFLICTS)
       this.conflicts.push({ agent, detail: value as ConflictDetail });
   }
 }

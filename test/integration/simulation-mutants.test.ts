@@ -48,6 +48,16 @@ const ABSENT: FaultProfile = { ...profile("crashes"), workerOutagesAnHour: 1200 
 
 const MUTANTS: readonly Mutant[] = [
   {
+    name: "a failure that deletes the agent's snapshot",
+    found: ["stored"],
+    sabotage: {
+      thread: ({ agents }) => {
+        agents.checkpoints.survivesFailure = () => false;
+      },
+    },
+    faults: { ...profile("none"), crashes: 0.2 },
+  },
+  {
     name: "a link that forgets what it has taken",
     found: ["once"],
     sabotage: {
