@@ -22,6 +22,9 @@ ROOTS[FrameKind.ANSWER] = "answer";
 ROOTS[FrameKind.RESPONSE] = "answer";
 ROOTS[FrameKind.CONFLICT] = "conflict";
 
+/** A control request may be this much longer than a message, so that it can carry the largest snapshot, bytes. */
+const REQUEST_BYTES = 256;
+
 /** What stands behind the header of a frame that is placed: in the codec's scratch, unless it is said where. */
 export interface FrameBody {
   /** Copies its first `length` bytes to `word`. */
@@ -68,7 +71,8 @@ export class FramePlacer {
       header.payload = isOwn ? codec.encodeForwarded(message) : codec.encode(message, root);
     else if (!isEnclosed) header.flags = FrameFlag.KEYED;
     const length = header.payload;
-    if (length > maxPayloadBytes) throw new PayloadTooLargeError(length, maxPayloadBytes);
+    const limit = maxPayloadBytes + (header.kind === FrameKind.CONTROL ? REQUEST_BYTES : 0);
+    if (length > limit) throw new PayloadTooLargeError(length, maxPayloadBytes);
     return length;
   }
 
