@@ -234,6 +234,8 @@ export const JOURNAL_RETRY_LOCK = 37;
 export const JOURNAL_COPIED = 48;
 /** No number of batches. */
 export const EVERYTHING = -1;
+/** Main's: 1 while finished messages may be needed again, so that compaction waits longer. */
+export const JOURNAL_RETAINS = 49;
 export const JOURNAL_CONTROL_WORDS = 64;
 
 export const JournalState = {

@@ -66,6 +66,7 @@ export class OwnJournal {
     this.disk = new DiskSectors(tail.files, topologySize(side.topology), later);
     this.#hadAlone = tail.wasAlone ? this.#onDisk : [];
     this.#startedAt = tail.end;
+    tail.retain(true);
     this.apart = new TimeApart(ports);
     this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.go() });
     this.#fenced.lost(this.apart.posts);
@@ -112,7 +113,8 @@ export class OwnJournal {
 
   /** Called several times in a lease; `isSettled`: the sectors that were lost have ended here. */
   look(isSettled: boolean): void {
-    const { leases, clock, side } = this.#ports;
+    const { leases, clock, side, tail } = this.#ports;
+    tail.retain(!this.isCopied);
     this.#fenced.look(isSettled);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
     if (!this.#register.has(this.copy.name)) void this.copy.go();
@@ -202,6 +204,10 @@ export class OwnJournal {
 
   /** Others may have gone on from the journal as it was at this place. */
   #part(fence: Fence, at: JournalPlace): void {
+    const { tail, log } = this.#ports;
+    tail.retain(true);
+    if (tail.begin.segment > at.segment + 1)
+      log.error({}, "the journal was compacted while cut off: lost sectors may miss messages");
     const posts = [...new Set([...this.#hadAlone, ...this.#onDisk])];
     this.apart.begin(fence.before, { at, posts }, fence.arrivalsAreResent);
     this.apart.had(this.#hadAlone);

@@ -1,4 +1,9 @@
-import { EVERYTHING, JOURNAL_BATCHES, JOURNAL_COPIED } from "../../mailbox/layout.ts";
+import {
+  EVERYTHING,
+  JOURNAL_BATCHES,
+  JOURNAL_COPIED,
+  JOURNAL_RETAINS,
+} from "../../mailbox/layout.ts";
 import type { JournalFolder, JournalReader } from "./journal-files.ts";
 import { segmentName, segmentNumbers } from "./journal-segments.ts";
 import type { JournalWritten } from "./journal-worker.ts";
@@ -99,6 +104,11 @@ export class JournalTail {
     this.#isConfirmed = isAwaited && ((batches - this.#unawaited) | 0) >= 0;
     if (isAwaited) this.copiedUpTo = { segment, offset };
     Atomics.notify(this.#control, JOURNAL_COPIED);
+  }
+
+  /** Whether compaction is to keep finished messages for longer. */
+  retain(isRetained: boolean): void {
+    Atomics.store(this.#control, JOURNAL_RETAINS, isRetained ? 1 : 0);
   }
 
   /** The writer waits behind its next batch, until {@link copied} is called. */

@@ -7,6 +7,7 @@ import {
   JOURNAL_BATCHES,
   JOURNAL_ERRNO,
   JOURNAL_KIB,
+  JOURNAL_RETAINS,
   JOURNAL_STATE,
   JOURNAL_UNSAVED,
   JournalState,
@@ -25,6 +26,8 @@ export const JOURNAL_RETRY_MS = 250;
 
 /** Segments that are kept before the oldest is looked through, at least. */
 const LEAST_SEGMENTS = 4;
+/** So many more while a node is cut off: it has to repeat what it handles should it lose its sectors. */
+const RETAINED_SEGMENTS = 32;
 
 /** Times that the rings are gone through for a batch; the last is main's alone. */
 const PASSES = 3;
@@ -351,7 +354,8 @@ export class JournalWriter {
 
   /** With too many segments, what still counts of the oldest one is written again, and it goes. */
   #beginCleaning(): void {
-    if (this.#cleaning !== undefined || this.#segments.length < this.#limit) return;
+    const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
+    if (this.#cleaning !== undefined || this.#segments.length < this.#limit + retained) return;
     const [oldest] = this.#segments;
     this.#cleaning = new SegmentCleaning(this.#ports.files, oldest.number, oldest.bytes);
   }
