@@ -229,14 +229,15 @@ describe("kpis", () => {
   test("are shown against their targets", async () => {
     const { code, out } = await host.say("kpis");
     assert.equal(code, 0);
-    assert.match(out, /^INDICATOR +VALUE +TARGET +MET +MEASURED\n/);
-    assert.match(out, /coordination success rate +99\.50% +≥ 99% +yes +200\n/);
-    assert.match(out, /arrival window hit rate +90\.00% +≥ 95% +no +2,000\n/);
-    assert.match(out, /impedance prediction accuracy +90\.00% +≥ 90% +yes +2,000\n/);
-    assert.match(out, /conflict rate +0\.20% +≤ 1% +yes +2,000\n/);
-    assert.match(out, /mesh availability +100\.00% +≥ 99\.9% +yes +200ms\n/);
-    assert.match(out, /cascade latency p95 +12\.\dms +≤ 1\.0s +yes +200\n/);
-    assert.match(out, /recovery time +– +≤ \d+m 0s +– +0\n/);
+    assert.match(out, /^Since the start\nINDICATOR +VALUE +TARGET +MET +MEASURED +SKIPPED\n/);
+    assert.match(out, /\n\nLast hour\nINDICATOR/);
+    assert.match(out, /coordination success rate +99\.50% +≥ 99% +yes +200 +0\.00%\n/);
+    assert.match(out, /arrival window hit rate +90\.00% +≥ 95% +no +2,000 +0\.00%\n/);
+    assert.match(out, /impedance prediction accuracy +90\.00% +≥ 90% +yes +2,000 +0\.00%\n/);
+    assert.match(out, /conflict rate +0\.20% +≤ 1% +yes +2,000 +0\.00%\n/);
+    assert.match(out, /mesh availability +100\.00% +≥ 99\.9% +yes +200ms +–\n/);
+    assert.match(out, /cascade latency p95 +12\.\dms +≤ 1\.0s +yes +200 +–\n/);
+    assert.match(out, /recovery time +– +≤ \d+m 0s +– +0 +–\n/);
   });
 
   test("by hour, day and operation have a row for each, and red where a target was missed", async () => {
@@ -256,9 +257,9 @@ describe("kpis", () => {
     const hourly = await host.say("kpis", "--by", "hour");
     assert.equal(
       hourly.out,
-      "FROM                 COORDINATION SUCCESS RATE\n" +
-        "2023-11-14 22:00:00                    100.00%\n" +
-        "2023-11-14 23:00:00                          –\n",
+      "FROM                 COORDINATION SUCCESS RATE  SKIPPED\n" +
+        "2023-11-14 22:00:00                    100.00%        –\n" +
+        "2023-11-14 23:00:00                          –        –\n",
     );
     const person = host.guest(true);
     await person.run("kpis", "--by", "operation");

@@ -139,6 +139,7 @@ export type AgentPlan =
       readonly status: "SKIP";
       readonly address: string;
       readonly reason: "insufficient_lead_time";
+      /** NaN when its sector did not report in time. */
       readonly wouldNeedMs: number;
       readonly availableMs: number;
     }
