@@ -110,7 +110,7 @@ describe("a heartbeat", () => {
   test("calls nothing a spike of who has not handled enough to have a normal", () => {
     registry.handled[0] = 31;
     for (let beat = 1; beat <= 10; beat++) heartbeat(registry, 0, beat);
-    registry.queueDepth[0] = 5;
+    registry.processingMs[0] *= 6;
     heartbeat(registry, 0, 11);
     expect(registry.flags[0]).toBe(0);
   });
@@ -118,11 +118,31 @@ describe("a heartbeat", () => {
   test("flags a score above twice what is normal for the agent", () => {
     registry.handled[0] = 32;
     for (let beat = 1; beat <= 10; beat++) heartbeat(registry, 0, beat);
-    registry.queueDepth[0] = 5;
+    registry.processingMs[0] *= 6;
     heartbeat(registry, 0, 11);
     expect(registry.flags[0]).toBe(FLAG_SPIKING);
-    registry.queueDepth[0] = 0;
+    registry.processingMs[0] /= 6;
     heartbeat(registry, 0, 12);
+    expect(registry.flags[0]).toBe(0);
+  });
+
+  test("flags a full mailbox only behind the agent's own open turn, and never as a spike", () => {
+    registry.handled[0] = 32;
+    for (let beat = 1; beat <= 10; beat++) heartbeat(registry, 0, beat);
+    registry.queueDepth[0] = 500;
+    expect(heartbeat(registry, 0, 11)).toBe(1_000);
+    expect(registry.flags[0]).toBe(0);
+    registry.currentSinceMs[0] = 5;
+    registry.waitsOn[0] = -1;
+    heartbeat(registry, 0, 12);
+    expect(registry.flags[0]).toBe(FLAG_DEGRADED);
+  });
+
+  test("does not call failures a spike", () => {
+    registry.handled[0] = 32;
+    for (let beat = 1; beat <= 10; beat++) heartbeat(registry, 0, beat);
+    registry.reliability[0] = 0.5;
+    heartbeat(registry, 0, 11);
     expect(registry.flags[0]).toBe(0);
   });
 

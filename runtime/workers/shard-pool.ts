@@ -8,7 +8,6 @@ import {
   CONTROL_BOOTED,
   CONTROL_COMMAND,
   CONTROL_CURRENT,
-  CONTROL_CYCLES,
   CONTROL_EPOCH,
   CONTROL_FROZEN,
   CONTROL_QUIET,
@@ -47,8 +46,8 @@ const PRACTISING_AGENTS = 1_000;
 export interface PoolListener {
   onLost(thread: number, reason: string): void;
   onBack(thread: number, afterMs: number): void;
-  /** A shard could not be brought up; nothing will run there. */
-  onHopeless(thread: number, error: Error): void;
+  /** A shard could not be brought up, several times in a row. It is retried in `retryMs`, or never when undefined. */
+  onHopeless(thread: number, error: Error, retryMs?: number): void;
 }
 
 /** Hears which worker was lost, and why. */
@@ -62,8 +61,10 @@ interface Shard {
   readonly control: Int32Array;
   abort: AbortController;
   restarts: number;
-  /** Ended in good order, or given up. */
+  /** Ended for good. */
   ended: boolean;
+  /** Ends the wait before the next attempt to start; undefined unless it waits. */
+  retryNow: (() => void) | undefined;
   failures: number;
   /** Its incarnation is being ended by an order. */
   blameless: boolean;
@@ -72,8 +73,11 @@ interface Shard {
   port: MessagePort | undefined;
 }
 
-/** A worker that dies this often in a row before its agents are ready is given up. */
+/** A worker that dies this often in a row before its agents are ready is retried with back-off from then on. */
 const MAX_BOOT_FAILURES = 5;
+/** The first of those waits, which double, and the longest, ms. */
+const FIRST_RETRY_MS = 2_000;
+const LONGEST_RETRY_MS = 10_000;
 
 /** Main's own desk: what agents of a thread ask of the mesh itself. */
 export type OwnDesk = (thread: number, request: unknown) => Promise<unknown>;
@@ -154,6 +158,7 @@ export class ShardPool {
         abort: new AbortController(),
         restarts: 0,
         ended: false,
+        retryNow: undefined,
         failures: 0,
         blameless: false,
         running: Promise.resolve(),
@@ -231,16 +236,12 @@ export class ShardPool {
     this.#shards[thread - 1]?.port?.postMessage({ kind: "session", session });
   }
 
-  /** Starts a worker again that was given up, as often as any other; false when it was not. */
+  /** Retries a worker that cannot start at once, and resets its back-off; false when it is not waiting for a retry. */
   revive(thread: number): boolean {
     const shard = this.#shards[thread - 1];
-    if (shard === undefined || !shard.ended || this.#stopping) return false;
-    shard.ended = false;
+    if (shard?.retryNow === undefined || this.#stopping) return false;
     shard.failures = 0;
-    shard.restarts++;
-    shard.abort = new AbortController();
-    Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
-    shard.running = this.#versions.pinChanged().then(() => this.#host(shard));
+    shard.retryNow();
     return true;
   }
 
@@ -251,6 +252,7 @@ export class ShardPool {
     for (const shard of this.#shards) {
       Atomics.store(shard.control, CONTROL_COMMAND, Command.STOP);
       ringDoorbell(shard.control);
+      shard.retryNow?.();
     }
     const timer = setTimeout(() => {
       for (const shard of this.#shards) {
@@ -265,7 +267,7 @@ export class ShardPool {
     this.#versions.copies.close();
   }
 
-  /** Runs a shard and its successors until it ends in good order or is given up. */
+  /** Runs a shard and its successors until it ends in good order, or its modules fail to load when the mesh starts. */
   async #host(shard: Shard): Promise<void> {
     for (;;) {
       const lostMs = shard.restarts === 0 ? 0 : this.#clock.nowMs();
@@ -273,11 +275,20 @@ export class ShardPool {
       if (end === undefined || this.#stopping) break;
       Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
       await this.#versions.pinChanged();
-      const neverReady = Atomics.load(shard.control, CONTROL_CYCLES) === 0 || shard.failures > 0;
       // An error of main's own class is one that the shard has reported: its modules cannot be loaded.
-      if (end instanceof MeshError || (neverReady && shard.failures >= MAX_BOOT_FAILURES)) {
+      if (end instanceof MeshError) {
         this.#listener.onHopeless(shard.thread, end);
         break;
+      }
+      // The agent that happened to run is not to blame for an order.
+      if (shard.blameless) Atomics.store(shard.control, CONTROL_CURRENT, 0);
+      if (shard.failures >= MAX_BOOT_FAILURES) {
+        await this.#backOff(shard, end);
+        await this.#versions.pinChanged();
+        if (this.#stopping) break;
+        shard.restarts++;
+        shard.abort = new AbortController();
+        continue;
       }
       this.#log.error(
         { worker: shard.thread, reason: end.message },
@@ -291,6 +302,24 @@ export class ShardPool {
     }
     shard.ended = true;
     Atomics.store(shard.control, CONTROL_STATE, ThreadState.STOPPED);
+  }
+
+  /** Reports a worker that cannot start, and waits until it is to be retried. */
+  #backOff(shard: Shard, error: Error): Promise<void> {
+    const doublings = shard.failures - MAX_BOOT_FAILURES;
+    const retryMs = Math.min(LONGEST_RETRY_MS, FIRST_RETRY_MS * 2 ** doublings);
+    Atomics.store(shard.control, CONTROL_STATE, ThreadState.STOPPED);
+    return new Promise((resolve) => {
+      const retry = (): void => {
+        clearTimeout(timer);
+        shard.retryNow = undefined;
+        Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
+        resolve();
+      };
+      const timer = setTimeout(retry, this.#stopping ? 0 : retryMs);
+      shard.retryNow = retry;
+      this.#listener.onHopeless(shard.thread, error, retryMs);
+    });
   }
 
   /** One incarnation: resolves when its thread is really gone; to the error, or undefined for a good end. */
