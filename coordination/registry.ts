@@ -65,6 +65,8 @@ export interface Registry {
   readonly class: Uint8Array;
   /** 1 where a CLASS_F_HUMAN label does not mean a person: see `timing-class.ts`. Set once, before workers start. */
   readonly isProgram: Uint8Array;
+  /** 1 when its last incarnation ended by `ctx.stop()`, and not by a failure. */
+  readonly stoppedItself: Uint8Array;
   /** Bits of what was last found out: FLAG_…, below. */
   readonly flags: Uint8Array;
   /** How it stands in the operation that last concerned it: see `operation-mark.ts`. For pictures only. */
@@ -119,6 +121,7 @@ export const REGISTRY_LAYOUT: readonly Column<keyof Columns>[] = [
   ["state", "u8"],
   ["class", "u8"],
   ["isProgram", "u8"],
+  ["stoppedItself", "u8"],
   ["flags", "u8"],
   ["mark", "u8"],
 ];
@@ -161,6 +164,7 @@ export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry 
     state: views.u8("state"),
     class: views.u8("class"),
     isProgram: views.u8("isProgram"),
+    stoppedItself: views.u8("stoppedItself"),
     flags: views.u8("flags"),
     mark: views.u8("mark"),
   });

@@ -223,7 +223,7 @@ test("hours may go over midnight; none are refused that are none", () => {
   expect(() => watch.enrol("ada", { hours: [6, 25] })).toThrow("hours: expected two hours");
 });
 
-test("of the owner at the console rate and reads are told and freeze nothing, all else does", () => {
+test("many acts of the owner at the console are reported and freeze nothing, but for revocations", () => {
   const alarmOf = (kind: ActKind): boolean | undefined => {
     for (let nth = 0; nth < 400; nth++) {
       const alarm = watch.act(act(kind, { who: OWNER, target: `agent-${nth}` }), 1000 + nth);
@@ -234,7 +234,9 @@ test("of the owner at the console rate and reads are told and freeze nothing, al
   expect(alarmOf("read")).toBe(false);
   expect(alarmOf("operate")).toBe(false);
   watch.forgive("owner");
-  expect(alarmOf("kill")).toBe(true);
+  expect(alarmOf("kill")).toBe(false);
+  watch.forgive("owner");
+  expect(alarmOf("revoke")).toBe(true);
 });
 
 test("whatever is done, an operator who was looked at begins anew, and others are not concerned", () => {

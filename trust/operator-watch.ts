@@ -176,8 +176,19 @@ export const OPERATOR_LIMITS: Readonly<Record<LimitName, number>> = Object.freez
 });
 
 const LIMITS = OPERATOR_LIMITS;
-/** Told only of a local operator: loops over commands are how owners of a machine work, and all rights are theirs. */
-const TOLD_LOCALLY: ReadonlySet<OperatorRule> = new Set(["grant", "rate", "reads"]);
+/**
+ * Only reported for a local operator, who has all rights and works by loops over commands. Freezing the whole mesh would
+ * do more harm than any of these acts.
+ */
+const TOLD_LOCALLY: ReadonlySet<OperatorRule> = new Set([
+  "grant",
+  "rate",
+  "reads",
+  "kills",
+  "removal",
+  "safeguards",
+  "decisions",
+]);
 /** Kinds that count towards the rate. */
 const COUNTED: ReadonlySet<ActKind> = new Set<ActKind>([
   "operate",

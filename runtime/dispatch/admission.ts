@@ -7,6 +7,7 @@ import { Count } from "../../mailbox/layout.ts";
 import { boundsAcrossNodes, type MailboxBounds } from "../../mailbox/overflow.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { Suspicions } from "./suspicions.ts";
 
 // Under a name of this module: V8 reads the constants of others from memory each time.
 const { REVOKED } = RouteMark;
@@ -28,8 +29,10 @@ export class Admission {
     this.#gate = new FloodGate(rows, clusters, agentsPerCluster);
     this.#urgent = new UrgentShare(rows);
     this.#boundsOnMain = boundsAcrossNodes(dispatcher.plan.bounds);
+    // The sender is only named. Refusing its excess contains the flood, whose cause may be a busy worker.
+    const floods = new Suspicions(dispatcher, undefined);
     this.#gate.onCutOff = (sender) =>
-      dispatcher.suspicions.note(sender, "a flood, of which it sent more than its share");
+      floods.note(sender, "a flood, of which it sent more than its share");
   }
 
   /**

@@ -187,7 +187,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.stashes = new Stashes(this);
     this.conflicts = new ConflictNews(this);
     this.admittance = new Admittance(this);
-    this.suspicions = new Suspicions(this);
+    this.suspicions = new Suspicions(this, "BYZANTINE_BEHAVIOR");
     this.stalls = view.thread === 0 ? undefined : new StallLog(view.controlDoubles);
     this.lamport = view.controlDoubles[CONTROL_LAMPORT_F64];
     this.heart = new Heart(this);

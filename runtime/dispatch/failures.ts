@@ -102,7 +102,7 @@ export class Failures {
     subject: number,
     text: string,
     decision: Incident["decision"],
-    failure: FailureClass,
+    failure: FailureClass | undefined,
     escalated: boolean,
   ): void {
     const atMs = this.#dispatcher.nowMs;
@@ -114,7 +114,7 @@ export class Failures {
       error,
       decision,
       delayMs: 0,
-      class: failure,
+      ...(failure !== undefined && { class: failure }),
       escalated,
     });
     this.#dispatcher.touch();
@@ -158,6 +158,7 @@ export class Failures {
     if (!cell.alive) return;
     const { nowMs, view, agents } = this.#dispatcher;
     const agent = cell.self;
+    view.registry.stoppedItself[agent] = reason === "stopped" ? 1 : 0;
     // Now, not at the restart: a back-off, a quarantine or the death of the worker may come between.
     if (reason !== "stopped" && !agents.checkpoints.survivesFailure(cell.behavior))
       agents.checkpoints.forget(agent);

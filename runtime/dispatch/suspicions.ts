@@ -1,3 +1,4 @@
+import type { FailureClass } from "../../supervisors/failure-classes.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /** So many refusals of one sender within the window are one anomaly: an honest one may try a bad token a few times. */
@@ -7,14 +8,17 @@ const WINDOW_MS = 60_000;
 const MOST_SENDERS = 1_024;
 
 /**
- * What was refused of agents that no honest one sends again and again: tokens that were forged or are another's, and
- * floods. Main is told of each tenth, and makes of several a rogue agent (`coordination/anomaly-tree.ts`).
+ * Counts what was refused of each agent, and reports every tenth refusal to main. Several reports of the class
+ * BYZANTINE_BEHAVIOR, such as forged tokens, make a rogue agent (`coordination/anomaly-tree.ts`).
  */
 export class Suspicions {
   readonly #dispatcher: Dispatcher;
   readonly #refused = new Map<number, { count: number; readonly sinceMs: number }>();
 
-  constructor(dispatcher: Dispatcher) {
+  readonly #failure: FailureClass | undefined;
+
+  constructor(dispatcher: Dispatcher, failure: FailureClass | undefined) {
+    this.#failure = failure;
     this.#dispatcher = dispatcher;
   }
 
@@ -32,6 +36,6 @@ export class Suspicions {
     known.count++;
     if (known.count % REFUSALS_AN_ANOMALY !== 0) return;
     const text = `${known.count} refused within a minute, the last: ${why}`;
-    agents.failures.found(sender, text, "watch", "BYZANTINE_BEHAVIOR", false);
+    agents.failures.found(sender, text, "watch", this.#failure, false);
   }
 }

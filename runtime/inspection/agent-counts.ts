@@ -1,4 +1,10 @@
-import { ACTIVE, DEGRADED, QUARANTINED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import {
+  ACTIVE,
+  DEGRADED,
+  QUARANTINED,
+  STOPPED,
+  VACANT_SEAT,
+} from "../../coordination/agent-state.ts";
 import { FLAG_DEGRADED } from "../../coordination/registry.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routes.ts";
 import type { AgentCounts } from "../api/live-api.ts";
@@ -33,6 +39,15 @@ export function countIsolated(view: ThreadView): number {
   for (let row = 0; row < topology.agents; row++)
     if ((routes.marks[row] & CIRCUIT_MARKS) !== 0 && isMember(view, row)) isolated++;
   return isolated;
+}
+
+/** Counts the agents of the mesh that have finished their work and stopped themselves. */
+export function countFinished(view: ThreadView): number {
+  const { state, stoppedItself } = view.registry;
+  let finished = 0;
+  for (let row = 0; row < view.topology.agents; row++)
+    if (state[row] === STOPPED && stoppedItself[row] !== 0 && isMember(view, row)) finished++;
+  return finished;
 }
 
 /** Whether an agent that is not active is one. Who joins and is not up yet is none: nobody misses it. */

@@ -13,7 +13,7 @@ import { HEALTHY_ACTIVE_RATE } from "../../coordination/summary.ts";
 import type { Incident } from "../api/incident-api.ts";
 import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../api/mode-api.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
-import { countIsolated, isMember } from "../inspection/agent-counts.ts";
+import { countFinished, countIsolated, isMember } from "../inspection/agent-counts.ts";
 
 /** Operations that wait for a better mode; one more is refused. */
 const MAX_QUEUED = 256;
@@ -93,11 +93,13 @@ export class MeshModes implements Modes {
     this.#activeRate = total > 0 ? active / total : 0;
     this.#agents = total;
     this.#isolatedRate = total > 0 ? countIsolated(this.#ports.dispatcher.view) / total : 0;
+    // An agent that has stopped itself is no outage.
+    const well = active < total ? active + countFinished(this.#ports.dispatcher.view) : active;
     const from = this.mode;
     const isDue =
       !this.#forced &&
       this.leads() &&
-      this.#watch.look(active, total, this.#nowMs(), this.#isolatedRate > WIDE_SHARE);
+      this.#watch.look(well, total, this.#nowMs(), this.#isolatedRate > WIDE_SHARE);
     if (isDue) this.#changed(from);
     if (this.limits.healthyOnly) this.#markSectors();
   }
@@ -149,10 +151,13 @@ export class MeshModes implements Modes {
     return { ...options, timeoutMs: usualMs * patience } as O;
   }
 
-  /** Whether a single message from outside may be sent. */
+  /**
+   * Whether a single message from outside may be sent. Only an operator's EMERGENCY halts these: that other agents are
+   * away is no reason to refuse a message, which is either handled or waits in its mailbox.
+   */
   admits(priority: number): boolean {
     const { halted, background } = this.limits;
-    return priority === 3 || (!halted && (background || priority > 0));
+    return priority === 3 || (!(halted && this.#forced) && (background || priority > 0));
   }
 
   /** Whether the mesh may begin work of this priority by itself; what may not waits for a better mode. */

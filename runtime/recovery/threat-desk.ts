@@ -32,6 +32,8 @@ const KIND_OF = {
   cluster: "cluster_compromise",
   sector: "sector_compromise",
 } as const;
+/** Sends that are refused in fewer looks in a row are backpressure on a burst, and no flood. */
+const SHEDDING_LOOKS = 3;
 /** Characters of a reason. */
 const MOST_REASON = 500;
 
@@ -72,6 +74,10 @@ export class ThreatDesk implements Threats {
   readonly #rate = new RateWatch();
   /** What is isolated because of a threat, by its id. */
   readonly #places = new Map<string, Escalation>();
+  #last: Traffic = { sent: 0, shed: 0, dropped: 0 };
+  /** Looks in a row that found more sends refused. */
+  #sheddingLooks = 0;
+  /** Messages so far that were dropped, or refused for longer than a burst lasts. */
   #refused = 0;
 
   constructor(ports: ThreatDeskPorts) {
@@ -366,10 +372,14 @@ export class ThreatDesk implements Threats {
     this.#book.respond(threat.id, response, true);
   }
 
-  #lookAtTraffic({ sent, shed, dropped }: Traffic): void {
-    const news = this.#rate.look(sent + shed, shed + dropped, this.#nowMs());
-    const refused = shed + dropped - this.#refused;
-    this.#refused = shed + dropped;
+  #lookAtTraffic(traffic: Traffic): void {
+    const shed = traffic.shed - this.#last.shed;
+    const dropped = traffic.dropped - this.#last.dropped;
+    this.#last = traffic;
+    this.#sheddingLooks = shed > 0 ? this.#sheddingLooks + 1 : 0;
+    const refused = dropped + (this.#sheddingLooks >= SHEDDING_LOOKS ? shed : 0);
+    this.#refused += refused;
+    const news = this.#rate.look(traffic.sent + traffic.shed, this.#refused, this.#nowMs());
     if (news === undefined) return;
     const threat = this.#book.open("denial_of_service", "mesh");
     if (news.state === "ends") {

@@ -38,6 +38,8 @@ export class WorkerLosses implements PoolListener {
   readonly #takeovers: Takeovers;
   /** By agent: the deaths of its worker that it has caused in a row, and when the last was. At most one entry an agent. */
   readonly #kills = new Map<number, { readonly count: number; readonly atMs: number }>();
+  /** By thread: the agent that its next worker starts without, and how many deaths it has caused. */
+  readonly #accused = new Map<number, { readonly agent: number; readonly count: number }>();
   #hopeless: Error | undefined;
 
   constructor(ports: LossPorts) {
@@ -73,8 +75,11 @@ export class WorkerLosses implements PoolListener {
    * one that keeps throwing: each death costs its neighbours their turn, and their state if they have no snapshot.
    */
   #blame(thread: number): void {
-    const { dispatcher, incidents } = this.#ports;
-    const { plan, view, ports } = dispatcher;
+    const { plan, view, ports } = this.#ports.dispatcher;
+    // The worker did not come up without that agent either, so the cause is one that its agents share.
+    const acquitted = this.#accused.get(thread);
+    if (acquitted !== undefined) view.registry.state[acquitted.agent] = OFFLINE;
+    this.#accused.delete(thread);
     const agent = Atomics.load(controlOf(plan.memory.control, thread), CONTROL_CURRENT) - 1;
     if (agent < 0 || agent >= view.topology.agents) return;
     const atMs = ports.clock.nowMs();
@@ -86,9 +91,19 @@ export class WorkerLosses implements PoolListener {
     if (count <= Math.max(maxRestarts, plan.maxDeliveries)) return;
     this.#kills.delete(agent);
     view.registry.state[agent] = QUARANTINED;
+    this.#accused.set(thread, { agent, count });
+  }
+
+  /** The worker is back without the agent that was blamed, which confirms the quarantine. */
+  #confirmQuarantine(thread: number): void {
+    const accused = this.#accused.get(thread);
+    if (accused === undefined) return;
+    this.#accused.delete(thread);
+    const { dispatcher, incidents } = this.#ports;
+    const { agent, count } = accused;
     incidents.add({
-      atMs,
-      subject: addressOf(view.topology, agent),
+      atMs: dispatcher.ports.clock.nowMs(),
+      subject: addressOf(dispatcher.view.topology, agent),
       error: `it ended worker-${thread} ${count} times in a row`,
       decision: "quarantine",
       delayMs: 0,
@@ -117,6 +132,7 @@ export class WorkerLosses implements PoolListener {
         dispatcher.outbox.control(sector, 0, { verb: "renew", thread });
     }
     dispatcher.nudge();
+    this.#confirmQuarantine(thread);
     listeners.emit("workerBack", {
       worker: `worker-${thread}`,
       afterMs,

@@ -138,7 +138,7 @@ describe("heal", () => {
     await refused;
   });
 
-  test("a worker that was given up begins anew; one that dies again is named", async () => {
+  test("a worker that cannot start is retried at once; one that dies again is named", async () => {
     const late = new Int32Array(new SharedArrayBuffer(4));
     await using mesh = await startMesh("tardy", { agentOptions: { late } });
     Atomics.store(late, 0, 2);
@@ -150,11 +150,9 @@ describe("heal", () => {
       { subject: "worker-1", problem: "given-up", remedy: "replace-worker" },
     ]);
     expect(dying).toMatchObject({ healthy: false });
-    expect(dying.failed[0]).toEqual({ subject: "worker-1", why: "is still given-up" });
-    // Its clusters were isolated when it died so often.
-    for (const { why } of dying.failed.slice(1)) expect(why).toBe("its circuit stays open");
+    expect(dying.failed).toEqual([{ subject: "worker-1", why: "is still given-up" }]);
     Atomics.store(late, 0, 0);
-    expect(await mesh.heal()).toMatchObject({ workers: ["worker-1"], failed: [], healthy: true });
+    expect(await mesh.heal()).toMatchObject({ failed: [], healthy: true });
     expect(mesh.status()).toMatchObject({ agents: { active: 40 }, lost: 0 });
     expect(mesh.roles.coordinator("sector-1")).toMatchObject({ heldBy: "worker-1" });
   });
