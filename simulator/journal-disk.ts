@@ -21,6 +21,8 @@ export class JournalDisk implements JournalFolder {
   readonly #files = new Map<string, File>();
   readonly #draw: () => number;
   fault: JournalFault | undefined;
+  /** The machine loses power in the middle of a write: nothing is synced or cut off until {@link crash}. */
+  isLosingPower = false;
   /** Writes and syncs that went wrong, and bytes of writes that a crash has cut off. */
   faults = 0;
   torn = 0;
@@ -56,6 +58,7 @@ export class JournalDisk implements JournalFolder {
       append: (bytes) => this.#append(file, bytes),
       sync: () => this.#sync(file),
       truncate: (length) => {
+        if (this.isLosingPower) return;
         file.bytes = file.bytes.slice(0, length);
         file.synced = Math.min(file.synced, length);
       },
@@ -72,6 +75,7 @@ export class JournalDisk implements JournalFolder {
   /** The machine is gone, and comes back. */
   crash(): void {
     this.fault = undefined;
+    this.isLosingPower = false;
     for (const file of this.#files.values()) {
       const loose = file.bytes.length - file.synced;
       const kept = Math.floor(this.#draw() * (loose + 1));
@@ -96,6 +100,7 @@ export class JournalDisk implements JournalFolder {
   }
 
   #sync(file: File): void {
+    if (this.isLosingPower) throw this.#error("EIO", -5);
     if (this.fault === "unsynced") {
       file.sound = Math.min(file.sound, file.synced);
       throw this.#error("EIO", -5);

@@ -92,7 +92,33 @@ const MUTANTS: readonly Mutant[] = [
     found: /^lost/,
     sabotage: {
       thread: ({ journal }) => {
-        if (journal !== undefined) journal.onDisk = (then) => then();
+        if (journal === undefined) return;
+        const accept = journal.acceptOrWithdraw.bind(journal);
+        journal.acceptOrWithdraw = (header, length, replaces, then) => {
+          const isTaken = accept(
+            header,
+            length,
+            replaces,
+            () => {},
+            () => {},
+          );
+          if (isTaken) queueMicrotask(then);
+          return isTaken;
+        };
+      },
+    },
+  },
+  {
+    name: "a thread that rejects a message and leaves it in the journal",
+    found: /^rejected/,
+    sabotage: {
+      thread: ({ journal, codec }) => {
+        if (journal === undefined) return;
+        journal.acceptOrWithdraw = (header, length, _, then, fail) => {
+          const isTaken = journal.accept(header, codec, length);
+          if (isTaken) journal.onDisk(then, fail);
+          return isTaken;
+        };
       },
     },
   },
@@ -107,7 +133,7 @@ const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "a thread that tells the journal no states",
-    found: /^(lost|once)/,
+    found: /^(lost|once|order)/,
     sabotage: {
       thread: ({ journal }) => {
         if (journal !== undefined) journal.saved = () => {};

@@ -113,6 +113,9 @@ class JournalStorm {
   /** By stream, numbers that were said to be on disk. */
   readonly #accepted = new Map<string, number[]>();
 
+  /** Numbers of the messages from outside whose receipts were rejected. */
+  readonly #rejected = new Set<number>();
+
   constructor(options: JournalStormOptions) {
     this.#options = options;
     this.#chance = new Chance(options.seed, "journal");
@@ -203,7 +206,7 @@ class JournalStorm {
         this.#accepted.set(stream, numbers);
         numbers.push(n);
       },
-      () => {},
+      () => this.#rejected.add(n),
     );
   }
 
@@ -265,6 +268,8 @@ class JournalStorm {
     seen[stream] ??= [];
     const numbers = seen[stream];
     if (numbers.includes(n)) this.#accuse(`once: agent ${self} handles ${stream} ${n} twice`);
+    if (stream.startsWith("outside") && this.#rejected.has(n))
+      this.#accuse(`rejected: agent ${self} handles ${stream} ${n}`);
     const last = numbers.at(-1) ?? 0;
     if (n < last) this.#accuse(`order: agent ${self} handles ${stream} ${n} after ${last}`);
     numbers.push(n);
@@ -301,6 +306,8 @@ class JournalStorm {
     this.#mainDeaths++;
     this.#life++;
     this.#bury();
+    this.#disk.isLosingPower = true;
+    this.#writer.pump();
     this.#disk.crash();
     await this.#begin();
   }
