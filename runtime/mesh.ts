@@ -514,9 +514,10 @@ export class ThreadedMesh implements Mesh {
     const unsaved = await this.journal?.stop(this.#headquarters.dispatcher.journal);
     await this.nodes?.close();
     await this.#desks.close();
-    await this.#headquarters.conflicts.close();
+    const unlogged = await this.#headquarters.conflicts.close();
     this.#headquarters.become("stopped");
-    if (unsaved !== undefined) throw unsaved;
+    const failure = unsaved ?? unlogged;
+    if (failure !== undefined) throw failure;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

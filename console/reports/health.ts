@@ -61,6 +61,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     threatLine(mesh),
     breakerLine(mesh),
     ...nodeLines(mesh),
+    ...journalLines(mesh),
     ...storeLines(mesh, nowMs),
     ...storedStateLines(mesh, nowMs),
     ...keyLines(mesh, nowMs),
@@ -196,6 +197,14 @@ function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   const rising = usual !== undefined && share > RISING * usual && share > CONFLICT_TARGET / RISING;
   const grade = says && (share > CONFLICT_TARGET || rising) ? "attention" : "ok";
   return line("conflict trend", grade, `${percent}, ${compared}`, cure);
+}
+
+/** Nothing while the journal can be written. */
+function journalLines(mesh: Mesh): readonly HealthLine[] {
+  const { state, error = "cannot be written" } = mesh.status().journal ?? {};
+  return state === "failing"
+    ? [line("journal", "critical", error.replace(/^journal: /, ""), "doctor")]
+    : [];
 }
 
 /** Nothing of a log that is the mesh's own, while it can be written. */

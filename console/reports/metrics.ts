@@ -42,6 +42,14 @@ export function gateMetrics(gate: Gate): string {
   const sessions = gate.logins.sessions.list(gate.nowMs()).length;
   text.one("mesh_operator_sessions", "gauge", "Operators who are logged in.", sessions);
   text.one("mesh_audit_entries_total", "counter", "Entries of the audit log.", gate.entries);
+  const { waiting, dropped } = gate.unwritten;
+  text.one("mesh_audit_entries_waiting", "gauge", "Audit entries that wait for the disk.", waiting);
+  text.one(
+    "mesh_audit_entries_dropped_total",
+    "counter",
+    "Audit entries that were dropped.",
+    dropped,
+  );
   return text.toString();
 }
 
@@ -114,6 +122,7 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
     "Batches and messages that were refused, by reason.",
     Object.entries(trust?.refused ?? {}).map(([reason, count]) => [{ reason }, count]),
   );
+  writeDisk(text, status);
   writeStore(text, status);
   writeThreats(text, mesh);
   text.one("mesh_up", "gauge", "1 while the mesh runs.", status.state === "running" ? 1 : 0);
@@ -124,6 +133,18 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
     status.frozen?.length ?? 0,
   );
   text.one("mesh_uptime_seconds", "gauge", "Since the mesh started.", status.uptimeMs / 1_000);
+}
+
+function writeDisk(text: MetricsText, { journal, droppedLogLines = 0 }: StatusDocument): void {
+  text.one(
+    "mesh_log_lines_dropped_total",
+    "counter",
+    "Log lines that could not be written.",
+    droppedLogLines,
+  );
+  if (journal === undefined) return;
+  const failing = Number(journal.state === "failing");
+  text.one("mesh_journal_failing", "gauge", "1 while the journal cannot be written.", failing);
 }
 
 function writeStore(text: MetricsText, { store }: StatusDocument): void {

@@ -52,6 +52,7 @@ export function renderStatus(status: StatusDocument, paint: Paint): string {
     `Last cascade: ${cascade}`,
     ...circuitLine(status, paint),
     ...trustLine(status, paint),
+    ...diskLines(status, paint),
     ...storeLine(status, paint),
     ...nodeLines(status, paint),
     ...threatLine(status, paint),
@@ -69,6 +70,16 @@ function circuitLine(status: StatusDocument, paint: Paint): string[] {
   if (isolatedAgents === undefined) return [line];
   const refused = `${formatNumber(isolatedAgents)} agents (${formatShare(isolatedAgents, agents.total)})`;
   return [line, `Refused by breakers: ${paint.red(refused)}`];
+}
+
+/** Nothing while the journal and the log can be written. */
+function diskLines({ journal, droppedLogLines = 0 }: StatusDocument, paint: Paint): string[] {
+  return [
+    ...(journal?.state === "failing" ? [`Journal: ${paint.red("cannot be written")}`] : []),
+    ...(droppedLogLines > 0
+      ? [`Log lines dropped: ${paint.yellow(formatNumber(droppedLogLines))}`]
+      : []),
+  ];
 }
 
 /** Nothing of a log that is the mesh's own, while it can be written. */

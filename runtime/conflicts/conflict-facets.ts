@@ -201,11 +201,18 @@ export class ConflictFacets {
     this.#questions.tick();
   }
 
-  async close(): Promise<void> {
+  /** Never rejects: resolves to an error (MESH_CONFLICT_LOG) when entries could not be written to the disk. */
+  async close(): Promise<MeshError | undefined> {
     // What is opened while the mesh gives up must be closed all the same.
     await this.#opening?.catch(() => {});
-    await this.#recorder.close(CLOSE_MS);
+    const unwritten = await this.#recorder.close(CLOSE_MS);
     await this.#log?.close().catch(() => {});
+    const { kind, trouble } = this.storeStatus();
+    if (unwritten === 0 || kind !== "sqlite" || trouble === undefined) return undefined;
+    return new MeshError(
+      "MESH_CONFLICT_LOG",
+      `the mesh has stopped, but could not save ${unwritten} entries of the conflict log: ${trouble.error}`,
+    );
   }
 
   #trouble(sentence: string): void {

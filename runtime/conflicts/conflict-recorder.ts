@@ -138,14 +138,16 @@ export class ConflictRecorder {
     }
   }
 
-  /** Writes what waits, if it can within `withinMs`, and takes no more. */
-  async close(withinMs: number): Promise<void> {
+  /** Writes what waits, if it can within `withinMs`, and takes no more. Resolves to how many entries were left. */
+  async close(withinMs: number): Promise<number> {
     await this.settle(withinMs);
     this.#closed = true;
     this.#retry?.();
+    const { waiting } = this.counts;
     for (const { done } of this.#waiting)
       done(new MeshError("MESH_STOPPED", "the mesh stopped before it was recorded"));
     this.#waiting = [];
+    return waiting;
   }
 
   #goOn(): void {

@@ -161,7 +161,7 @@ export class SqliteLog implements ConflictFile {
         : logSignerName(dataDir);
       // Not by SQLite, which would let everybody on this machine read it.
       if (!toRead) closeSync(openSync(log, "a", 0o600));
-      this.#db = openSqlite(log);
+      this.#db = toRead ? openToRead(log) : openSqlite(log);
       this.#configure(toRead);
       if (opened === undefined) return;
       const anchored = readAnchor(anchor, NAME);
@@ -450,6 +450,22 @@ export function adoptLog(dataDir: string, env: KeyEnvironment): void {
   own.write(head);
   own.write(head);
   own.close();
+}
+
+/** Opens a log for reading, also on a full disk. */
+function openToRead(path: string): SqliteDatabase {
+  const shared = openSqlite(path);
+  try {
+    shared.exec("PRAGMA busy_timeout = 2000");
+    shared.exec("SELECT count(*) FROM sqlite_master");
+    return shared;
+  } catch {
+    shared.close();
+  }
+  // There may be no space for the -shm file. A connection that has the log to itself keeps that index in memory.
+  const alone = openSqlite(path);
+  alone.exec("PRAGMA locking_mode = EXCLUSIVE");
+  return alone;
 }
 
 /** A lock of the operating system's, which the death of its holder gives back. */

@@ -5,8 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { healthOf } from "../../console/reports/health.ts";
+import { metricsOf } from "../../console/reports/metrics.ts";
 import { agentModule, call, startMesh, until } from "../mesh.ts";
-import { Program } from "../program.ts";
+import { BIN, Program } from "../program.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 const DURABLE = { durable: true };
@@ -52,6 +54,9 @@ describe.runIf(hasPrlimit)("on a full disk", () => {
         expect(journal.state).toBe("failing");
         expect(await call(mesh, AGENT, { log: "from a worker" })).toBe(1);
         expect(mesh.status().droppedLogLines).toBe(droppedLogLines + 1);
+        expect(metricsOf(mesh)).toContain(`mesh_log_lines_dropped_total ${droppedLogLines + 1}`);
+        const { lines } = await healthOf(mesh, Date.now());
+        expect(lines.find(({ name }) => name === "journal")?.grade).toBe("critical");
       });
       await until("the journal", () => mesh.journal.status().state === "running");
       expect(await mesh.tell(AGENT, { add: 1000 }, DURABLE)).toBe("accepted");
@@ -71,6 +76,28 @@ describe.runIf(hasPrlimit)("on a full disk", () => {
     });
     await using next = await start();
     expect(await call(next, AGENT, {})).toBe(1);
+  });
+
+  test("stop rejects when conflicts could not be logged", async () => {
+    // An agent without a state, so that the journal has nothing to save.
+    const agent = new URL(
+      "data:text/javascript,export default { init() {}, receive: () => ({ state: -1, conflict: {} }) }",
+    );
+    const mesh = await start({ agent });
+    await whileFull(async () => {
+      await mesh.ask(AGENT, {});
+      await until("the conflict log to fail", () => !mesh.status().store.reachable);
+      await expect(mesh.stop({ deadlineMs: 100 })).rejects.toThrow(
+        /could not save 1 entries of the conflict log/,
+      );
+    });
+  });
+
+  test("the conflict log of a stopped mesh can be read", async () => {
+    await (await start()).stop();
+    const words = [process.execPath, BIN, "conflicts", "--data", join(root, "data")];
+    const { status, stderr } = spawnSync("prlimit", ["--fsize=0", ...words], { encoding: "utf8" });
+    expect([status, stderr]).toEqual([0, ""]);
   });
 
   test("read-only commands answer, and changes are refused until there is space", async () => {
