@@ -5,7 +5,12 @@ import { ACTIVE, type OperationalState, operationalState } from "./agent-state.t
 import { type CapabilityTable, capabilitiesOf } from "./capability.ts";
 import { usualScore } from "./heartbeat.ts";
 import { type ImpedanceClass, impedanceClassName } from "./impedance-class.ts";
-import { FLAG_DEGRADED, type Registry } from "./registry.ts";
+import {
+  FLAG_DEGRADED,
+  FLAG_LATENCY_MEASURED,
+  FLAG_PROCESSING_MEASURED,
+  type Registry,
+} from "./registry.ts";
 import { clusterOf, sectorOf, type Topology } from "./topology.ts";
 
 /** Spec 2.3's `AgentImpedance`, its names in camelCase. A copy: it does not follow the row. */
@@ -82,9 +87,11 @@ export function totalDelayMs(latencyMs: number, processingMs: number, queueDepth
   return latencyMs + (queueDepth + 1) * processingMs;
 }
 
-/** {@link totalDelayMs} of a row of the registry. */
-export function totalDelayOf(registry: Registry, index: number): number {
-  const { latencyMs, processingMs, queueDepth } = registry;
+/** {@link totalDelayMs} of a row; undefined for an idle agent whose row still holds only its class's priors. */
+export function totalDelayOf(registry: Registry, index: number): number | undefined {
+  const { latencyMs, processingMs, queueDepth, flags, currentSinceMs } = registry;
+  const isMeasured = (flags[index] & (FLAG_LATENCY_MEASURED | FLAG_PROCESSING_MEASURED)) !== 0;
+  if (!isMeasured && queueDepth[index] === 0 && currentSinceMs[index] === 0) return undefined;
   return totalDelayMs(latencyMs[index], processingMs[index], queueDepth[index]);
 }
 

@@ -2,7 +2,8 @@
 import { defineAgent, ready } from "../dist/index.js";
 
 export default defineAgent({
-  async receive(message, ctx) {
+  init: () => ({}),
+  async receive(_state, message, ctx) {
     if (message.log !== undefined) ctx.log[message.level]({}, message.log);
     if (message.ms !== undefined) await new Promise((resolve) => setTimeout(resolve, message.ms));
     return ready("done");

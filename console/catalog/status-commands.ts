@@ -73,6 +73,7 @@ export const topCommand: MeshCommand = meshCommand({
     "for each column to sort by, which the last line names. " +
     `Agents are sorted by ${sortsOf("agent").join(", ")}; clusters and sectors by ${sortsOf("sector").join(", ")}. ` +
     "TOTAL is the time until a new message would be handled: latency, queued work and processing. " +
+    "Agents that have not been measured yet come last. " +
     "Where the output is not a terminal, and with --json, it prints one picture.",
   parameters: {
     per: {

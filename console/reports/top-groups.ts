@@ -29,7 +29,7 @@ const URGENCY: Readonly<Record<CircuitState, number>> = { CLOSED: 0, HALF_OPEN: 
 
 /** The worst group first, whatever the column. */
 const RANK: Readonly<Record<GroupSort, (row: GroupRow) => number>> = {
-  total: (row) => row.meanDelayMs,
+  total: (row) => row.meanDelayMs ?? -1,
   impedance: (row) => row.meanImpedance,
   active: ({ agents }) => agents.total - agents.active,
   degraded: (row) => row.agents.degraded,

@@ -57,8 +57,8 @@ export interface GroupLoad {
    */
   readonly handledPerS: number | null;
   readonly meanImpedance: number;
-  /** Mean of latency, queued work and processing over the agents that are up, in ms; 0 when none is. */
-  readonly meanDelayMs: number;
+  /** Mean of latency, queued work and processing over measured agents that are up, in ms; null without any. */
+  readonly meanDelayMs: number | null;
 }
 
 /** How the agents of an operation stand. */

@@ -51,7 +51,7 @@ export class GroupLoads {
     let busy = 0;
     let messages = 0;
     let bytes = 0;
-    let up = 0;
+    let measured = 0;
     let delayMs = 0;
     for (let row = from; row < to; row++) {
       const depth = registry.queueDepth[row];
@@ -59,11 +59,12 @@ export class GroupLoads {
       messages += depth;
       bytes += registry.queueBytes[row];
       handled[group] += registry.handled[row];
-      if (!isBeating(registry.state[row])) continue;
-      up++;
-      delayMs += totalDelayOf(registry, row);
+      const own = isBeating(registry.state[row]) ? totalDelayOf(registry, row) : undefined;
+      if (own === undefined) continue;
+      measured++;
+      delayMs += own;
     }
-    const meanDelayMs = up === 0 ? 0 : delayMs / up;
+    const meanDelayMs = measured === 0 ? null : delayMs / measured;
     return { agents: countAgents(this.#view, from, to), busy, messages, bytes, meanDelayMs };
   }
 }

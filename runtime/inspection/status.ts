@@ -239,7 +239,7 @@ export class StatusReader {
     if (filter.slow === true) {
       // Read once: workers write these columns while the sort runs.
       const delays = new Float64Array(registry.state.length);
-      for (const index of found) delays[index] = totalDelayOf(registry, index);
+      for (const index of found) delays[index] = totalDelayOf(registry, index) ?? -1;
       found.sort((a, b) => delays[b] - delays[a]);
     }
     return found
