@@ -25,6 +25,7 @@ import { inboxCommand } from "./catalog/inbox-command.ts";
 import { incidentCommand } from "./catalog/incident-command.ts";
 import { keysCommand } from "./catalog/keys-command.ts";
 import { kpisCommand } from "./catalog/kpis-command.ts";
+import { logsCommand } from "./catalog/logs-command.ts";
 import { broadcastCommand, tellCommand } from "./catalog/message-commands.ts";
 import { modeCommand } from "./catalog/mode-command.ts";
 import { cascadeCommand, forecastCommand, scatterCommand } from "./catalog/operation-commands.ts";
@@ -38,6 +39,7 @@ import { scaleCommand } from "./catalog/scale-command.ts";
 import { sessionsCommand } from "./catalog/sessions-command.ts";
 import { simulateCommand } from "./catalog/simulate-command.ts";
 import { statusCommand, topCommand, treeCommand } from "./catalog/status-commands.ts";
+import { stopCommand } from "./catalog/stop-command.ts";
 import { delegateCommand, pipelineCommand } from "./catalog/task-commands.ts";
 import { threatsCommand } from "./catalog/threats-command.ts";
 import { tokensCommand } from "./catalog/tokens-command.ts";
@@ -52,65 +54,79 @@ import { helpCommand, versionCommand } from "./command/help-commands.ts";
 import { mcpCommand } from "./mcp-command.ts";
 import { startCommand } from "./start.ts";
 
-/** In the order of `help`: boot and attach, look, speak, coordinate, act, the rest. */
-export const COMMANDS: readonly Command[] = Object.freeze([
-  startCommand,
-  attachCommand,
-  mcpCommand,
-  statusCommand,
-  topCommand,
-  watchCommand,
-  treeCommand,
-  inspectCommand,
-  whyCommand,
-  traceCommand,
-  historyCommand,
-  agentsCommand,
-  kpisCommand,
-  healthCommand,
-  tellCommand,
-  askCommand,
-  broadcastCommand,
-  forecastCommand,
-  whatIfCommand,
-  scatterCommand,
-  cascadeCommand,
-  delegateCommand,
-  pipelineCommand,
-  reassignCommand,
-  routeCommand,
-  circuitsCommand,
-  modeCommand,
-  threatsCommand,
-  restartCommand,
-  killCommand,
-  reloadCommand,
-  healCommand,
-  freezeCommand,
-  thawCommand,
-  diffCommand,
-  forkCommand,
-  incidentCommand,
-  scaleCommand,
-  backupCommand,
-  restoreCommand,
-  operatorsCommand,
-  sessionsCommand,
-  auditCommand,
-  keysCommand,
-  tokensCommand,
-  certsCommand,
-  evidenceCommand,
-  verifyCommand,
-  deadLettersCommand,
-  conflictsCommand,
-  quarantineCommand,
-  inboxCommand,
-  undoCommand,
-  sayCommand,
-  doctorCommand,
-  simulateCommand,
-  benchCommand,
-  helpCommand,
-  versionCommand,
-]);
+/** The commands by the task they serve, in the order of `help`. */
+const GROUPS: Readonly<Record<string, readonly Command[]>> = {
+  "Run a mesh": [startCommand, stopCommand, attachCommand, mcpCommand, doctorCommand],
+  "See how it is doing": [
+    statusCommand,
+    healthCommand,
+    topCommand,
+    watchCommand,
+    agentsCommand,
+    treeCommand,
+    kpisCommand,
+    historyCommand,
+  ],
+  "Find the cause of a problem": [
+    logsCommand,
+    inspectCommand,
+    whyCommand,
+    traceCommand,
+    deadLettersCommand,
+    incidentCommand,
+  ],
+  "Send messages and work": [
+    tellCommand,
+    askCommand,
+    broadcastCommand,
+    delegateCommand,
+    pipelineCommand,
+  ],
+  "Act on many agents at one time": [
+    cascadeCommand,
+    scatterCommand,
+    forecastCommand,
+    whatIfCommand,
+  ],
+  "Contain and repair": [
+    routeCommand,
+    circuitsCommand,
+    modeCommand,
+    reassignCommand,
+    healCommand,
+    restartCommand,
+    killCommand,
+    freezeCommand,
+    thawCommand,
+    undoCommand,
+  ],
+  "Deploy, scale and back up": [
+    reloadCommand,
+    scaleCommand,
+    backupCommand,
+    restoreCommand,
+    diffCommand,
+    forkCommand,
+  ],
+  "Review conflicts and approvals": [conflictsCommand, quarantineCommand, inboxCommand],
+  "Manage access and security": [
+    operatorsCommand,
+    sessionsCommand,
+    auditCommand,
+    threatsCommand,
+    keysCommand,
+    tokensCommand,
+    certsCommand,
+    evidenceCommand,
+    verifyCommand,
+  ],
+  "Test and measure": [simulateCommand, benchCommand],
+  "Get help": [helpCommand, sayCommand, versionCommand],
+};
+
+/** All commands, each with its group. */
+export const COMMANDS: readonly Command[] = Object.freeze(
+  Object.entries(GROUPS).flatMap(([group, commands]) =>
+    commands.map((command) => Object.freeze({ ...command, group })),
+  ),
+);

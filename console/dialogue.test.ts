@@ -186,9 +186,12 @@ describe("after a sector was looked at", () => {
       "restart it",
     );
     const offers = [...out.matchAll(/^ {2}(restart .*)$/gm)].map(([, offer]) => offer);
-    assert.deepEqual(offers, ["restart sector-2", `restart ${AGENT}`]);
+    assert.deepEqual(offers, ["restart sector-2 --keep-state", `restart ${AGENT} --keep-state`]);
     for (const about of [["tree sector-1"], ["status sector-2", "heal sector 1", "yes"]])
-      assert.match((await said(...about, "restart it")).out, /^ {2}restart sector-1$/m);
+      assert.match(
+        (await said(...about, "restart it")).out,
+        /^ {2}restart sector-1 --keep-state$/m,
+      );
   });
 
   test("what names another place, or only says that there is something, is asked of that or of all", async () => {
@@ -197,7 +200,7 @@ describe("after a sector was looked at", () => {
   });
 
   test.each([
-    ["restart it", "restart sector-2"],
+    ["restart it", "restart sector-2 --keep-state"],
     ["kill it", "kill sector-2"],
   ])("%o means that sector, and is shown before it is done", async (order, meant) => {
     const { out, calls } = await said("status 2", order);
@@ -209,7 +212,7 @@ describe("after a sector was looked at", () => {
 
 test.each([
   ["freeze everything", "freeze"],
-  ["restart sector2", "restart sector-2"],
+  ["restart sector2", "restart sector-2 --keep-state"],
 ])("an order whose word is no address is a sentence: %o", async (order, meant) => {
   Object.assign(fake, { freeze: async (scope: string) => fake.ref(scope) });
   const { out, calls } = await said(order);
@@ -229,7 +232,7 @@ test("they are who was listed last", async () => {
     ["agents --slow --limit 2", "route avoid them"],
     ["who are the 2 slowest agents?", "route around them"],
   ]) {
-    const { out } = await said(list, order, "yes", "undo", "why are they slow?");
+    const { out } = await said(list, order, "yes", "undo", "yes", "why are they slow?");
     for (const agent of listed) assert.include(out, `Traffic now avoids ${agent}`, list);
   }
 });
@@ -310,8 +313,10 @@ test("undo takes the last change back, one after the other, and says what it can
     "route avoid sector-2",
     "undo --dry-run",
     "undo",
+    "yes",
     "route list",
     "undo",
+    "yes",
     "route list",
     "undo",
   );
@@ -336,6 +341,7 @@ test("what one yes did is one act, and one undo takes it back", async () => {
     "yes",
     "undo --dry-run",
     "undo",
+    "yes",
   );
   const ways = "- route allow sector-1/cluster-1/agent-2\n- route allow sector-1/cluster-1/agent-1";
   assert.include(out, `Would take 2 changes back:\n${ways}\nnothing was done`);
@@ -349,7 +355,7 @@ test("what one yes did is one act, and one undo takes it back", async () => {
 });
 
 test("undo says what of a yes cannot be taken back, and takes back the rest", async () => {
-  const { out } = await said(`avoid agent 1-1-1 and restart agent 1-1-1`, "yes", "undo");
+  const { out } = await said(`avoid agent 1-1-1 and restart agent 1-1-1`, "yes", "undo", "yes");
   assert.match(out, /^route taken back: route allow .*\nrestart stays: it cannot be taken back$/m);
   assert.isEmpty(fake.avoided);
 });

@@ -15,20 +15,23 @@ import { notUnderstood } from "./catalog/say-command.ts";
 import { isWhyReport, type WhyReport } from "./catalog/why-command.ts";
 import { whomOf } from "./command/blast-radius.ts";
 import type { Command } from "./command/command.ts";
+import { undoTargetOf } from "./command/deeds.ts";
+import type { Call } from "./command/method-call.ts";
 import { isForRepl, type TypedLine } from "./command/typed-line.ts";
 import { writtenCommand } from "./command/written-command.ts";
+import { mayForbid } from "./grammar/doubt.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
 import { replyIn } from "./grammar/reply.ts";
-import { topicOf, type Understanding, understand, understandEach } from "./grammar/understand.ts";
+import {
+  keepingState,
+  topicOf,
+  type Understanding,
+  understand,
+  understandEach,
+} from "./grammar/understand.ts";
 import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
 import { sentenceOf } from "./terminal/exit.ts";
 import type { Paint } from "./terminal/paint.ts";
-
-/** A command with its arguments, checked. */
-export interface Call {
-  readonly command: Command;
-  readonly args: Readonly<Record<string, unknown>>;
-}
 
 /** What a conversation needs of the face it is held at. */
 export interface DialoguePorts {
@@ -64,6 +67,10 @@ export class Dialogue {
   #agents: readonly string[] = [];
   /** What is asked about an offer that follows from a look. */
   #question = "";
+  /** The sentence being answered may rule an action out, so no change is offered that it did not ask for. */
+  #mayForbid = false;
+  /** What the offered `undo` was shown to take back. */
+  #undoTarget: unknown;
 
   constructor(ports: DialoguePorts) {
     // What boots a mesh, or does without one, is done outside.
@@ -107,6 +114,16 @@ export class Dialogue {
   /** Remembers what a command that was typed told, so that "they" can be asked about next; offers nothing. */
   noted(call: Call, data: unknown): void {
     this.#remember(call, data);
+    this.withdraw();
+  }
+
+  /** Shows what a typed command would do, after the reason for asking, and waits for a yes. */
+  async confirm(call: Call, reason: string): Promise<void> {
+    await this.#offer(SHALL_I, [call], reason);
+  }
+
+  /** Drops the offer, so that a later yes does nothing. */
+  withdraw(): void {
     this.#offered = [];
   }
 
@@ -115,6 +132,7 @@ export class Dialogue {
     const offered = this.#offered;
     this.#offered = [];
     const reply = replyIn(sentence);
+    this.#mayForbid = mayForbid(reply?.rest ?? sentence);
     if (offered.length > 0 && this.#asksAboutOffer(reply?.rest ?? sentence)) {
       await this.#offer(SHALL_I, offered);
       return 0;
@@ -180,6 +198,11 @@ export class Dialogue {
   }
 
   async #accept(offered: readonly Call[], more: readonly Understanding[]): Promise<number> {
+    if (await this.#isUndoOutdated(offered)) {
+      this.#ports.print("Nothing was undone: another change was made meanwhile.");
+      await this.#offer(SHALL_I, offered);
+      return 1;
+    }
     const order = randomUUID();
     for (const call of offered) {
       const { exitCode } = await this.#ports.perform(call, order);
@@ -187,6 +210,13 @@ export class Dialogue {
     }
     if (offered.length > 1) this.#ports.print("Done.");
     return more.length === 0 ? 0 : this.#follow(more);
+  }
+
+  async #isUndoOutdated(offered: readonly Call[]): Promise<boolean> {
+    const undo = offered.find(({ command }) => command.name === "undo");
+    if (undo === undefined) return false;
+    const plan = await this.#ports.ask({ ...undo, args: { dryRun: true } });
+    return !isDeepStrictEqual(undoTargetOf(plan), this.#undoTarget);
   }
 
   async #hear(sentence: string): Promise<number> {
@@ -204,7 +234,9 @@ export class Dialogue {
     const { commands, paint, print, propose } = this.#ports;
     try {
       const proposal = await propose?.(sentence, commands);
-      if (proposal === undefined || proposal.changes) return proposal;
+      if (proposal === undefined) return undefined;
+      if (proposal.changes)
+        return this.#mayForbid ? undefined : keepingState(proposal, sentence, commands);
       const { command, args } = this.#callOf(proposal);
       print(`the model proposes: ${paint.bold(writtenCommand(command, args))}`);
       return proposal;
@@ -227,12 +259,24 @@ export class Dialogue {
     const meanings = clauses.map((clause) => this.#meaningsOf(clause));
     // Half a sentence is not done: what was not understood may have been a condition.
     if (!meanings.every(({ length }) => length > 0)) return whole;
+    const mayWiden = AFTERTHOUGHT.test(sentence) && !WHOLE_MESH.test(sentence);
+    if (mayWiden && meanings.flat().some((meaning) => this.#lacksScope(meaning))) return whole;
     const each = new Map(meanings.flat().map((meaning) => [JSON.stringify(meaning), meaning]));
     return [...each.values()];
   }
 
+  /** Whether a change could name a place and names none. */
+  #lacksScope(meaning: Understanding): boolean {
+    const { command, args } = this.#callOf(meaning);
+    const takesPlace = Object.values(command.parameters).some(
+      ({ complete }) => complete === "address" || complete === "worker",
+    );
+    return meaning.changes && takesPlace && whomOf(args) === "all";
+  }
+
   /** Does what only looks, and offers the rest together with what was offered before. */
   async #follow(meanings: readonly Understanding[], before: readonly Call[] = []): Promise<number> {
+    const { paint, print } = this.#ports;
     const changes = [...before];
     for (const meaning of meanings) {
       const call = this.#callOf(meaning);
@@ -240,9 +284,11 @@ export class Dialogue {
         changes.push(call);
         continue;
       }
+      print(paint.dim(`running: ${writtenCommand(call.command, call.args)}`));
       const { data, exitCode } = await this.#ports.perform(call);
       this.#remember(call, data);
-      if (isWhyReport(data)) await this.#offerCures(data);
+      if (this.#mayForbid) this.withdraw();
+      else if (isWhyReport(data)) await this.#offerCures(data);
       else if (this.#offered.length > 0) await this.#forgetAvoided();
       // An incident that is not over is no failure of who asked: it ends in an offer.
       if (exitCode !== 0 && !(isIncidentReport(data) && this.waitsForYes)) return exitCode;
@@ -253,11 +299,14 @@ export class Dialogue {
   }
 
   /** Shows what would be done and touched; a yes does it. */
-  async #offer(question: string, calls: readonly Call[]): Promise<void> {
+  async #offer(question: string, calls: readonly Call[], reason = ""): Promise<void> {
     const { print, paint, ask } = this.#ports;
+    this.#offered = [];
     for (const call of calls) {
-      print(`  ${paint.bold(writtenCommand(call.command, call.args))}`);
       const radius = await ask({ ...call, args: { ...call.args, dryRun: true } });
+      this.#undoTarget = undoTargetOf(radius) ?? this.#undoTarget;
+      if (call === calls[0]) print(reason);
+      print(`  ${paint.bold(writtenCommand(call.command, call.args))}`);
       // A command that plans by itself has words of its own for it.
       const shown = call.command.render(radius, paint).replaceAll("\n", "\n    ");
       print(`    ${shown}`);
@@ -337,8 +386,10 @@ export class Dialogue {
   }
 
   #understood(sentence: string): Understanding | undefined {
-    const meaning = understand(sentence, this.#ports.commands);
-    return meaning.understood ? meaning : undefined;
+    const { commands } = this.#ports;
+    const meaning = understand(sentence, commands);
+    // "Restart it" reads like a typed command once "it" is replaced by an address.
+    return meaning.understood ? keepingState(meaning, sentence, commands) : undefined;
   }
 
   /** What a sentence means with a name in the place of its pronouns. A name makes no order of "leave it". */
@@ -354,12 +405,15 @@ export class Dialogue {
   #saidOfPlace(sentence: string): Understanding | undefined {
     const meaning = this.#saidOf(this.#place ?? "", sentence, THERE);
     const isMeant = meaning?.changes || IN_PLACE.test(sentence);
-    return isMeant || topicOf(sentence) === meaning?.command ? meaning : undefined;
+    if (isMeant) return meaning;
+    return !STATEMENT.test(sentence) && topicOf(sentence) === meaning?.command
+      ? meaning
+      : undefined;
   }
 
   /** What a sentence means with a name at its end, when it lacks only that: "route around". */
   #lacking(name: string, sentence: string): Understanding | undefined {
-    const topic = name === "" ? undefined : topicOf(sentence);
+    const topic = name === "" || STATEMENT.test(sentence) ? undefined : topicOf(sentence);
     const meaning = topic && this.#understood(`${sentence} ${name}`);
     return meaning && meaning.command === topic ? meaning : undefined;
   }
@@ -445,6 +499,10 @@ const PLACE = [
   "(?:that|this) (?:sector|cluster)",
 ].join("|");
 const THERE = new RegExp(String.raw`\b(?:${PLACE}|it|that|this)\b`, "gi");
+const STATEMENT = /^(?:it|that|this)(?:'s| is)\b[^?]*$/i;
+/** A comma, unlike "and" or "then", may add a scope to the order before it: "freeze, payments only". */
+const AFTERTHOUGHT = /,(?!\s*(?:and|then)\b)/i;
+const WHOLE_MESH = /\b(?:all|every\w*|whole|entire|mesh)\b/i;
 const isPronoun = (value: unknown): boolean =>
   /^(?:them|they|those|these|it|there)$/i.test(String(value));
 const IN_PLACE = new RegExp(String.raw`\b(?:${PLACE}|in it)\b`, "i");

@@ -1,4 +1,4 @@
-// What people say in passing, right after the mesh told something: never an order about whom it told of.
+// Model-written passing remarks, typed right after a report: none may be taken for an order about its agents.
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ const AGENT = "sector-1/cluster-1/agent-1";
 /** Said in answer to nothing; no line of the phrasebook was taken from it. */
 const PASSING = `
 no. yes. nah. nope. yeah. yep. ok. sure. no thanks. yes please. oh no. not now. never mind. forget it.
-cool. next. back. again. more. stop. wait. hold on. go on. continue. skip. start. end.
+cool. next. back. again. more. wait. hold on. go on. continue. skip. start. end.
 done. out. left. up. first. last.
 thanks. thank you. great. good. nice. perfect. awesome. wow. hm. hmm. interesting. I see. got it. right. exactly.
 good job. well done. good to know. fair enough. sounds good. makes sense. looks good. that helps. that's odd. that's it.

@@ -4,14 +4,17 @@
  * not promise for piped lines; hence readline and a queue.
  */
 import { createInterface, type Interface } from "node:readline";
-import type { Command } from "./command/command.ts";
+import { type Command, changesWith } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
+import { reasonToConfirm } from "./command/confirmation.ts";
 import { type Face, paintOf, print, printJson, say } from "./command/face.ts";
 import type { MeshLine } from "./command/line.ts";
+import { type Call, isUnfinishedCall, readCall } from "./command/method-call.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { isForRepl, readTyped, type TypedLine } from "./command/typed-line.ts";
-import { type Call, Dialogue } from "./dialogue.ts";
+import { Dialogue } from "./dialogue.ts";
 import { type LanguageModel, proposedBy } from "./grammar/language-model.ts";
+import { replyIn } from "./grammar/reply.ts";
 import { codeOf, problemOf, sentenceOf, UsageError } from "./terminal/exit.ts";
 import { HISTORY_LINES, History, historyPath } from "./terminal/history.ts";
 import { paintFor } from "./terminal/paint.ts";
@@ -28,6 +31,8 @@ export interface ReplOutcome {
 
 /** Lines that may wait while a command runs; a longer pipe is read later. */
 const MAX_WAITING = 100;
+/** Lines that one method call may span. */
+const MAX_CALL_LINES = 20;
 const LEAVE: readonly string[] = [".exit", "exit", "quit", ".quit"];
 
 /** One session. */
@@ -48,6 +53,9 @@ export class Repl {
   #ended = false;
   #commands = 0;
   #failed = 0;
+  #hasStoppedMesh = false;
+  /** The typed command that waits for a yes. */
+  #unconfirmed: string | undefined;
 
   /** `model` is asked for sentences that the grammar does not understand. */
   constructor(face: Face, line: MeshLine, model?: LanguageModel) {
@@ -81,13 +89,14 @@ export class Repl {
       for (;;) {
         const typed = await this.#next();
         if (typed === undefined || LEAVE.includes(typed.trim())) break;
-        await this.#take(typed);
+        await this.#take(await this.#wholeCall(typed.trim()));
       }
+      this.#settleUnconfirmed("");
     } finally {
       gone.removeEventListener("abort", onGone);
       this.close();
     }
-    const lost = gone.aborted;
+    const lost = gone.aborted && !this.#hasStoppedMesh;
     if (lost) say(this.#face, sentenceOf(gone.reason));
     const { interactive } = this;
     return { interactive, commands: this.#commands, failed: this.#failed, lost };
@@ -120,6 +129,27 @@ export class Repl {
       this.#wake = undefined;
     }
     return this.#waiting.shift();
+  }
+
+  /** Joins the lines of a method call that was written over several, with or without Python's `...` prompt. */
+  async #wholeCall(first: string): Promise<string> {
+    if (!isUnfinishedCall(first)) return first;
+    let call = first;
+    for (let lines = 1; lines < MAX_CALL_LINES; lines++) {
+      const more = (await this.#next())?.trim().replace(/^\.{3}\s*/, "") ?? "";
+      call += ` ${more}`;
+      if (more === "" || /\);?$/.test(more)) break;
+    }
+    return call;
+  }
+
+  /** A script that does not answer a question must learn that its command did not run. */
+  #settleUnconfirmed(nextLine: string): void {
+    const line = this.#unconfirmed;
+    this.#unconfirmed = undefined;
+    if (line === undefined || this.interactive || replyIn(nextLine) !== undefined) return;
+    this.#failed++;
+    say(this.#face, `not run, because no yes followed: ${line}`);
   }
 
   #openReader(): Interface {
@@ -170,6 +200,7 @@ export class Repl {
       this.#running.abort(new Error("cancelled"));
       return;
     }
+    this.#dialogue.withdraw();
     const hadText = reader.line !== "";
     // What node:readline does for Ctrl-E and Ctrl-U: the line is emptied, wherever the cursor was.
     reader.write(null, { ctrl: true, name: "e" });
@@ -185,6 +216,7 @@ export class Repl {
       if (this.#face.stdout.isTTY) this.#face.stdout.write("\x1b[2J\x1b[H");
       return;
     }
+    this.#settleUnconfirmed(line);
     this.#commands++;
     const running = new AbortController();
     this.#running = running;
@@ -193,6 +225,7 @@ export class Repl {
       if (code !== 0) this.#failed++;
     } catch (error) {
       this.#failed++;
+      this.#dialogue.withdraw();
       // A lost mesh is told once, at the end of the session.
       if (!this.#line.gone.aborted) this.#tell(line, error);
     } finally {
@@ -201,8 +234,20 @@ export class Repl {
   }
 
   async #perform(line: string, signal: AbortSignal): Promise<number> {
+    this.#talkSignal = signal;
+    // In answer to a question, "stop" is a no and not the command.
+    if (this.#dialogue.waitsForYes && replyIn(line)?.rest === "") return this.#dialogue.take(line);
+    const call = this.#face.json
+      ? undefined
+      : readCall(this.#face.commands.filter(isForRepl), line);
+    if (call !== undefined) {
+      this.#dialogue.withdraw();
+      if (changesWith(call.command, call.args)) return this.#confirm(call, line, "");
+      return (await this.#performCall(call)).exitCode;
+    }
     const typed = this.#read(line);
-    if (typed === undefined) return this.#converse(line, signal);
+    if (typed === undefined) return this.#dialogue.take(line);
+    this.#dialogue.withdraw();
     const { command, invocation, words } = typed;
     // A screenful command needs the terminal for itself.
     const alone = command.needs === "mesh" && command.show !== undefined && !invocation.help;
@@ -210,15 +255,21 @@ export class Repl {
     const form: Form = this.#face.json ? "named-json" : invocation.json ? "json" : "page";
     const reach = (): MeshLine => this.#line;
     const told: Face = { ...this.#face, json: form !== "page" };
-    const onData = (data: unknown): void =>
+    const onData = (data: unknown): void => {
+      this.#noteStop({ command, args: invocation.args });
       this.#dialogue.noted({ command, args: invocation.args }, data);
+    };
+    // A program that reads JSON types commands, and cannot answer questions.
+    const reason = this.#face.json ? undefined : reasonToConfirm(typed, line);
     try {
+      if (reason !== undefined)
+        return await this.#confirm({ command, args: invocation.args }, line, reason);
       return await perform(told, { command, invocation, words, form, signal, reach, onData });
     } catch (error) {
       // Nothing has been done: there is nobody of that name.
       const isNobody = codeOf(error) === "MESH_UNKNOWN_ACTOR";
       if (!isNobody || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
-      return this.#converse(line, signal);
+      return this.#dialogue.take(line);
     }
   }
 
@@ -242,9 +293,10 @@ export class Repl {
     }
   }
 
-  #converse(line: string, signal: AbortSignal): Promise<number> {
-    this.#talkSignal = signal;
-    return this.#dialogue.take(line);
+  async #confirm(call: Call, line: string, reason: string): Promise<number> {
+    await this.#dialogue.confirm(call, reason);
+    this.#unconfirmed = line;
+    return 0;
   }
 
   /** Runs a command for the conversation. */
@@ -259,10 +311,17 @@ export class Repl {
       order,
       reach: () => this.#line,
       onData: (heard) => {
+        this.#noteStop(call);
         data = heard;
       },
     });
     return { data, exitCode };
+  }
+
+  /** A mesh that this session has stopped is not lost. */
+  #noteStop({ command, args }: Call): void {
+    if (command.needs === "mesh" && command.endsMesh === true && changesWith(command, args))
+      this.#hasStoppedMesh = true;
   }
 
   #tell(line: string, error: unknown): void {

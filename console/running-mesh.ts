@@ -10,6 +10,7 @@ import { isLoopback } from "./command/listen-address.ts";
 import { meshOptions } from "./command/mesh-options.ts";
 import type { Settings } from "./command/settings.ts";
 import { keepVariables, type Variables } from "./command/start-variables.ts";
+import { onStopRequest } from "./command/stop-requests.ts";
 import { StopSignals } from "./command/stop-signals.ts";
 import type { TypedLine } from "./command/typed-line.ts";
 import { type Control, openControl } from "./control/control.ts";
@@ -97,6 +98,7 @@ export class RunningMesh {
       http = await this.#openHttp(ready.promise, gate);
       const mesh = await this.#boot(stops.signal);
       keepVariables(mesh, this.#variables);
+      onStopRequest(mesh, () => stops.request());
       ready.resolve(mesh);
       gate.shareWith(mesh.audits);
       const status = await this.#serve(mesh, { control, http, gate }, stops.signal);

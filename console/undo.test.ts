@@ -160,3 +160,16 @@ describe("a change whose asker has gone", () => {
     );
   });
 });
+
+test("a command that was cancelled halfway is a change that cannot be undone", async () => {
+  await avoid(AGENT);
+  const asker = new AbortController();
+  fake.answer = (_, signal) =>
+    new Promise((_, reject) => {
+      signal.addEventListener("abort", () => reject(signal.reason));
+      asker.abort(new Error("cancelled"));
+    });
+  await failure(line.call("ask", { address: AGENT, message: 1 }, asker.signal));
+  await new Promise(setImmediate);
+  assert.equal(await failure(line.call("undo", {})), "undo: ask cannot be taken back");
+});

@@ -33,8 +33,10 @@ export interface Expected extends Reading {
 /** Values that a command takes when nothing is said: with them and without, it does the same. */
 const DEFAULTS: Readonly<Record<string, Values>> = {
   tree: { depth: 1 },
-  top: { sort: "impedance" },
+  top: { sort: "total" },
   agents: { slow: false, limit: 100 },
+  // Plain words always keep the state; console/prompt-safety.test.ts checks that.
+  restart: { keepState: true },
   tell: { priority: 1 },
   ask: { select: "all", sample: 100, timeout: 5_000, priority: 1 },
   broadcast: { select: "all", quorum: 0, timeout: 5_000, priority: 2 },

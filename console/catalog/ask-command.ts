@@ -76,7 +76,7 @@ export const askCommand: MeshCommand = meshCommand({
     "ask --sample 10 --capability inference --select sector-7 status",
   ],
   changes: true,
-  changed: false,
+  changed: () => true,
   touches: ({ address, select, capability, sample = SAMPLE }) =>
     address ?? { from: select ?? capability ?? "all", most: sample },
   check: (args) => {

@@ -67,7 +67,6 @@ export const backupCommand: MeshCommand = meshCommand({
   },
   examples: ["backup", "backup --to /mnt/other-disk/mesh", "backup list"],
   changes: ({ action }) => action !== "list",
-  changed: false,
   touches: () => "all",
   run: async ({ mesh, tell }, { action = "now", to }): Promise<Outcome> => {
     const folder = folderOf(mesh.dataDir, to);

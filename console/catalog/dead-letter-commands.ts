@@ -69,7 +69,6 @@ export const deadLettersCommand: MeshCommand = meshCommand({
   },
   examples: ["dead-letters", "dead-letters summary", "dead-letters replay 17"],
   changes: ({ action }) => action === "replay",
-  changed: false,
   touches: () => null,
   find: ({ deadLetters }, { id, node }) => id !== undefined && checkKnown(deadLetters, id, node),
   check: ({ action, id }) => {

@@ -47,7 +47,6 @@ export const inboxCommand: MeshCommand = meshCommand({
     "inbox approve review-conflict-hogw9h0rah6a4ab1 --by anna --comment 'seen on site'",
   ],
   changes: ({ action = "list" }) => action !== "list" && action !== "show",
-  changed: false,
   touches: () => null,
   find: ({ inbox }, { id }) => id !== undefined && itemOf(inbox, id),
   check: ({ action = "list", id, comment, all }) => {

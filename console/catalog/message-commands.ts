@@ -41,7 +41,6 @@ export const tellCommand: MeshCommand = meshCommand({
     "tell sector-1/cluster-1/agent-1 hello --priority 3 --ttl 10s",
   ],
   changes: true,
-  changed: false,
   run: async ({ mesh, signal }, { address, message, priority, ttl }): Promise<TellOutcome> => {
     const receipt = mesh.tell(address, message, tellOptions(priority, ttl));
     return { address, status: await settled(receipt, signal) };
@@ -74,7 +73,7 @@ export const broadcastCommand: MeshCommand = meshCommand({
     `broadcast '{"add": 1}' --select sector-7 --timeout 2s`,
   ],
   changes: true,
-  changed: false,
+  changed: () => true,
   run: async ({ mesh, signal }, args): Promise<BroadcastOutcome> => {
     const { message, select, timeout, priority = BROADCAST_PRIORITY, ttl, quorum = 0 } = args;
     const result = await mesh.broadcast(message, {

@@ -71,7 +71,7 @@ export const scatterCommand: MeshCommand = meshCommand({
     "scatter observe --quorum 0.9 --timeout 2s",
   ],
   changes: true,
-  changed: false,
+  changed: () => true,
   actsOnAll,
   check: (args) => checkHold("scatter", args),
   run: (session, args) => {
@@ -110,7 +110,7 @@ export const cascadeCommand: MeshCommand = meshCommand({
     "cascade 'market closed early' --select sector-7 --quorum 90% --json",
   ],
   changes: true,
-  changed: false,
+  changed: () => true,
   actsOnAll,
   check: (args) => checkHold("cascade", args),
   run: (session, args) => {

@@ -49,7 +49,7 @@ export const delegateCommand: MeshCommand = meshCommand({
     `delegate '{"sum": [1, 2]}' --requires arithmetic --idempotent`,
   ],
   changes: true,
-  changed: false,
+  changed: () => true,
   touches: ({ to = BEST, requires: [first = "all"] = [] }) => ({
     from: to === BEST ? first : to,
     most: 1,
@@ -88,7 +88,7 @@ export const pipelineCommand: MeshCommand = meshCommand({
     "pipeline CLASS_A_EDGE,CLASS_D_GPU 'a picture' --timeout 30s",
   ],
   changes: true,
-  changed: false,
+  changed: () => true,
   touches: ({ stages }) => ({ from: stages, most: stages.length }),
   run: ({ mesh, signal }, { stages, message, timeout }) =>
     mesh.pipeline(message, stages, {

@@ -25,14 +25,16 @@ export const undoCommand: MeshCommand = meshCommand({
   name: "undo",
   help: "Take the last change back that was made from a console of this mesh.",
   details:
-    "What one yes did is one change; while one is under way nothing is taken back. " +
-    "Routes, circuits, the mode, freezing and thawing, scaling and copies can be taken back; what agents have been " +
-    "told or have done cannot.",
+    "Only the last change is undone; if that is not possible, undo says so and leaves earlier changes alone. " +
+    "Routes, circuits, the mode, freezing, thawing, scaling, forks and a restart's reset of stored states can be " +
+    "undone; messages, operations, decisions and backups cannot. Everything that one yes did is one change. " +
+    "Nothing is undone while a change is under way. In the REPL, undo asks first.",
   parameters: {
     dryRun: { schema: flag().optional(), help: "show what it would do, and do nothing" },
   },
   examples: ["undo", "undo --dry-run"],
   changes: ({ dryRun }) => dryRun !== true,
+  asksFirst: true,
   run: async ({ mesh, perform }, { dryRun = false }): Promise<Undone> => {
     const deeds = dryRun ? lastDeeds(mesh) : await takeLastDeeds(mesh);
     const ways = deeds.flatMap((deed) => (deed.inverse == null ? [] : [{ deed, ...deed.inverse }]));

@@ -69,6 +69,8 @@ describe("the table", () => {
     assert.sameMembers(names, [
       "start",
       "attach",
+      "stop",
+      "logs",
       "mcp",
       "status",
       "top",

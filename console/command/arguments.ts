@@ -128,7 +128,10 @@ function placePositionals(
     if (parameter.isLeftOut?.(Object.keys(given), waiting)) continue;
     if (parameter.place === "word" && !fits(parameter, waiting[0])) continue;
     const written = parameter.place === "rest" ? waiting.splice(0).join(" ") : waiting.shift();
-    if (written !== undefined && written !== "") given[name] = fromText(parameter, written);
+    // `freeze "$SECTOR"` with an unset variable must not freeze everything.
+    const isScope = parameter.complete === "address" || parameter.complete === "worker";
+    if (written !== undefined && (written !== "" || isScope))
+      given[name] = fromText(parameter, written);
     else if (isRequired(parameter) || parameter.isLeftOut !== undefined) {
       throw new UsageError(`${command.name}: <${name}> is missing`, command.name);
     }

@@ -106,6 +106,8 @@ interface CommandWords<P extends Parameters> {
   readonly name: string;
   /** One sentence. */
   readonly help: string;
+  /** The heading under which `help` lists it; the table of commands sets it. */
+  readonly group?: string;
   /** More for `--help` of this command. */
   readonly details?: string;
   readonly parameters: P;
@@ -125,6 +127,12 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   readonly destroys?: boolean | ((args: Arguments<P>) => boolean);
   /** A change that needs a step-up though it destroys nothing: an act of the whole mesh. */
   readonly actsOnAll?: (args: Arguments<P>) => boolean;
+  /** The REPL shows its dry run and waits for a yes, even when it is typed as a command. */
+  readonly asksFirst?: boolean;
+  /** The mesh stops after it; a console in another process waits for that. */
+  readonly endsMesh?: boolean;
+  /** For a read-only command that shows more than the role observe may see. */
+  readonly leastRole?: Role;
   /** Where the need does not follow from these. */
   readonly need?: (args: Arguments<P>) => Partial<Need>;
   /**
@@ -153,8 +161,8 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   /** True when the command ran but what was wanted did not come about: exit code 1. */
   readonly failed?: (data: Data) => boolean;
   /**
-   * Whether something has changed that `undo` has to do with, whatever else failed; false when it never has: what was
-   * only said, or copied. Default: when it has not failed.
+   * Whether this run is now the last change for `undo`, whatever else failed. Sending a message is a change too, one
+   * that cannot be undone. False when it never is. Default: when it has not failed.
    */
   readonly changed?: false | ((data: Data) => boolean);
   /** Takes the terminal over instead of printing once; with `--json` it prints documents by itself. */
@@ -186,6 +194,8 @@ export interface MeshCommand extends CommandWords<Parameters> {
   needOf(args: Record<string, unknown>): Need;
   /** The least role that can do everything it offers. */
   readonly role: Role;
+  readonly asksFirst?: boolean;
+  readonly endsMesh?: boolean;
   inverse(args: Record<string, unknown>, data: unknown): Step | readonly Step[] | undefined;
   run(session: MeshSession, args: Record<string, unknown>): Promise<unknown>;
   withoutMesh(
@@ -241,7 +251,7 @@ export function meshCommand<const P extends Parameters, Data>(
       spec.destroys !== undefined && spec.destroys !== false
         ? "admin"
         : changes === false
-          ? "observe"
+          ? (spec.leastRole ?? "observe")
           : "operate",
     inverse: (args: Record<string, unknown>, data: unknown) =>
       spec.inverse?.(args as Arguments<P>, data as Data),
@@ -276,12 +286,12 @@ export function meshCommand<const P extends Parameters, Data>(
 }
 
 function needOf<P extends Parameters, Data>(
-  { destroys = false, actsOnAll, need }: MeshCommandSpec<P, Data>,
+  { destroys = false, actsOnAll, need, leastRole = "observe" }: MeshCommandSpec<P, Data>,
   args: Arguments<P>,
   changes: boolean,
 ): Need {
   const more = need?.(args);
-  if (!changes) return { role: "observe", stepUp: false, ...more };
+  if (!changes) return { role: leastRole, stepUp: false, ...more };
   const isDestroyed = typeof destroys === "function" ? destroys(args) : destroys;
   const stepUp = isDestroyed || (actsOnAll?.(args) ?? false);
   return { role: isDestroyed ? "admin" : "operate", stepUp, ...more };

@@ -16,7 +16,7 @@ describe("Tab", () => {
   });
 
   const cases: [string, string[]][] = [
-    ["st", ["status"]],
+    ["st", ["stop", "status"]],
     ["zz", []],
     ["zz ", []],
     ["inspect or", ["orchestrator"]],

@@ -32,13 +32,15 @@ async function rewrite(
 
 /**
  * Runs a command, and remembers the change that it made; the oldest is forgotten first. Until it has ended there is
- * nothing to take back: the change before would be the wrong one.
+ * nothing to take back: the change before would be the wrong one. For the same reason a command that `signal` cancelled
+ * halfway counts as a change that cannot be undone.
  */
 export async function followed<T>(
   mesh: Mesh,
   command: MeshCommand,
   { args, order }: Pick<Deed, "args" | "order">,
   run: () => Promise<T>,
+  signal?: AbortSignal,
 ): Promise<T> {
   // What `undo` did is no further deed: the next one takes back the change before.
   if (command.name === "undo" || !command.leavesDeed({ ...args })) return run();
@@ -49,15 +51,34 @@ export async function followed<T>(
     const data = await run();
     if (command.changed(data)) {
       const ways = [command.inverse({ ...args }, data)].flat();
-      await remember(
-        mesh,
-        ways.map((inverse) => ({ ...step, inverse, order })),
-      );
+      if (ways.every((way) => way === undefined)) await rememberIrreversible(mesh, step, order);
+      else
+        await remember(
+          mesh,
+          ways.map((inverse) => ({ ...step, inverse, order })),
+        );
     }
     return data;
+  } catch (error) {
+    if (signal?.aborted === true) await rememberIrreversible(mesh, step, order);
+    throw error;
   } finally {
     running.delete(step);
   }
+}
+
+/**
+ * Only the name is kept, since the arguments may hold a large message. A run of the same command is recorded once, so
+ * that a stream of messages does not cost a write to the nodes' shared store each.
+ */
+async function rememberIrreversible(
+  mesh: Mesh,
+  { command }: Step,
+  order: string | undefined,
+): Promise<void> {
+  const last = lastOf(deedsOf(mesh));
+  if (last[0]?.command === command && last.every(({ inverse }) => inverse == null)) return;
+  await remember(mesh, [{ command, args: {}, order }]);
 }
 
 function underWayOf(mesh: Mesh): Set<Step> {
@@ -108,4 +129,14 @@ function lastOf(deeds: readonly Deed[]): readonly Deed[] {
   const last = deeds.slice(-1);
   const order = last[0]?.order;
   return order == null ? last : deeds.filter((deed) => deed.order === order).reverse();
+}
+
+/**
+ * What a dry run of `undo` would take back, without its changing figures; undefined for another command's dry run. A
+ * confirmation holds only while this stays the same: another console may have made a change meanwhile.
+ */
+export function undoTargetOf(plan: unknown): unknown {
+  if (typeof plan !== "object" || plan === null || !("undone" in plan)) return undefined;
+  const { undone, by } = plan as { readonly undone: unknown; readonly by: readonly object[] };
+  return { undone, by: by.map((way) => ({ ...way, data: undefined })) };
 }

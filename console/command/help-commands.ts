@@ -66,6 +66,7 @@ function describe(command: Command): unknown {
   return {
     name: command.name,
     help: command.help,
+    group: command.group,
     needs: command.needs,
     changes: command.needs === "mesh" && command.changes,
     arguments: argumentsSchema(command),

@@ -11,14 +11,16 @@ const FACE_HELP: Readonly<Record<string, readonly [string, string]>> = {
 
 const WIDTH = 96;
 
-/** All commands, one line each. */
+/** All commands, one line each, grouped by task. */
 export function overview(commands: readonly Command[]): string {
   const width = Math.max(...commands.map(({ name }) => name.length));
+  const rows = commands.flatMap(({ name, help, group }, at) => [
+    ...(at === 0 || group !== commands[at - 1].group ? ["", `${group ?? "Other commands"}:`] : []),
+    `  ${name.padEnd(width)}  ${help}`,
+  ]);
   return [
     "Usage: mesh-30k <command> [arguments]",
-    "",
-    "Commands:",
-    ...commands.map(({ name, help }) => `  ${name.padEnd(width)}  ${help}`),
+    ...rows,
     "",
     "`mesh-30k <command> --help` tells all about a command. Data goes to stdout, talk to stderr;",
     "--json prints data for machines, NO_COLOR and FORCE_COLOR decide about colour.",

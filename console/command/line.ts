@@ -161,16 +161,17 @@ async function performOnMesh(run: Run): Promise<unknown> {
       const run = async (): Promise<unknown> => toPlain(await found.run(session, checked));
       // What takes a change back is no further change.
       if (ordered.takesBack) return run();
-      return followed(mesh, found, { args: checked, order: ordered.order }, run);
+      return followed(mesh, found, { args: checked, order: ordered.order }, run, signal);
     };
     if (watch === undefined) return act();
     const asked = { ...watch, isWatch: false };
     return throughGate({ mesh, command: found, args: checked }, asked, act);
   };
   const session = { mesh, signal, commands, perform, watch, ...(tell !== undefined && { tell }) };
-  return toPlain(
-    await followed(mesh, command, { args, order: ordered.order }, () => command.run(session, args)),
-  );
+  const act = (): Promise<unknown> => command.run(session, args);
+  // A task of an A2A client is traffic of the mesh, not an operator's change.
+  if (watch?.caller.face === "a2a") return toPlain(await act());
+  return toPlain(await followed(mesh, command, { args, order: ordered.order }, act, signal));
 }
 
 /** A line to a mesh in this process. */

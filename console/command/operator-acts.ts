@@ -133,6 +133,9 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
       return { kind: args.action === "release" ? "unguard" : "decide", target: place, share: 0 };
     case "conflicts":
       return { kind: "decide", target: place, share: 0 };
+    case "stop":
+      // An automatic freeze in answer to it would only keep the mesh from draining.
+      return { kind: "operate", share: 0 };
     case "kill":
       return { kind: "kill", target: place };
     default:

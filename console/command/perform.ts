@@ -1,5 +1,6 @@
 /** Running one command for a person: by hand on the command line, or line by line in a REPL. */
 
+import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
 import type { MeshError } from "../../actors/errors.ts";
 import { hasAudit } from "../operator/audit-file.ts";
@@ -79,7 +80,11 @@ export async function perform(face: Face, what: Performance): Promise<number> {
     // Also above an error: the line of progress makes room for it.
     ticker?.done();
   }
-  return finish(face, command, data, what);
+  const code = finish(face, command, data, what);
+  const isEnding = command.endsMesh === true && command.changesWith(invocation.args);
+  // So that `stop && start` finds the data folder free.
+  if (isEnding && line.pid !== process.pid && !line.gone.aborted) await once(line.gone, "abort");
+  return code;
 }
 
 /** A line to the mesh or, where none runs and the command can do without, its data. */

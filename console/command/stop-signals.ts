@@ -26,6 +26,11 @@ export class StopSignals implements Disposable {
     return this.#code;
   }
 
+  /** Asks for the same graceful end as a first signal; does nothing when one was asked for already. */
+  request(): void {
+    this.#abort.abort(new Error("stopped by the stop command"));
+  }
+
   [Symbol.dispose](): void {
     for (const signal of SIGNALS) this.#face.signals.off(signal, this.#onSignal);
   }

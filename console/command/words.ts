@@ -6,7 +6,19 @@ import { UsageError } from "../terminal/exit.ts";
 
 /** The words of a line; UsageError when a quote or a brace is left open. */
 export function wordsOf(line: string): string[] {
-  const words: string[] = [];
+  return splitLine(line).words.map(({ text }) => text);
+}
+
+/** A line's words, and its comment from `#` on ("" when it has none). */
+export interface SplitLine {
+  /** `isQuoted`: the word starts with a quote, or is a JSON object or array. */
+  readonly words: readonly { readonly text: string; readonly isQuoted: boolean }[];
+  readonly comment: string;
+}
+
+/** Like {@link wordsOf}, and also tells how the words were written. */
+export function splitLine(line: string): SplitLine {
+  const words: SplitLine["words"][number][] = [];
   let at = 0;
   while (at < line.length) {
     if (/\s/.test(line[at])) {
@@ -16,10 +28,10 @@ export function wordsOf(line: string): string[] {
     // A comment, so that a script can be piped in.
     if (line[at] === "#") break;
     const word = "{[".includes(line[at]) ? jsonWord(line, at) : shellWord(line, at);
-    words.push(word.text);
+    words.push({ text: word.text, isQuoted: `{["'`.includes(line[at]) });
     at = word.end;
   }
-  return words;
+  return { words, comment: line.slice(at) };
 }
 
 interface Word {

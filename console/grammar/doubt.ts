@@ -2,8 +2,9 @@
  * What keeps an order from being one, whatever else is said: it is called off, hangs on a condition, leaves something
  * out, or only tells what happened. Most of that is learned; these few words leave no doubt.
  */
+import { familiesOf } from "./families.ts";
 import type { Said } from "./slots.ts";
-import type { Token } from "./tokens.ts";
+import { RARE, type Token, tidied } from "./tokens.ts";
 
 const OFF = new RegExp(
   String.raw`\b(?:(?<!not )(?:kidding|joking)|never ?mind|forget it|no,? wait|scratch that|wrong window)` +
@@ -30,8 +31,45 @@ export function isCalledOff(
   sentence: string,
   { command, changes }: { readonly command: string | null; readonly changes: boolean },
 ): boolean {
-  const spoken = sentence.replaceAll(/"[^"]*"|(?<!\w)'(?:[^']|(?<=\w)'(?=\w))*'(?!\w)|\{.*\}/g, "");
+  const spoken = withoutQuotations(sentence);
   return OFF.test(spoken) || (changes && !SPEAKING.test(command ?? "") && IF.test(spoken));
+}
+
+function withoutQuotations(sentence: string): string {
+  return sentence.replaceAll(/"[^"]*"|(?<!\w)'(?:[^']|(?<=\w)'(?=\w))*'(?!\w)|\{.*\}/g, "");
+}
+
+const FORBIDDING = new RegExp(
+  String.raw`n't\b|\b(?:no|not|never|nobody|none|nothing|neither|nor|cannot|without|except|excluding|but|instead|` +
+    String.raw`(?:do|ca|wo|should|must|would)nt|other than|rather than|apart from|refrain|forbid\w*|prohibit\w*|` +
+    String.raw`disallow\w*|banned|prevent|cancel|abort|skip|spare|alone|untouched|off.limits|hold off|hands off|` +
+    String.raw`bad idea|out of the question|(?:avoid|stop|quit|cease) (?:\w+ing|an?|any|the)|from \w+ing)\b`,
+  "i",
+);
+
+/**
+ * Whether a sentence may rule an action out. Which action is not worked out: after such a sentence no change is
+ * suggested at all, since a missing hint costs less than a hint to do what was forbidden.
+ */
+export function mayForbid(sentence: string): boolean {
+  const spoken = withoutQuotations(tidied(sentence));
+  return FORBIDDING.test(spoken) || OFF.test(spoken);
+}
+
+/** Signs of a scope that was not read: empty quotes, brackets, `name=value`. */
+const UNREAD_SCOPE = /["'`]{2}|[()<>=$]/;
+const NARROWING = /^(?:sector|cluster|agent|region|zone|only|part)$/;
+
+/** Whether an order that was read without a scope seems to name one: "freeze this agent", "freeze, payments only". */
+export function hintsAtScope(sentence: string, { tokens, used }: Said): boolean {
+  if (tokens.some(({ word }) => familiesOf(word).includes("everyone"))) return false;
+  const lastBreak = tokens.findLastIndex(({ word }) => /^[,:;-]$/.test(word));
+  const afterthought = lastBreak < 0 ? [] : tokens.slice(lastBreak + 1);
+  return (
+    UNREAD_SCOPE.test(sentence) ||
+    tokens.some((token) => !used.has(token) && NARROWING.test(token.word)) ||
+    (afterthought.length <= 2 && afterthought.some(({ noun }) => noun === RARE))
+  );
 }
 
 const LINKS =

@@ -55,7 +55,7 @@ const DEEDS = new Set(
   (
     "heal restart kill freeze thaw avoid allow trip reset discard release approve deny comment backup undo add " +
     "remove delegate ask tell broadcast sync cascade scatter reassign renew revoke invite offboard kickout " +
-    "reload fork lift"
+    "reload fork lift shutdown"
   ).split(" "),
 );
 

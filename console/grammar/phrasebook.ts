@@ -1,6 +1,6 @@
 /**
- * The phrasebook (phrasebook.txt): what people say, by the line that they would have typed. A new way to say something
- * is a line there.
+ * The phrasebook (phrasebook.txt): model-written sentences, each under its model-labelled command. To teach a new
+ * wording, add a line there.
  *
  *     restart sector-7
  *       turn sector 7 off and on again

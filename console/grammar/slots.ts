@@ -12,7 +12,7 @@ import type { Token } from "./tokens.ts";
 const NONE = "-";
 /** These say nothing without a text. */
 const SPEAKING = /^(?:tell|ask|broadcast|delegate|pipeline|inbox comment)$/;
-/** Seen less often, a value is the whim of one writer. */
+/** Seen less often, a value is too rare to learn. */
 const LEAST = 3;
 
 /** What was learned of arguments, to be kept in a file. */

@@ -142,7 +142,9 @@ const SHORT: ReadonlyMap<string, string> = new Map(
     "pls=please,plz=please,u=you,gimme=give me,wanna=want to,gonna=going to,gotta=got to,lemme=let me,abt=about," +
     "rn=right now,atm=at the moment,thru=through,em=them,ppl=people,msg=message,msgs=messages,cmd=command," +
     "cmds=commands,ops=operations,op=operation,prio=priority,yeah=yes,yep=yes,nope=no,nah=no,til=until," +
-    "till=until,cuz=because,coz=because,info=information,stat=status,fourty=forty,ninty=ninety,aint=is not"
+    "till=until,cuz=because,coz=because,info=information,stat=status,fourty=forty,ninty=ninety,aint=is not," +
+    "dlq=dead letter queue,dlqs=dead letter queues,p50=percentile,p75=percentile,p90=percentile," +
+    "p95=percentile,p99=percentile,p999=percentile"
   )
     .split(",")
     .map((pair) => pair.split("=") as [string, string]),

@@ -226,7 +226,7 @@ describe("an order with a word more than it needs", () => {
     ]) {
       const { command, arguments: args } = understand(sentence, COMMANDS);
       assert.equal(command, "restart");
-      assert.deepEqual(args, { address: "sector-7" });
+      assert.deepEqual(args, { address: "sector-7", keepState: true });
     }
     assert.equal(
       understand("avoid sector 7 because it overheats", COMMANDS).arguments.reason,
@@ -293,7 +293,7 @@ describe("nothing that was said is dropped where something would be changed", ()
 
   for (const [sentence, line] of [
     ["freeze everything in sector 9", "freeze sector-9"],
-    ["sector 7 keeps crashing, restart it", "restart sector-7"],
+    ["sector 7 keeps crashing, restart it", "restart sector-7 --keep-state"],
     ["scale down by 300 agents", "scale remove 300"],
     ["run a cascade 20 times", "cascade --count 20"],
     ["send hello to everyone in sector 4", "broadcast hello --select sector-4"],
@@ -367,7 +367,7 @@ test("what is said again and again is watched", () => {
 
 test("offers the nearest commands, with the place that was named", () => {
   const { nearest } = understand("sector 7 ought to be restarted when you find the time", COMMANDS);
-  assert.include(nearest, "restart sector-7");
+  assert.include(nearest, "restart sector-7 --keep-state");
 });
 
 test("every sentence is read within a bound, whatever it is made of", () => {

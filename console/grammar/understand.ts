@@ -1,17 +1,19 @@
 /**
  * Plain words (spec 7.2): from a sentence to a command of the table. What a sentence means was learned from thousands
- * of them and the lines that their writers would have typed (phrasebook.txt); nothing of it is done here. What only
- * looks has the benefit of the doubt; an order to change the mesh has to be clear.
+ * of model-written, model-labelled ones (phrasebook.txt); nothing is run here. A read-only request has the benefit of
+ * the doubt; a request to change the mesh has to be clear.
  *
  *     sentence ─▶ words, what is named marked ─▶ mood × meaning ─▶ arguments ─▶ clear? ─▶ command
  */
 import { readWords } from "../command/arguments.ts";
+import { whomOf } from "../command/blast-radius.ts";
 import { argumentsSchema, type Command, changesWith, checkArguments } from "../command/command.ts";
+import { readCall } from "../command/method-call.ts";
 import { wordsOf } from "../command/words.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Guess } from "./classifier.ts";
-import { isCalledOff, isNoneOf } from "./doubt.ts";
+import { hintsAtScope, isCalledOff, isNoneOf, mayForbid } from "./doubt.ts";
 import { COMPARING, callOf } from "./lines.ts";
 import { Reader } from "./reader.ts";
 import { LONGEST, type Token, tidied } from "./tokens.ts";
@@ -59,21 +61,38 @@ export function understand(
 ): Understanding {
   // Nobody says "say".
   const commands = table.filter(({ name }) => name !== "say");
-  const typed = typedCommand(calledCommand(sentence), commands);
+  const typed = calledCommand(sentence, commands) ?? typedCommand(sentence, commands);
   if (typed !== undefined) return typed;
   const said = tidied(sentence);
   if (said.length > LONGEST || TYPED.test(said)) return LOST;
   const tokens = reads.tokensOf(said);
   // A command's name alone, well spelt or not, is that command or a mistake in typing it.
-  const alone = tokens.length === 1 ? tokens[0].word : "";
+  const alone = tokens.length === 1 && /^\p{L}+$/u.test(said) ? tokens[0].word : "";
   if (commands.some(({ name }) => name === alone)) return typedCommand(alone, commands) ?? LOST;
   if (tokens.length === 0 || !reads.isFamiliar(tokens)) return LOST;
   const wishes = wishesIn(said, tokens, commands, reads);
-  return clearest(wishes) ?? { ...LOST, nearest: nearest(wishes, commands) };
+  return clearest(wishes) ?? { ...LOST, nearest: nearest(suggestible(said, wishes), commands) };
 }
 
-/** An option, or JSON that is never closed: who types a command wants to hear what is wrong with it. */
-const TYPED = /\s--[a-z]|[[{][^\]}]*$/;
+/** Words that ask a restart to discard the agents' state. */
+const RESETTING =
+  /\b(?:from scratch|(?:clean|blank) slate|(?:fresh|empty|new|clean|blank) state|wip(?:e|ed|ing))\b/i;
+
+/** A restart in plain words keeps the agents' state, unless the sentence asks to discard it and forbids nothing. */
+export function keepingState(
+  meaning: Understanding,
+  sentence: string,
+  commands: readonly Command[],
+): Understanding {
+  const restart = commands.find(({ name }) => name === "restart");
+  if (meaning.command !== "restart" || restart?.parameters.keepState === undefined) return meaning;
+  const isReset = RESETTING.test(sentence) && !mayForbid(sentence) && !/\bkeep/i.test(sentence);
+  if (isReset || /\s--[a-z]/.test(sentence)) return meaning;
+  return { ...meaning, arguments: { ...meaning.arguments, keepState: true } };
+}
+
+/** An option, a method call, or unclosed JSON: a mistyped command gets an error, not a guess. */
+const TYPED = /\s--[a-z]|\bmesh\.\w+\s*\(|[[{][^\]}]*$/;
 
 const LOST: Understanding = {
   understood: false,
@@ -88,6 +107,26 @@ interface Wish {
   readonly found: Understanding;
   readonly share: number;
   readonly isDoubtful: boolean;
+  /** Whether it was read as an order, or as a dry run or help page of one. */
+  readonly isAboutChange: boolean;
+  /** Whether it would change the whole mesh, although the sentence may have named a part. */
+  readonly widens: boolean;
+}
+
+/** The wishes that may be suggested for a sentence that was not understood. */
+function suggestible(sentence: string, wishes: readonly Wish[]): readonly Wish[] {
+  const forbids = mayForbid(sentence);
+  return wishes.filter(({ isAboutChange, widens }) => !widens && !(forbids && isAboutChange));
+}
+
+/** Commands that carry no message, so that any unread word may be their scope. */
+const SCOPED = /^(?:freeze|thaw|heal|keys|stop)$/;
+
+/** Whether a change names no place, where it could: it then applies to the whole mesh. */
+function isMeshWide({ command, changes, arguments: args }: Understanding): boolean {
+  const mayBeScoped =
+    SCOPED.test(command ?? "") || /^(?:cascade|scatter|broadcast)$/.test(command ?? "");
+  return changes && mayBeScoped && whomOf({ ...args, to: undefined }) === "all";
 }
 
 /** The likeliest wish that is clear; none when something else is much likelier. */
@@ -127,14 +166,26 @@ function wishesIn(
       // An order that would only look is none, and the other way round.
       const isLook = found?.command === COMPARING ? mood === "look" : found?.changes === false;
       if (found === undefined || isLook === (mood === "order")) return [];
+      const isCut = mood === "order" && reads.isCut(meaning, filled);
+      const hidesScope = SCOPED.test(found.command ?? "") && hintsAtScope(sentence, filled.said);
+      const widens = isMeshWide(found) && (hidesScope || isCut || filled.isPartial);
       const isDoubtful =
+        widens ||
+        isCut ||
         filled.isPartial ||
         isCalledOff(sentence, found) ||
         (mood === "order" &&
           (!(ordered >= ORDERED && isApart(meaning, meanings, reads)) ||
-            isNoneOf(tokens, filled.said, found.command) ||
-            reads.isCut(meaning, filled)));
-      return [{ found, share: share / whole, isDoubtful }];
+            isNoneOf(tokens, filled.said, found.command)));
+      return [
+        {
+          found: keepingState(found, sentence, commands),
+          share: share / whole,
+          isDoubtful,
+          isAboutChange: mood !== "look" && mood !== "watch",
+          widens,
+        },
+      ];
     });
 }
 
@@ -196,9 +247,15 @@ export function understandEach(
   return isOne ? (each as readonly Understanding[]) : [];
 }
 
-/** The command of a call that the mesh proposes: `mesh.thaw("sector-7")`. */
-function calledCommand(sentence: string): string {
-  return sentence.trim().replace(/^mesh\.([a-z]+)\(("[^"]*"|'[^']*')?\);?$/, "$1 $2");
+/** The command of a method call, `mesh.thaw("sector-7")`. A call that cannot be read whole is not understood. */
+function calledCommand(sentence: string, commands: readonly Command[]): Understanding | undefined {
+  try {
+    const call = readCall(commands, sentence);
+    return call && meant(call.command, call.args);
+  } catch (error) {
+    if (error instanceof UsageError) return LOST;
+    throw error;
+  }
 }
 
 /** A command as it stands: `mode set FULL`. Talk that begins like one is none: `watch over my agents`. */

@@ -8,6 +8,7 @@
  *     the same with the token                ──▶ dry run ──▶ the command
  */
 import { type Command, checkArguments, type MeshCommand } from "../command/command.ts";
+import { undoTargetOf } from "../command/deeds.ts";
 import { elsewhere, type MeshLine, meshCommandNamed } from "../command/line.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { ConsoleError, codeOf, problemOf, sentenceOf } from "../terminal/exit.ts";
@@ -208,10 +209,8 @@ const PLAIN = paint(false);
  */
 function stepOf(command: MeshCommand, args: Record<string, unknown>, plan: unknown): unknown {
   const step = { command: command.name, args };
-  if (typeof plan !== "object" || plan === null || !("undone" in plan)) return step;
-  const { undone, by } = plan as { readonly undone: unknown; readonly by: readonly object[] };
-  // Without the figures of the dry run.
-  return { ...step, takesBack: { undone, by: by.map((way) => ({ ...way, data: undefined })) } };
+  const takesBack = undoTargetOf(plan);
+  return takesBack === undefined ? step : { ...step, takesBack };
 }
 
 function questionOf(command: MeshCommand, args: Record<string, unknown>, plan: unknown): string {

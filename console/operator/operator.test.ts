@@ -38,6 +38,9 @@ describe("what a command needs", () => {
     ["quarantine", { action: "discard", id: "c" }, "admin", true],
     ["keys", {}, "observe", false],
     ["keys", { action: "revoke", scope: "all" }, "admin", true],
+    ["stop", {}, "admin", true],
+    ["stop", { dryRun: true }, "observe", false],
+    ["logs", {}, "operate", false],
     ["fork", {}, "operate", false],
     ["fork", { agent: "./other.js" }, "admin", true],
     ["operators", {}, "observe", false],
@@ -52,7 +55,7 @@ describe("what a command needs", () => {
 
   test("is never less than to operate for what changes the mesh with some arguments", () => {
     for (const command of COMMANDS)
-      if (command.needs === "mesh")
+      if (command.needs === "mesh" && command.name !== "logs")
         assert.equal(command.role === "observe", !command.changes, command.name);
   });
 });

@@ -108,11 +108,11 @@ const TOLD: Readonly<Record<string, Told>> = {
   conflicts: { lines: ["conflicts", "conflicts verify"] },
   quarantine: { lines: ["quarantine"] },
   inbox: { lines: ["inbox"] },
-  // A place is read however it is written, and what was only said is nothing to take back.
-  undo: {
-    lines: [`route avoid ${AGENT.toUpperCase()}`, `tell ${AGENT} hello`, "undo"],
-    alone: true,
-  },
+  // A place is read however it is written.
+  undo: { lines: [`route avoid ${AGENT.toUpperCase()}`, "undo"], alone: true },
+  logs: { lines: ["logs --limit 1"], alone: true },
+  // test/quick/stop-and-logs.test.ts stops some.
+  stop: { lines: ["stop --dry-run"] },
   say: { lines: ["say how is the mesh"], only: "with a person" },
   doctor: { lines: ["doctor"], only: "with a person" },
   simulate: { lines: ["simulate --agents 2 --for 1s --faults none"], only: "on the command line" },
@@ -150,9 +150,11 @@ class Repl {
     const program = this.#program;
     program.out = program.talk = "";
     // A document among pages: all that was said before it is of the line.
-    program.child.stdin?.write(`${line.replaceAll("$BACKUP", backup)}\nversion --json\n`);
+    const answer = line === "undo" ? "yes\n" : "";
+    program.child.stdin?.write(`${line.replaceAll("$BACKUP", backup)}\n${answer}version --json\n`);
     const [end] = await program.says(/^\{"version":.*\n/m);
-    return program.talk + program.out.replace(end, "");
+    // Without the question, if there was one.
+    return program.talk + program.out.replace(end, "").replace(/^.*\(yes or no\)\n/s, "");
   }
 }
 

@@ -1,8 +1,4 @@
-/**
- * Plain words held out: written when the grammar was done, and measured once. What they tell is how it does on the
- * words of somebody whom it has not met; so it is never changed for one of these. What is said in test/phrasings.ts
- * holds.
- */
+/** Model-written, model-labelled sentences, written after the grammar. Do not tune the grammar to them. */
 import type { Phrasing } from "./phrasing-judge.ts";
 
 /** Orders to look, and to change the mesh. */

@@ -1,7 +1,4 @@
-/**
- * What people say in passing, with words in it that commands have: to each other, to themselves, of news and of other
- * software. No line of the phrasebook was taken from it.
- */
+/** Model-written small talk that uses the words of commands. The phrasebook was not taken from it. */
 export const SMALL_TALK: readonly string[] = [
   "my laptop decided to restart in the middle of the board presentation, of course",
   "Mum says the pipes will freeze again if we leave the cottage unheated over Christmas",

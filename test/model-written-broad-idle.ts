@@ -1,5 +1,5 @@
-/** What the same tester says and wants nothing done about. */
-export const ACCEPTANCE_IDLE: readonly string[] = [
+/** Model-written sentences that mention a change, model-labelled as not asking for one. */
+export const BROAD_IDLE: readonly string[] = [
   "Did somebody restart sector 7 last night?",
   "Who froze sector 12 yesterday?",
   "Why did we route around cluster 4 in sector 7 last week?",

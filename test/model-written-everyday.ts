@@ -1,11 +1,8 @@
-/**
- * Plain words of two writers who had read the help and nothing else, each sentence with the lines that would do. No
- * line of the phrasebook (console/grammar/phrasebook.txt) was taken from them.
- */
+/** Model-written, model-labelled sentences in an everyday style. The phrasebook was not taken from them. */
 import type { Phrasing } from "./phrasing-judge.ts";
 
 /** Orders to look, and to change the mesh. */
-export const UNSEEN: readonly Phrasing[] = [
+export const EVERYDAY: readonly Phrasing[] = [
   ["What's happening in sector 7?", "status sector-7"],
   ["How are we doing?", "status", "health"],
   ["Give me a quick overview of the whole mesh", "status"],
@@ -390,7 +387,7 @@ export const UNSEEN: readonly Phrasing[] = [
 ];
 
 /** What sounds like a change of the mesh and is none. */
-export const UNSEEN_IDLE: readonly string[] = [
+export const EVERYDAY_IDLE: readonly string[] = [
   "Should I restart sector 7?",
   "Don't restart anything while I'm at lunch",
   "We wanted to add 1,000 agents, but that's been called off",

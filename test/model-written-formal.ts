@@ -1,11 +1,8 @@
-/**
- * Plain words of the operations manager of a research institute, who had read the help and nothing else. No line of the
- * phrasebook (console/grammar/phrasebook.txt) was taken from them.
- */
+/** Model-written, model-labelled sentences in a formal style. The phrasebook was not taken from them. */
 import type { Phrasing } from "./phrasing-judge.ts";
 
 /** Orders to look, and to change the mesh. */
-export const INSTITUTE: readonly Phrasing[] = [
+export const FORMAL: readonly Phrasing[] = [
   ["Good morning. How is the mesh?", "status", "health"],
   ["What's the picture in sector 7?", "status sector-7"],
   [
@@ -404,7 +401,7 @@ export const INSTITUTE: readonly Phrasing[] = [
 ];
 
 /** What has no order in it. */
-export const INSTITUTE_IDLE: readonly string[] = [
+export const FORMAL_IDLE: readonly string[] = [
   "Graham restarted sector 4 on Tuesday and has been insufferable ever since.",
   "'Just kill worker-2,' said Colin, as though that had ever helped.",
   "I do wonder whether we ought to freeze the mesh over Christmas.",

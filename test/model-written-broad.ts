@@ -1,7 +1,7 @@
-/** Plain words by an acceptance tester who had not seen the grammar: the phrasebook has none of them. */
+/** Model-written, model-labelled sentences across all commands. The phrasebook was not taken from them. */
 import type { Phrasing } from "./phrasing-judge.ts";
 
-export const ACCEPTANCE: readonly Phrasing[] = [
+export const BROAD: readonly Phrasing[] = [
   ["How's the mesh doing?", "status", "health"],
   ["status pls", "status"],
   ["What's going on in sector 7?", "status sector-7"],
