@@ -4,6 +4,7 @@ import { type Behavior, defineAgent } from "../actors/behavior.ts";
 import type { ActorContext, AskOptions, SendOptions, TellOptions } from "../actors/context.ts";
 import { InvalidOptionError, MeshError } from "../actors/errors.ts";
 import type { ActorRef } from "../actors/ref.ts";
+import { isRefusal, RefusalError, type RefusalReason } from "../actors/refusal.ts";
 import { conflict, type Result, ready } from "../actors/result.ts";
 import type { AgentHost, IsolatedAgentOptions } from "../runtime/api/agent-api.ts";
 import type { MeshOptions } from "../runtime/api/mesh-api.ts";
@@ -18,6 +19,7 @@ const MEMBERS: readonly (keyof IsolatedAgentOptions | "mesh")[] = [
   "isolation",
   "capabilities",
   "guarded",
+  "onFailure",
   "memoryMb",
   "turnMs",
   "read",
@@ -105,18 +107,22 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     state: IsolatedState,
     message: unknown,
     ctx: ActorContext,
-  ): Promise<Result> => {
+  ): Promise<Result | RefusalError> => {
     await home(state, ctx);
     const envelope = plainEnvelope(ctx);
     state.turned = true;
     const done = await begin(ctx, (turn, who) => ({ kind, turn, who, message, envelope }));
-    state.snapshot = done.snapshot;
-    return done.state === 1 ? ready(done.value) : conflict(done.value as never);
+    const isDropped = done.state === 0 && done.snapshot === undefined;
+    if (!isDropped) state.snapshot = done.snapshot;
+    // The next turn restores the state from before this one.
+    else if (state.snapshot !== undefined) state.generation = 0;
+    return resultOf(done);
   };
 
   return defineAgent<IsolatedState, unknown, unknown>({
     capabilities: read.names("capabilities", []),
     ...(options.guarded !== undefined && { guarded: read.names("guarded", []) }),
+    ...(options.onFailure !== undefined && { onFailure: options.onFailure }),
     async init(ctx) {
       const state: IsolatedState = { generation: 0, snapshot: undefined, turned: false };
       await home(state, ctx);
@@ -130,6 +136,13 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
 }
 
 type Done = Extract<Saying, { kind: "done" }>;
+
+function resultOf({ state, value }: Done): Result | RefusalError {
+  if (state === 1) return ready(value);
+  if (state === -1) return conflict(value as never);
+  const { code, message } = (value ?? {}) as Partial<RefusalReason>;
+  return new RefusalError(String(code), String(message));
+}
 
 /** Node opens its debugger to whoever may send it this signal, unless somebody listens. */
 function keepDebuggerShut(): void {
@@ -170,8 +183,10 @@ function carryOut(
   };
   ctx.ask(to as ActorRef, message, options).then(
     (outcome) => answer({ kind: "answer", call, outcome }),
-    ({ code = "MESH_ASK", message: text }: MeshError) =>
-      answer({ kind: "refusal", call, code, text }),
+    (error: MeshError) => {
+      const { code = "MESH_ASK", message: text } = error;
+      answer({ kind: "refusal", call, code, text, isByAgent: isRefusal(error) });
+    },
   );
 }
 

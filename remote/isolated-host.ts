@@ -4,6 +4,7 @@ import { Socket } from "node:net";
 import type { Behavior } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
 import { MeshError } from "../actors/errors.ts";
+import { isRefusal, RefusalError, reasonOf } from "../actors/refusal.ts";
 import { asResult } from "../actors/result.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
@@ -53,7 +54,7 @@ function hear(
     const call = calls.get(order.call);
     calls.delete(order.call);
     if (order.kind === "answer") call?.resolve(order.outcome as never);
-    else call?.reject(new MeshError(order.code, order.text));
+    else call?.reject(new (order.isByAgent ? RefusalError : MeshError)(order.code, order.text));
     return;
   }
   turns?.then(() => turn(order));
@@ -92,22 +93,36 @@ async function turn(order: TurnOrder): Promise<void> {
   try {
     const ctx = contextOf(order);
     let value: unknown;
-    let state: 1 | -1 = 1;
+    let state: 1 | 0 | -1 = 1;
     if (order.kind === "init") states.set(who.self, await own.init(ctx));
     else if (order.kind === "restore")
       states.set(who.self, await own.restore?.(codec.decodeBytes(order.snapshot), ctx));
     else {
       const hook = order.kind === "act" ? own.act : own.receive;
-      const result = asResult(await hook?.call(own, states.get(who.self), order.message, ctx));
-      state = result.state;
-      value = result.state === 1 ? result.value : result.conflict;
+      const returned = await hook?.call(own, states.get(who.self), order.message, ctx);
+      if (isRefusal(returned)) {
+        state = 0;
+        value = reasonOf(returned);
+      } else {
+        const result = asResult(returned);
+        state = result.state;
+        value = result.state === 1 ? result.value : result.conflict;
+      }
     }
     codec.check(value, "answer");
     const snapshot = own.snapshot && encoded(own.snapshot(states.get(who.self)));
     say({ kind: "done", turn: order.turn, state, value, snapshot });
   } catch (error) {
     const text = String((error as Error)?.message ?? error);
-    say({ kind: "failed", turn: order.turn, text });
+    if (isRefusal(error) && "message" in order)
+      say({
+        kind: "done",
+        turn: order.turn,
+        state: 0,
+        value: reasonOf(error),
+        snapshot: undefined,
+      });
+    else say({ kind: "failed", turn: order.turn, text });
   }
   openTurns.delete(order.turn);
 }

@@ -23,6 +23,8 @@ export type Order =
       readonly call: number;
       readonly code: string;
       readonly text: string;
+      /** The asked agent called `refuse`. */
+      readonly isByAgent: boolean;
     };
 
 /** Whose turn it is. */
@@ -41,9 +43,10 @@ export type Saying =
   | {
       readonly kind: "done";
       readonly turn: number;
-      readonly state: 1 | -1;
+      /** 0 is a refusal, and `value` its code and message. */
+      readonly state: 1 | 0 | -1;
       readonly value: unknown;
-      /** Of its state, as bytes that are its own affair. */
+      /** Of its state, as bytes that are its own affair. Undefined after a refusal that was thrown. */
       readonly snapshot: Uint8Array | undefined;
     }
   | { readonly kind: "failed"; readonly turn: number; readonly text: string }
@@ -77,7 +80,7 @@ export function readSaying(given: unknown): Saying | undefined {
   if (!isCount(turn)) return undefined;
   switch (kind) {
     case "done":
-      if ((state !== 1 && state !== -1) || !isSnapshot(snapshot)) return undefined;
+      if ((state !== 1 && state !== 0 && state !== -1) || !isSnapshot(snapshot)) return undefined;
       return { kind, turn, state, value, snapshot };
     case "failed":
     case "log":

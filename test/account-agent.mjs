@@ -53,7 +53,12 @@ function handle(state, { add = 0, next }, ctx) {
 }
 
 /** `restore` throws for a balance of at least `brokenFrom`, or while the file `brokenFile` exists. */
-export function createAgent({ onFailure, brokenFrom = Infinity, brokenFile, sharesOwner } = {}) {
+export function createAgent({
+  onFailure,
+  brokenFrom = Number(process.env.BROKEN_FROM),
+  brokenFile,
+  sharesOwner,
+} = {}) {
   return defineAgent({
     onFailure,
     init: () => ({ balance: 0 }),

@@ -7,6 +7,7 @@ import {
   UndeliverableError,
   UnknownActorError,
 } from "../../actors/errors.ts";
+import { refuse } from "../../actors/refusal.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { errorDocument, HttpError, statusOf } from "./http-answer.ts";
 
@@ -25,6 +26,7 @@ describe("an error", () => {
     ["of the usage that names a place", new UsageError("inbox: show needs an <id>"), 400, "id"],
     ["of the usage that names a flag", new UsageError("expected --no-hold"), 400, "noHold"],
     ["of the usage that names a stranger", new UsageError("expected --else"), 400],
+    ["that an agent chose, whatever its code", refuse("MESH_STOPPED", "closed today"), 422],
     ["of an option", new InvalidOptionError("windowMs", -1, "0 or more"), 400, "windowMs"],
     [
       "of an option that commands have by another name",

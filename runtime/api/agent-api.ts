@@ -33,6 +33,8 @@ export interface IsolatedAgentOptions {
   readonly capabilities?: readonly string[];
   /** As of a behavior. */
   readonly guarded?: readonly string[];
+  /** As of a behavior; the module's own is not read. */
+  readonly onFailure?: "restore" | "init";
   /** Its heap, MiB, 16 to 65,536; 160 MiB more in all, or it is killed. Default 128. */
   readonly memoryMb?: number;
   /** One turn, ms, 10 to 3,600,000; beyond it the process is killed. Default 5,000. */
