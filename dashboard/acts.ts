@@ -88,9 +88,13 @@ function askCascade({ session }: ActsContext): void {
 }
 
 /** What a dry run of a command says, in a line that fills itself when it is known. */
-function radiusOf(session: Session, command: string): HTMLElement {
+export function radiusOf(
+  session: Session,
+  command: string,
+  args: Readonly<Record<string, unknown>> = {},
+): HTMLElement {
   const line = element("p", { class: "quiet", role: "status" }, "…");
-  session.run(command, { dryRun: true }).then(
+  session.run(command, { ...args, dryRun: true }).then(
     (data) => {
       line.textContent = sentenceOfRadius(data as Partial<Radius>);
     },
@@ -199,6 +203,7 @@ function chooser(words: readonly string[]): HTMLSelectElement {
   return element("select", {}, ...words.map((word) => element("option", { value: word }, word)));
 }
 
-function labelled(name: string, input: HTMLElement): HTMLElement {
+/** A form control with its label beside it. */
+export function labelled(name: string, input: HTMLElement): HTMLElement {
   return element("label", {}, element("span", { class: "quiet" }, name), input);
 }

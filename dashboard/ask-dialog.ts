@@ -40,6 +40,12 @@ export function ask({ title, confirm, danger = false, isSeen = false, body, act 
     cancel.textContent = "Close";
     cancel.focus();
   };
+  // Enter in a text field would submit the form, and its submit button is Cancel.
+  byId("dialog-body").onkeydown = (event) => {
+    if (event.key !== "Enter" || !(event.target instanceof HTMLInputElement)) return;
+    event.preventDefault();
+    button.focus();
+  };
   dialog.showModal();
   // The way out first: nothing is done by a key that was meant for something else.
   cancel.focus();

@@ -8,6 +8,8 @@ import { Viewport } from "./viewport.ts";
 const LINES_FROM = 7;
 const AGENT_NAMES_FROM = 26;
 const CLUSTER_NAMES_FROM = 15;
+/** Size of a cell after a search, CSS pixels. */
+const CLOSE_UP = 12;
 const SECTOR_GAP = 3;
 
 const INK: Readonly<Record<Theme, string>> = { light: "#56626a", dark: "#9aa7ae" };
@@ -84,6 +86,27 @@ export class Field {
     const { width, places } = this.layout;
     this.viewport.reveal(places[agent] % width, Math.floor(places[agent] / width));
     this.ask();
+  }
+
+  /** Zooms in until single agents can be told apart, and centres one. */
+  centre(agent: number): void {
+    const { viewport, layout } = this;
+    const factor = (CLOSE_UP * this.ratio) / viewport.scale;
+    const place = layout.places[agent];
+    // Large cells show the agent well enough where it is.
+    if (factor > 1) {
+      viewport.zoom(factor, 0, 0);
+      const { scale } = viewport;
+      const x = centred(place % layout.width, layout.width, scale, this.#canvas.width);
+      const y = centred(
+        Math.floor(place / layout.width),
+        layout.height,
+        scale,
+        this.#canvas.height,
+      );
+      viewport.pan(x - viewport.x, y - viewport.y);
+    }
+    this.reveal(agent);
   }
 
   /** Draws with the browser's next picture; as often as it is asked before that, once. */
@@ -246,4 +269,11 @@ function isBright(packed: number): boolean {
   const green = (packed >>> 8) & 255;
   const blue = (packed >>> 16) & 255;
   return 0.299 * red + 0.587 * green + 0.114 * blue > 130;
+}
+
+/** Offset of the picture along one axis that centres a cell, as far as that leaves no empty margin. */
+function centred(cell: number, cells: number, scale: number, room: number): number {
+  const spare = room - cells * scale;
+  if (spare >= 0) return Math.round(spare / 2);
+  return Math.round(Math.min(0, Math.max(spare, room / 2 - (cell + 0.5) * scale)));
 }

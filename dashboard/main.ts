@@ -1,5 +1,6 @@
 /** The dashboard: one page over the live feed and the commands of a mesh. */
 import { openActs } from "./acts.ts";
+import { firstAgentOf } from "./address-search.ts";
 import { Breakers } from "./breakers.ts";
 import { Connection } from "./connection.ts";
 import { byId, element, fill } from "./dom.ts";
@@ -11,10 +12,13 @@ import type { Operation, Status } from "./model.ts";
 import { type Palette, paletteOf, type View } from "./palette.ts";
 import { AgentPanel } from "./panel-agent.ts";
 import { showArrivals } from "./panel-arrivals.ts";
+import { EventsPanel } from "./panel-events.ts";
 import { showKpis } from "./panel-kpis.ts";
 import { openLists } from "./panel-lists.ts";
+import { LoadPanel } from "./panel-load.ts";
 import { showOperation } from "./panel-operation.ts";
 import { showStatus } from "./panel-status.ts";
+import { openSearch } from "./search-box.ts";
 import { type CommandEntry, RefusedError, Session } from "./session.ts";
 import { openTheme, showTheme, type Theme } from "./theme.ts";
 import { Travel } from "./travel-chart.ts";
@@ -33,6 +37,8 @@ class Dashboard {
   readonly #connection: Connection;
   readonly #switch = new ViewSwitch((view) => this.#choose(view));
   readonly #agent: AgentPanel;
+  readonly #events = new EventsPanel((address) => this.#find(address));
+  readonly #load = new LoadPanel();
   readonly #showActs: (status: Status) => void;
   #theme: Theme = "light";
   #palette: Palette = paletteOf("impedance", "light");
@@ -53,7 +59,7 @@ class Dashboard {
   constructor(session: Session, commands: readonly CommandEntry[]) {
     this.#session = session;
     this.#commands = commands;
-    this.#agent = new AgentPanel(session, () => this.#onAgentClosed());
+    this.#agent = new AgentPanel(session, commands, () => this.#onAgentClosed());
     openTheme((theme) => this.#onTheme(theme));
     this.#switch.offer("breaker", false);
     this.#show("impedance");
@@ -90,11 +96,13 @@ class Dashboard {
   #onMessage(message: FeedMessage): void {
     if (message.nowMs !== undefined) this.#nowMs = message.nowMs;
     if (message.hello !== undefined) this.#onHello(message.hello);
+    if (message.events !== undefined) this.#events.add(message.events);
+    if (message.samples !== undefined) this.#load.add(message.samples, message.ended !== undefined);
     if (message.status !== undefined) {
       this.#status = message.status as Status;
       showStatus(this.#status);
       this.#showActs(this.#status);
-      showOperation(this.#shown, this.#nowMs, this.#travel);
+      this.#showOperation();
     }
     if (message.kpis !== undefined) showKpis(message.kpis as Record<string, unknown>);
     if (message.ended !== undefined) this.#onEnded(message);
@@ -102,6 +110,7 @@ class Dashboard {
   }
 
   #onHello(size: MeshSize): void {
+    this.#events.clear();
     // Said once to each connection; the mesh has not changed its size.
     if (this.#field !== undefined) return;
     this.#size = size;
@@ -115,6 +124,12 @@ class Dashboard {
       if (this.#view === "breaker") this.#field?.show(cells);
     });
     this.#switch.offer("breaker", this.#breakers.isKnown);
+    openSearch(size, (address) => this.#find(address));
+  }
+
+  #showOperation(): void {
+    const missedQuorum = this.#shown && this.#events.missedQuorum(this.#shown.id);
+    showOperation(this.#shown, this.#nowMs, this.#travel, missedQuorum);
   }
 
   #onCells(column: CellColumnName, cells: Uint8Array): void {
@@ -128,7 +143,7 @@ class Dashboard {
     const known = status === undefined ? this.#ended : [];
     this.#ended = [...known, ...(ended as readonly Operation[])].slice(-REMEMBERED);
     this.#shown = this.#ended.at(-1) ?? this.#shown;
-    showOperation(this.#shown, this.#nowMs, this.#travel);
+    this.#showOperation();
     showArrivals(this.#ended, this.#theme);
   }
 
@@ -140,7 +155,7 @@ class Dashboard {
     clearTimeout(this.#linger);
     [this.#shown] = out;
     this.#travel.note(out[0], this.#nowMs);
-    showOperation(this.#shown, this.#nowMs, this.#travel);
+    this.#showOperation();
     if (byId<HTMLInputElement>("follow").checked) this.#show("operation");
   }
 
@@ -182,11 +197,23 @@ class Dashboard {
     this.#agent.open(addressOfAgent(this.#size, agent));
   }
 
+  /** Opens the panel of an address, and shows it on the map if it has a place there. */
+  #find(address: string): void {
+    if (this.#field === undefined || this.#size === undefined) return;
+    const agent = firstAgentOf(address, this.#size);
+    this.#field.opened = address.includes("/agent-") ? agent : -1;
+    if (agent >= 0) {
+      this.#field.cursor = agent;
+      this.#field.centre(agent);
+    }
+    this.#field.ask();
+    this.#agent.open(address);
+  }
+
   #onAgentClosed(): void {
     if (this.#field === undefined) return;
     this.#field.opened = -1;
     this.#field.ask();
-    byId("cells").focus();
   }
 }
 

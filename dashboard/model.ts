@@ -65,6 +65,8 @@ export interface Indicator {
   readonly unit: "share" | "ms";
   readonly count: number;
   readonly met?: boolean;
+  /** Share of the selected agents that were skipped, and so are not in this rate. */
+  readonly skippedShare?: number | null;
 }
 
 /** An operation that is out, or has ended. */

@@ -1,13 +1,28 @@
 /** The panel of one agent: its `inspect`, again and again while it is open. */
+
+import { AgentActions, type AvoidedRoute } from "./agent-actions.ts";
 import { byId, element, fill } from "./dom.ts";
-import type { Session } from "./session.ts";
+import type { CommandEntry, Session } from "./session.ts";
 import { count, milliseconds, share } from "./words.ts";
 
 const REFRESH_MS = 1_000;
 
 /** What the page reads of an inspection. */
 interface Inspection {
+  readonly kind: string;
   readonly worker: string;
+  readonly cluster?: {
+    readonly agentCount: number;
+    readonly activeCount: number;
+    readonly meanImpedance: number;
+    readonly slowestAgent: string | null;
+  };
+  readonly sector?: {
+    readonly totalAgents: number;
+    readonly activeAgents: number;
+    readonly meanImpedance: number;
+    readonly sickestCluster: string | null;
+  };
   readonly impedance: {
     readonly agentClass: string;
     readonly currentLatencyMs: number;
@@ -37,63 +52,129 @@ export class AgentPanel {
   readonly #session: Session;
   readonly #onClose: () => void;
   readonly #panel = byId("agent-panel");
+  readonly #actions: AgentActions;
   #address: string | undefined;
+  /** Gets the focus back when the panel closes. */
+  #opener: HTMLElement | undefined;
   #timer = 0;
+  /** Numbers the refreshes, so that a late answer to an older one is dropped. */
+  #latest = 0;
 
-  constructor(session: Session, onClose: () => void) {
+  constructor(session: Session, commands: readonly CommandEntry[], onClose: () => void) {
     this.#session = session;
     this.#onClose = onClose;
+    this.#actions = new AgentActions(session, commands, () => void this.#refresh());
     byId("agent-close").addEventListener("click", () => this.close());
     this.#panel.addEventListener("keydown", ({ key }) => {
       if (key === "Escape") this.close();
     });
+    document.addEventListener("visibilitychange", () => void this.#refresh());
   }
 
-  /** Shows an agent, in place of the one before; the keys go to the panel. */
+  /** Shows an agent, a cluster or a sector, in place of the one before; the keys go to the panel. */
   open(address: string): void {
     this.#address = address;
+    this.#opener = (document.activeElement as HTMLElement | null) ?? undefined;
+    // Nothing of the previous address may stay under the new title, least of all its buttons.
+    this.#actions.hide();
+    fill(byId("agent"), element("p", { class: "empty" }, "Loading…"));
     byId("agent-title").textContent = address;
     this.#panel.hidden = false;
-    this.#panel.focus({ preventScroll: false });
-    clearTimeout(this.#timer);
-    void this.#refresh(address);
+    this.#panel.focus({ preventScroll: true });
+    this.#panel.scrollIntoView({ block: "nearest" });
+    void this.#refresh();
   }
 
   close(): void {
     this.#address = undefined;
+    this.#latest++;
     clearTimeout(this.#timer);
     this.#panel.hidden = true;
+    const isThere = this.#opener?.isConnected === true && this.#opener !== document.body;
+    (isThere ? this.#opener : byId("cells"))?.focus();
     this.#onClose();
   }
 
-  async #refresh(address: string): Promise<void> {
+  async #refresh(): Promise<void> {
+    clearTimeout(this.#timer);
+    const address = this.#address;
+    if (address === undefined || document.hidden) return;
+    const mine = ++this.#latest;
     try {
-      const found = (await this.#session.look("inspect", { address })) as Inspection;
-      if (this.#address !== address) return;
-      fill(byId("agent"), ...contentOf(found));
+      const [found, { routes }] = await Promise.all([
+        this.#session.look("inspect", { address }) as Promise<Inspection>,
+        this.#session.look("route") as Promise<{ routes: readonly AvoidedRoute[] }>,
+      ]);
+      if (mine !== this.#latest) return;
+      fill(byId("agent"), ...routingNotes(address, found, routes), ...contentOf(found));
+      this.#actions.show(address, routes);
     } catch (error) {
-      if (this.#address !== address) return;
+      if (mine !== this.#latest) return;
       fill(byId("agent"), element("p", { class: "bad" }, (error as Error).message));
     }
-    if (document.hidden) {
-      document.addEventListener("visibilitychange", () => this.#again(address), { once: true });
-    } else this.#again(address);
-  }
-
-  #again(address: string): void {
-    this.#timer = window.setTimeout(() => {
-      if (this.#address === address) void this.#refresh(address);
-    }, REFRESH_MS);
+    this.#timer = window.setTimeout(() => void this.#refresh(), REFRESH_MS);
   }
 }
 
+/** One line for each routing entry that covers the address: its own, its cluster's, its sector's or its class's. */
+function routingNotes(
+  address: string,
+  { kind, impedance }: Inspection,
+  routes: readonly AvoidedRoute[],
+): HTMLElement[] {
+  const covers = ({ target }: AvoidedRoute): boolean =>
+    `${address}/`.startsWith(`${target}/`) || (kind === "agent" && target === impedance.agentClass);
+  return routes.filter(covers).map(({ target, capability, reason }) => {
+    const scope = target === address ? "" : ` with all of ${target}`;
+    const only = capability === undefined ? "" : ` for ${capability}`;
+    return element(
+      "p",
+      { class: "notice" },
+      `Routed around${scope}${only}${reason ? `: ${reason}` : ""}`,
+    );
+  });
+}
+
 function contentOf(found: Inspection): HTMLElement[] {
-  const { impedance, current, queue, state, incidents } = found;
+  const { kind, state, incidents } = found;
+  const isAgent = kind === "agent" || kind === "spawned";
+  const list = element("dl", {});
+  for (const [name, value] of isAgent ? agentFacts(found) : groupFacts(found)) {
+    list.append(element("dt", {}, name), element("dd", {}, value));
+  }
+  const parts: HTMLElement[] = [list];
+  if (isAgent) {
+    const own = state.value ?? `unavailable: ${state.unavailable ?? "unknown"}`;
+    parts.push(element("pre", { "aria-label": "Its own state", tabindex: "0" }, own));
+  }
+  for (const { error, decision } of incidents.slice(0, 3)) {
+    const [first] = error.split("\n");
+    parts.push(element("p", { class: "caption" }, `${first} → ${decision}`));
+  }
+  return parts;
+}
+
+/** A cluster or a sector is described by its agents, not by the row of its lead or coordinator. */
+function groupFacts({ worker, cluster, sector }: Inspection): [string, string][] {
+  const group = cluster ?? sector;
+  if (group === undefined) return [["worker", worker]];
+  const active = cluster?.activeCount ?? sector?.activeAgents;
+  const total = cluster?.agentCount ?? sector?.totalAgents;
+  return [
+    ["worker", worker],
+    ["agents", `${count(active)} of ${count(total)} active`],
+    ["mean impedance", `${count(group.meanImpedance)} of 1,000`],
+    ["slowest", (cluster === undefined ? sector?.sickestCluster : cluster.slowestAgent) ?? "–"],
+  ];
+}
+
+function agentFacts(found: Inspection): [string, string][] {
+  const { impedance, current, queue } = found;
   const now =
     current === undefined
       ? "idle"
       : `message ${current.sequence}, for ${milliseconds(current.sinceMs)}`;
-  const facts: [string, string][] = [
+  return [
     ["state", impedance.operationalState],
     ["class", impedance.agentClass],
     ["worker", found.worker],
@@ -109,18 +190,4 @@ function contentOf(found: Inspection): HTMLElement[] {
     ["restarts", `${count(found.restarts)}, incarnation ${count(found.generation)}`],
     ["capabilities", impedance.capabilities.join(", ") || "none"],
   ];
-  const list = element("dl", {});
-  for (const [name, value] of facts) {
-    list.append(element("dt", {}, name), element("dd", {}, value));
-  }
-  const own = state.value ?? `not to be had: ${state.unavailable ?? "unknown"}`;
-  const parts: HTMLElement[] = [
-    list,
-    element("pre", { "aria-label": "Its own state", tabindex: "0" }, own),
-  ];
-  for (const { error, decision } of incidents.slice(0, 3)) {
-    const [first] = error.split("\n");
-    parts.push(element("p", { class: "caption" }, `${first} → ${decision}`));
-  }
-  return parts;
 }

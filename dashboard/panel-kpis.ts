@@ -1,20 +1,20 @@
-/** The indicators of spec 11.1 against their targets. */
+/** The indicators against their targets: since the start, and over the last hour. */
 import { byId, element, fill } from "./dom.ts";
 import type { Indicator } from "./model.ts";
 import { duration, milliseconds, share, spaced } from "./words.ts";
 
 /** Shows what has the shape of an indicator among the members of `kpis`. */
 export function showKpis(kpis: Readonly<Record<string, unknown>>): void {
+  const lastHour = (kpis.lastHour ?? {}) as Readonly<Record<string, Indicator | undefined>>;
   const rows = Object.entries(kpis)
     .filter((entry): entry is [string, Indicator] => isIndicator(entry[1]))
-    .map(([name, indicator]) => row(name, indicator));
+    .map(([name, indicator]) => row(name, indicator, lastHour[name]));
   const head = element(
     "tr",
     {},
-    element("th", { scope: "col" }, "indicator"),
-    element("th", { scope: "col", class: "n" }, "now"),
-    element("th", { scope: "col", class: "n" }, "target"),
-    element("th", { scope: "col" }, element("span", { class: "hidden" }, "met")),
+    element("th", { scope: "col" }, "indicator, target"),
+    element("th", { scope: "col", class: "n" }, "last hour"),
+    element("th", { scope: "col", class: "n" }, "overall"),
   );
   fill(
     byId("kpis"),
@@ -26,26 +26,31 @@ function isIndicator(member: unknown): member is Indicator {
   return typeof member === "object" && member !== null && "sense" in member;
 }
 
-function row(name: string, { value, target, sense, unit, met }: Indicator): HTMLElement {
+function row(name: string, overall: Indicator, lastHour: Indicator | undefined): HTMLElement {
+  const { target, sense, unit } = overall;
   const sign = sense === "at-least" ? "≥" : "≤";
   const wanted = unit === "share" ? `${Number((target * 100).toFixed(2))}%` : wantedTime(target);
-  const now = unit === "share" ? share(value, 2) : milliseconds(value);
+  const title = element(
+    "td",
+    {},
+    `${spaced(name)} `,
+    element("span", { class: "target" }, `${sign} ${wanted}`),
+  );
+  return element("tr", {}, title, cell(lastHour), cell(overall));
+}
+
+function cell(indicator: Indicator | undefined): HTMLElement {
+  const { value, unit, met, skippedShare } = indicator ?? {};
   // A sign as well as a colour: not everybody tells red from green.
   const mark = met === undefined ? "" : met ? "✓" : "✕";
   const said = met === undefined ? "not measured yet" : met ? "met" : "missed";
-  const tone = met === undefined ? "quiet" : met ? "good" : "bad";
   return element(
-    "tr",
-    {},
-    element("td", {}, spaced(name)),
-    element("td", { class: met === false ? "n bad" : "n" }, now),
-    element("td", { class: "n quiet" }, `${sign} ${wanted}`),
-    element(
-      "td",
-      { class: `kpi-mark ${tone}` },
-      element("span", { "aria-hidden": "true" }, mark),
-      element("span", { class: "hidden" }, said),
-    ),
+    "td",
+    { class: met === false ? "n bad" : "n" },
+    unit === "share" ? share(value, 2) : milliseconds(value),
+    element("span", { class: met ? "kpi-mark good" : "kpi-mark", "aria-hidden": "true" }, mark),
+    element("span", { class: "hidden" }, ` ${said} `),
+    skippedShare ? element("small", {}, `${share(skippedShare)} skipped`) : undefined,
   );
 }
 

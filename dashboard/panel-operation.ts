@@ -15,11 +15,12 @@ const ENDS = {
 
 const PARTS = ["acted", "ready", "conflict", "failed", "sent", "planned", "skipped"] as const;
 
-/** Shows an operation as it is at `nowMs` of the mesh's clock; undefined when there was none. */
+/** Shows an operation as it is at `nowMs` of the mesh's clock; undefined when there was none. `missedQuorum` says why it failed, if it did. */
 export function showOperation(
   operation: Operation | undefined,
   nowMs: number,
   travel: Travel,
+  missedQuorum?: string,
 ): void {
   const target = byId("operation");
   if (operation === undefined) {
@@ -33,7 +34,7 @@ export function showOperation(
   const width = target.clientWidth || 600;
   fill(
     target,
-    head(operation, nowMs),
+    head(operation, nowMs, missedQuorum),
     tiers(operation),
     counts(operation),
     moments === undefined ? travel.chart(operation, width) : momentsChart(moments, width),
@@ -41,13 +42,21 @@ export function showOperation(
   );
 }
 
-function head(operation: Operation, nowMs: number): HTMLElement {
+function head(operation: Operation, nowMs: number, missedQuorum: string | undefined): HTMLElement {
   const { verb, strategy } = operation;
   const name = strategy === "scatter-gather" ? strategy : `${strategy} cascade`;
   return element(
     "div",
     { class: "op-head" },
-    element("span", {}, element("b", {}, `${verb} · ${name}`)),
+    element(
+      "span",
+      {},
+      element("b", {}, `${verb} · ${name}`),
+      " ",
+      missedQuorum === undefined
+        ? undefined
+        : element("span", { class: "badge", title: missedQuorum }, "✕ quorum missed"),
+    ),
     element("span", { class: "mono quiet" }, when(operation, nowMs)),
   );
 }

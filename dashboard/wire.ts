@@ -46,9 +46,47 @@ export interface FeedHello {
   readonly nowMs: number;
 }
 
+/** Events that are kept of each kind, so that a burst of one kind does not push out the others. */
+export const KEPT_PER_KIND = 50;
+/** Samples that are kept: five minutes at one a second. */
+export const KEPT_SAMPLES = 300;
+
+/** A line of the event stream. When it repeats, it is sent again with the same id and a higher count. */
+export interface FeedEvent {
+  readonly id: number;
+  /** When it first happened, ms of the feed's clock. */
+  readonly atMs: number;
+  readonly kind: "incident" | "restart" | "breaker" | "quorum" | "mesh";
+  readonly severity: "failure" | "warning" | "info";
+  readonly title: string;
+  /** An address or a worker; the first one, if there were several. */
+  readonly subject?: string;
+  /** One line, never a stack trace. */
+  readonly detail?: string;
+  readonly count: number;
+  /** The repeats had more than one subject. */
+  readonly isWidespread: boolean;
+  /** Of a missed quorum: the ids under which `ended` lists the operation. */
+  readonly operationIds?: readonly string[];
+}
+
+/** The load during the `spanMs` before `atMs`. CPU and memory are those of the serving process. */
+export interface FeedSample {
+  readonly atMs: number;
+  readonly spanMs: number;
+  /** Agent turns: one for each message, and for each agent of an operation. */
+  readonly turnsPerS: number;
+  readonly failuresPerS: number;
+  readonly deadLettersPerS: number;
+  /** 1 is one busy core. */
+  readonly cpuCores: number;
+  readonly rssBytes: number;
+}
+
 /**
  * `hello` comes first; `status` and `kpis` once a second; `operations` with each frame of cells while some are out and
- * once when none is any more; `ended` all that are remembered, then each that ends.
+ * once when none is any more; `ended` all that are remembered, then each that ends. `events` and `samples`
+ * come with `status`: all that are kept when `ended` is there too, otherwise only the new ones.
  */
 export interface FeedMessage {
   readonly hello?: FeedHello;
@@ -56,6 +94,8 @@ export interface FeedMessage {
   readonly kpis?: unknown;
   readonly operations?: readonly unknown[];
   readonly ended?: readonly unknown[];
+  readonly events?: readonly FeedEvent[];
+  readonly samples?: readonly FeedSample[];
   readonly nowMs?: number;
 }
 

@@ -30,6 +30,26 @@ export function duration(ms: number | null | undefined): string {
   return hours < 48 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
 }
 
+const compact = new Intl.NumberFormat("en-US", {
+  notation: "compact",
+  maximumSignificantDigits: 3,
+});
+
+/** `0.5/s`, `12.4K/s` */
+export function rate(perSecond: number): string {
+  return `${compact.format(Math.round(perSecond * 10) / 10)}/s`;
+}
+
+/** `412 MiB`, of bytes. */
+export function mebibytes(bytes: number): string {
+  return `${count(bytes / 2 ** 20)} MiB`;
+}
+
+/** `14:05:09` in the browser's time zone, of ms since 1970. */
+export function clockTime(ms: number): string {
+  return new Date(ms).toLocaleTimeString("en-GB");
+}
+
 /** `coordinationSuccessRate` as `coordination success rate`. */
 export function spaced(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);

@@ -1,6 +1,6 @@
 /**
  * What the viewers of a mesh are shown, read once for all of them: cells of each column that somebody looks at, the
- * status, the operations. Without a viewer there is no timer, and nothing is read.
+ * status, the operations, the load. Without a viewer there is no timer and nothing is read; only events are recorded.
  */
 import {
   CELL_COLUMNS,
@@ -8,9 +8,12 @@ import {
   encodeFrame,
   type FeedMessage,
 } from "../../dashboard/wire.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh, MeshStatus } from "../../runtime/api/mesh-api.ts";
+import { workersOf } from "../command/blast-radius.ts";
 import { statusDocument } from "../reports/status.ts";
 import { toPlain } from "../terminal/plain.ts";
+import { EventLog } from "./event-log.ts";
+import { type LoadReading, LoadSamples, processUsage } from "./load-samples.ts";
 
 /** Frames of cells a second: of a mesh of up to {@link CELLS_A_FRAME} agents; of larger ones in proportion fewer. */
 const FRAME_MS = 80;
@@ -39,6 +42,9 @@ export class FeedSource {
   readonly #nowMs: () => number;
   readonly #viewers = new Set<FeedViewer>();
   readonly #cells = new Map<CellColumnName, Cells>();
+  readonly #events: EventLog;
+  readonly #load = new LoadSamples();
+  #eventsSent = 0;
   #frames: NodeJS.Timeout | undefined;
   #statuses: NodeJS.Timeout | undefined;
   #wereOut = false;
@@ -47,6 +53,12 @@ export class FeedSource {
   constructor(mesh: Mesh, nowMs: () => number) {
     this.#mesh = mesh;
     this.#nowMs = nowMs;
+    this.#events = new EventLog(mesh, nowMs);
+  }
+
+  /** Stops recording events. */
+  close(): void {
+    this.#events.close();
   }
 
   /** Whether anything is read. */
@@ -57,13 +69,21 @@ export class FeedSource {
   /** Shows the mesh to `viewer`, or again after a pause. */
   add(viewer: FeedViewer): void {
     this.#viewers.add(viewer);
-    viewer.message({ ...this.#status(), ended: plainList(this.#mesh.live.endedOperations()) });
+    const status = this.#mesh.status();
+    viewer.message({
+      ...this.#status(status),
+      ended: plainList(this.#mesh.live.endedOperations()),
+      events: this.#events.since(0),
+      samples: this.#load.all,
+    });
     if (this.isLive) return;
+    this.#eventsSent = this.#events.version;
+    this.#load.begin(this.#reading(status));
     this.#endedSeen = this.#mesh.live.endedCount;
     this.#wereOut = false;
     const slower = Math.max(1, this.#mesh.topology.agents / CELLS_A_FRAME);
     this.#frames = setInterval(() => this.#onFrame(), FRAME_MS * slower).unref();
-    this.#statuses = setInterval(() => this.#say(this.#status()), STATUS_MS).unref();
+    this.#statuses = setInterval(() => this.#onSecond(), STATUS_MS).unref();
   }
 
   /** With the last viewer the timers end. */
@@ -75,6 +95,28 @@ export class FeedSource {
     this.#frames = undefined;
     this.#statuses = undefined;
     this.#cells.clear();
+  }
+
+  #onSecond(): void {
+    const status = this.#mesh.status();
+    const sample = this.#load.add(this.#reading(status));
+    const events = this.#events.since(this.#eventsSent);
+    this.#eventsSent = this.#events.version;
+    this.#say({
+      ...this.#status(status),
+      ...(sample !== undefined && { samples: [sample] }),
+      ...(events.length > 0 && { events }),
+    });
+  }
+
+  #reading({ messages, workers, nodes }: MeshStatus): LoadReading {
+    return {
+      atMs: this.#nowMs(),
+      turns: new Map(workersOf(workers, nodes).map(({ name, turns }) => [name, turns])),
+      failures: this.#events.failures,
+      deadLetters: messages.deadLettered + messages.expired,
+      ...processUsage(),
+    };
   }
 
   #onFrame(): void {
@@ -129,12 +171,12 @@ export class FeedSource {
     });
   }
 
-  #status(): FeedMessage {
+  #status(status: MeshStatus): FeedMessage {
     // Of the indicators only the present: their history is for `kpis`.
     const { operations, hourly, daily, ...kpis } = this.#mesh.kpis();
     return {
       nowMs: this.#nowMs(),
-      status: toPlain(statusDocument(this.#mesh.status())),
+      status: toPlain(statusDocument(status)),
       kpis: toPlain(kpis),
     };
   }

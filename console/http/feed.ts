@@ -65,6 +65,7 @@ export class Feed {
   close(): void {
     for (const client of this.#server.clients) client.close(GOING_AWAY, "the mesh stops");
     this.#server.close();
+    this.#source.close();
     setTimeout(() => {
       for (const client of this.#server.clients) client.terminate();
     }, 500).unref();

@@ -1,0 +1,68 @@
+/** From what a user types into the search box to an address of the mesh. */
+import type { MeshSize } from "./layout.ts";
+
+/** An address, or why the text is not one. */
+export type SearchResult = { readonly address: string } | { readonly error: string };
+
+const LEVELS = ["sector", "cluster", "agent"] as const;
+const MAX_SUGGESTIONS = 12;
+/** `sector-7/cluster-4/agent-12`, `7/4/12`, `s7 c4 a12`, or the first one or two parts of these. */
+const TREE_ADDRESS =
+  /^(?:s(?:ector)?[-_ ]?)?(\d+)(?:[/., ]+(?:c(?:luster)?[-_ ]?)?(\d+)(?:[/., ]+(?:a(?:gent)?[-_ ]?)?(\d+))?)?\/?$/;
+const OTHER_ADDRESS = /^(orchestrator|spawned-\d+)$/;
+
+/** Whether the subject of an event can be inspected; a worker or a node cannot. */
+export function isAddress(subject: string): boolean {
+  return /^sector-\d+(\/cluster-\d+(\/agent-\d+)?)?$/.test(subject) || OTHER_ADDRESS.test(subject);
+}
+
+/** Reads a full or abbreviated address, in any case. */
+export function findAddress(typed: string, size: MeshSize): SearchResult {
+  const text = typed.trim().toLowerCase();
+  if (OTHER_ADDRESS.test(text)) return { address: text };
+  const numbers = numbersIn(text);
+  if (numbers.length === 0) {
+    return { error: "Not an address. Try sector-1/cluster-1/agent-1, 1/1/1 or sector-1." };
+  }
+  const limits = limitsOf(size);
+  const wrong = numbers.findIndex((number, level) => number < 1 || number > limits[level]);
+  if (wrong < 0) return { address: addressOf(numbers) };
+  const name = LEVELS[wrong];
+  return { error: `No ${name}-${numbers[wrong]}: ${name}s go from 1 to ${limits[wrong]}.` };
+}
+
+/** Completions for the text typed so far: its address, then the first addresses below it. */
+export function suggestAddresses(typed: string, size: MeshSize): string[] {
+  // The name of a part that has no number yet, such as "sector-7/clu".
+  const text = typed
+    .trim()
+    .toLowerCase()
+    .replace(/\/[a-z]*-?$/, "");
+  const found = findAddress(text, size);
+  if ("error" in found) return [];
+  const numbers = numbersIn(text);
+  const children = numbers.length === 0 ? 0 : (limitsOf(size)[numbers.length] ?? 0);
+  const below = Array.from({ length: Math.min(children, MAX_SUGGESTIONS) }, (_, index) =>
+    addressOf([...numbers, index + 1]),
+  );
+  return [found.address, ...below];
+}
+
+/** Index of an agent in the map, or of the first agent of a cluster or sector; −1 for any other address. */
+export function firstAgentOf(address: string, size: MeshSize): number {
+  const [sector, cluster = 1, agent = 1] = numbersIn(address);
+  if (sector === undefined) return -1;
+  return ((sector - 1) * size.clustersPerSector + cluster - 1) * size.agentsPerCluster + agent - 1;
+}
+
+function numbersIn(text: string): number[] {
+  return (TREE_ADDRESS.exec(text) ?? []).slice(1).filter(Boolean).map(Number);
+}
+
+function limitsOf(size: MeshSize): number[] {
+  return [size.sectors, size.clustersPerSector, size.agentsPerCluster];
+}
+
+function addressOf(numbers: readonly number[]): string {
+  return numbers.map((number, level) => `${LEVELS[level]}-${number}`).join("/");
+}
