@@ -19,6 +19,10 @@ export interface Registry {
   readonly abandonedSinceMs: Float64Array;
   /** The longest recent wait for its worker among the delays that the predictor has learned, ms. */
   readonly workerWaitMs: Float32Array;
+  /** Of a spawned child: the tag in its ref. See `child-ref.ts`. */
+  readonly childTag: Float64Array;
+  /** Of a spawned child: the number of the last message that its thread sent before the spawn. */
+  readonly bornAfter: Float64Array;
   /** One-way latency, tracked median, ms. */
   readonly latencyMs: Float32Array;
   /** Mean absolute deviation of the latency from its median, ms. */
@@ -98,6 +102,8 @@ export const REGISTRY_LAYOUT: readonly Column<keyof Columns>[] = [
   ["currentSinceMs", "f64"],
   ["abandonedSinceMs", "f64"],
   ["workerWaitMs", "f32"],
+  ["childTag", "f64"],
+  ["bornAfter", "f64"],
   ["latencyMs", "f32"],
   ["latencySpreadMs", "f32"],
   ["processingMs", "f32"],
@@ -141,6 +147,8 @@ export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry 
     currentSinceMs: views.f64("currentSinceMs"),
     abandonedSinceMs: views.f64("abandonedSinceMs"),
     workerWaitMs: views.f32("workerWaitMs"),
+    childTag: views.f64("childTag"),
+    bornAfter: views.f64("bornAfter"),
     latencyMs: views.f32("latencyMs"),
     latencySpreadMs: views.f32("latencySpreadMs"),
     processingMs: views.f32("processingMs"),

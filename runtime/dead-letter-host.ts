@@ -15,7 +15,7 @@ export interface DeadLetterPorts {
   readonly dispatcher: Dispatcher;
   readonly incidents: Incidents;
   readonly listeners: MeshListeners;
-  tell(target: string, message: unknown, options?: TellOptions): Receipt;
+  tell(target: string | number, message: unknown, options?: TellOptions): Receipt;
 }
 
 /** Connects the dead letters to main's outbox, journal, log and listeners. */
@@ -33,9 +33,11 @@ export class MainDeadLetterHost implements DeadLetterHost {
   }
 
   async resend(
-    { target, message, priority }: DeadLetter,
+    { target: address, message, priority }: DeadLetter,
     record?: CutDeadLetter,
+    childRef?: number,
   ): Promise<boolean> {
+    const target = childRef ?? address;
     const writeAhead = this.#main.dispatcher.journal?.writeAhead;
     if (record === undefined || writeAhead === undefined)
       return (await this.#main.tell(target, message)) === "accepted";

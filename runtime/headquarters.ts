@@ -5,6 +5,7 @@ import { REJECTED, type Receipt } from "../actors/receipt.ts";
 import type { Target } from "../actors/ref.ts";
 import type { BreakerSettings } from "../coordination/breaker-tree.ts";
 import { bitsOf, type CapabilityTable } from "../coordination/capability.ts";
+import { tagOf } from "../coordination/child-ref.ts";
 import type { Kpis } from "../coordination/kpis.ts";
 import type { OperationKind } from "../coordination/operation-record.ts";
 import { RouteTable } from "../coordination/routes.ts";
@@ -506,7 +507,14 @@ export class Headquarters {
     const index = resolve(dispatcher, target);
     const way = isEnclosing(options) ? dispatcher.admittance : dispatcher.outbox;
     const receipt = dispatcher.spans.telling(index, () =>
-      way.tell(orchestrator, index, message, options as TellOptions, undefined),
+      way.tell(
+        orchestrator,
+        index,
+        message,
+        options as TellOptions,
+        undefined,
+        tagOf(dispatcher.view.topology, target),
+      ),
     );
     dispatcher.nudge();
     return receipt;

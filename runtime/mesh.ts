@@ -5,6 +5,7 @@ import type { Answer } from "../actors/result.ts";
 import { addressOf } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
+import { refOf, rowOfRef } from "../coordination/child-ref.ts";
 import type { Kpis } from "../coordination/kpis.ts";
 import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
 import type { Topology } from "../coordination/topology.ts";
@@ -55,7 +56,7 @@ import type { Threats } from "./api/threat-api.ts";
 import type { Traces } from "./api/trace-api.ts";
 import type { Trust } from "./api/trust-api.ts";
 import type { Why } from "./api/why-api.ts";
-import { resolve } from "./dispatch/cell.ts";
+import { resolve, resolveRef } from "./dispatch/cell.ts";
 import { drain, haltMain } from "./drain.ts";
 import { Headquarters } from "./headquarters.ts";
 import { withOpenCircuits } from "./inspection/open-circuits.ts";
@@ -228,7 +229,7 @@ export class ThreadedMesh implements Mesh {
         else this.#pool.renew(thread, session);
       },
       threadOf: (row) => this.#headquarters.dispatcher.view.placement[row],
-      ref: (address) => this.ref(address),
+      ref: (address) => resolve(this.#headquarters.dispatcher, address),
       onForged: (accused) => this.#headquarters.guards.threats.forged(accused),
     });
   }
@@ -404,15 +405,18 @@ export class ThreadedMesh implements Mesh {
   }
 
   select(selection: string): readonly ActorRef[] {
-    return [...this.#headquarters.selector.named(selection)];
+    const { selector, dispatcher } = this.#headquarters;
+    return Array.from(selector.named(selection), (row) =>
+      refOf(this.topology, dispatcher.view.registry, row),
+    );
   }
 
   ref(address: string): ActorRef {
-    return resolve(this.#headquarters.dispatcher, address);
+    return resolveRef(this.#headquarters.dispatcher, address);
   }
 
   address(ref: ActorRef): string {
-    return addressOf(this.topology, ref);
+    return addressOf(this.topology, rowOfRef(this.topology, ref));
   }
 
   inspect(address: string): Promise<Inspection> {

@@ -40,10 +40,11 @@ export class Admittance {
     message: unknown,
     options: TellOptions,
     cell: AgentCell | undefined,
+    tag?: number,
   ): Receipt {
     const enclosed = this.enclose(source, target, message, options, "tell");
     if ("type" in enclosed) return DROPPED;
-    return this.#dispatcher.outbox.tell(source, target, enclosed, options, cell);
+    return this.#dispatcher.outbox.tell(source, target, enclosed, options, cell, tag);
   }
 
   /**

@@ -15,6 +15,7 @@ import {
   createCapabilityTable,
   setCapabilities,
 } from "../../coordination/capability.ts";
+import { refOf, rowOfRef } from "../../coordination/child-ref.ts";
 import { seedProfile } from "../../coordination/profile.ts";
 import { FLAG_LOST, FLAG_UNRESTORED } from "../../coordination/registry.ts";
 import type { ChildBelonging } from "../../mailbox/belonging.ts";
@@ -91,7 +92,7 @@ export class Agents {
     this.swap = new BehaviorSwap(dispatcher);
     this.#farewells = new Farewells(dispatcher);
     this.#requests = new Requests(dispatcher);
-    this.#places = new SpawnPlaces(dispatcher.view);
+    this.#places = new SpawnPlaces(dispatcher);
   }
 
   /** Why a message to a stopped agent is dead. */
@@ -271,7 +272,9 @@ export class Agents {
   }
 
   #load(cell: AgentCell): unknown {
-    return this.#hasSnapshot(cell) ? this.checkpoints.restore(cell) : cell.behavior.init(cell);
+    return this.#hasSnapshot(cell)
+      ? this.checkpoints.restore(cell)
+      : cell.behavior.init(cell.context);
   }
 
   #hasSnapshot({ behavior, self }: AgentCell): boolean {
@@ -550,7 +553,7 @@ export class Agents {
       else burials.bury(slot, code);
     }
     // Who goes on elsewhere has not ended.
-    if (!isElsewhere) this.watches.ended(cell.self, reason);
+    if (!isElsewhere) this.watches.ended(cell.context.self, reason);
     this.#dispatcher.touch();
     if (!this.#stopping) this.#dispatcher.roles.ended(cell.self);
   }
@@ -562,15 +565,17 @@ export class Agents {
   }
 
   stopChild(parent: AgentCell, child: number): void {
-    if (this.cellOf(child)?.parent !== parent.self) {
+    const cell = this.cellOf(rowOfRef(this.#dispatcher.view.topology, child));
+    if (cell?.parent !== parent.self || cell.context.self !== child) {
       throw new MeshError(
         "MESH_NOT_A_CHILD",
         `${parent.address} did not spawn actor ${child}: only a parent stops a child`,
       );
     }
-    this.stopIndex(child, "stopped");
+    this.stop(cell, "stopped");
   }
 
+  /** Starts a child and returns its ref. */
   spawn(parent: AgentCell, behavior: Behavior): number {
     const { view } = this.#dispatcher;
     const index = this.#places.take();
@@ -578,7 +583,7 @@ export class Agents {
     parent.recordEffects()?.children.push(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
     this.#start(index, behavior, parent.self, parent.turn);
-    return index;
+    return refOf(view.topology, view.registry, index);
   }
 
   #forgetChild(parent: number, child: number): void {

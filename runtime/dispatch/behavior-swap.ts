@@ -221,14 +221,14 @@ export class BehaviorSwap {
 function converted(cell: AgentCell, next: Behavior): unknown {
   const { behavior, state } = cell;
   if (behavior.snapshot === undefined || next.restore === undefined) return state;
-  return next.restore(structuredClone(behavior.snapshot(state)), cell);
+  return next.restore(structuredClone(behavior.snapshot(state)), cell.context);
 }
 
 /** What the agent was. */
 function kept({ behavior, state, snapshot }: Before, cell: AgentCell): unknown {
   return snapshot === undefined || behavior.restore === undefined
     ? state
-    : behavior.restore(structuredClone(snapshot), cell);
+    : behavior.restore(structuredClone(snapshot), cell.context);
 }
 
 /** Whether all that `part` says is in `whole` as well, which may say more. */

@@ -1,5 +1,6 @@
 import type { Behavior } from "../../actors/behavior.ts";
 import { QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
+import { refOf } from "../../coordination/child-ref.ts";
 import {
   type Belonging,
   belongingIn,
@@ -189,8 +190,11 @@ export class Belongings {
    */
   settle(): void {
     const { agents, view } = this.#dispatcher;
-    for (const { watcher, watched } of this.#watches)
-      if (agents.cellOf(watcher)?.alive === true) agents.watches.watch(watcher, watched);
+    for (const { watcher, watched } of this.#watches) {
+      const cell = agents.cellOf(watcher);
+      if (cell?.alive === true)
+        agents.watches.watch(cell.context.self, refOf(view.topology, view.registry, watched));
+    }
     this.#watches = [];
     for (const agent of this.#timers.keys())
       if (view.placement[agent] === view.thread) this.#timers.delete(agent);

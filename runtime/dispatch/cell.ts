@@ -14,6 +14,7 @@ import type { Receipt } from "../../actors/receipt.ts";
 import type { ActorRef, Target } from "../../actors/ref.ts";
 import type { Answer } from "../../actors/result.ts";
 import { addressOf, indexOfAddress } from "../../coordination/address.ts";
+import { refOf, rowOfRef, tagOf } from "../../coordination/child-ref.ts";
 import { type ImpedanceClass, impedanceClassName } from "../../coordination/impedance-class.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import { FRAME_DEADLINE_F64, FRAME_SEQUENCE_F64 } from "../../mailbox/frame.ts";
@@ -22,6 +23,7 @@ import { seededRandom } from "../machine/clock.ts";
 import { bytesOfToken, isEnclosing } from "./admittance.ts";
 import { isAtMessage } from "./begun-turns.ts";
 import { CellTimers } from "./cell-timers.ts";
+import { ChildContext } from "./child-context.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { SlotEnvelope } from "./envelope.ts";
 import { checkAskOptions, deadlineAfter } from "./send-options.ts";
@@ -86,7 +88,10 @@ const MAX_WAITS_FOR = 200;
  * sees. A restart makes a new cell, so a stale continuation of the old incarnation is recognised and refused.
  */
 export class AgentCell implements ActorContext {
+  /** Its row. For an agent of the topology that is its ref too. */
   readonly self: ActorRef;
+  /** What the behavior's hooks are given: the cell itself, unless it is a spawned child. */
+  readonly context: ActorContext;
   readonly dispatcher: Dispatcher;
   behavior: Behavior;
   state: unknown = undefined;
@@ -111,6 +116,8 @@ export class AgentCell implements ActorContext {
     this.self = self;
     this.behavior = behavior;
     this.origin = behavior;
+    const ref = refOf(dispatcher.view.topology, dispatcher.view.registry, self);
+    this.context = ref === self ? this : new ChildContext(this, ref);
   }
 
   get more(): CellExtras {
@@ -213,9 +220,10 @@ export class AgentCell implements ActorContext {
     this.dispatcher.readClock();
     const { admittance, outbox } = this.dispatcher;
     const index = resolve(this.dispatcher, target);
+    const tag = tagOf(this.dispatcher.view.topology, target);
     const receipt = isEnclosing(options)
-      ? admittance.tell(this.self, index, message, options, this)
-      : outbox.tell(this.self, index, message, options, this);
+      ? admittance.tell(this.self, index, message, options, this, tag)
+      : outbox.tell(this.self, index, message, options, this, tag);
     this.dispatcher.nudge();
     return receipt;
   }
@@ -232,6 +240,7 @@ export class AgentCell implements ActorContext {
         message,
         options,
         this,
+        tagOf(dispatcher.view.topology, target),
       ) as Promise<Answer<A>>;
     } catch (error) {
       return Promise.reject(error);
@@ -245,16 +254,16 @@ export class AgentCell implements ActorContext {
 
   stop(child?: ActorRef): void {
     this.#mustLive();
-    if (child === undefined || child === this.self) this.dispatcher.agents.stopSoon(this);
+    if (child === undefined || child === this.context.self) this.dispatcher.agents.stopSoon(this);
     else this.dispatcher.agents.stopChild(this, child);
   }
 
   watch(actor: ActorRef): void {
-    this.dispatcher.agents.watch(this.self, resolve(this.dispatcher, actor));
+    this.dispatcher.agents.watch(this.context.self, resolveRef(this.dispatcher, actor));
   }
 
   unwatch(actor: ActorRef): void {
-    this.dispatcher.agents.unwatch(this.self, resolve(this.dispatcher, actor));
+    this.dispatcher.agents.unwatch(this.context.self, resolveRef(this.dispatcher, actor));
   }
 
   stash(): void {
@@ -312,13 +321,9 @@ function endedError(cell: AgentCell): MeshError {
 export function resolve(dispatcher: Dispatcher, target: number | string): number {
   const { topology } = dispatcher.view;
   if (typeof target === "number") {
-    if (
-      Number.isInteger(target) &&
-      target >= 0 &&
-      target < topology.rows &&
-      takesMessages(topology, target)
-    )
-      return target;
+    const row = rowOfRef(topology, target);
+    if (Number.isInteger(row) && row >= 0 && row < topology.rows && takesMessages(topology, row))
+      return row;
     throw new UnknownActorError(
       target,
       `a ref of an agent (0 to ${topology.agents - 1}) or of a spawned child`,
@@ -330,6 +335,13 @@ export function resolve(dispatcher: Dispatcher, target: number | string): number
   throw new UnknownActorError(target, `sector-1/cluster-1/agent-1 to ${last}`);
 }
 
+/** A ref as it is, or the ref of the actor that an address names now. Throws as {@link resolve} does. */
+export function resolveRef(dispatcher: Dispatcher, target: number | string): number {
+  const row = resolve(dispatcher, target);
+  const { topology, registry } = dispatcher.view;
+  return typeof target === "number" ? target : refOf(topology, registry, row);
+}
+
 /** Leads, coordinators and the orchestrator are the mesh's own: no user's message is for them. */
 function takesMessages(topology: Topology, index: number): boolean {
   return index < topology.agents || index >= topology.spawnBase;
@@ -337,7 +349,7 @@ function takesMessages(topology: Topology, index: number): boolean {
 
 /**
  * Opens and sends an ask of an agent, or (without a cell) of the world outside. `onOpen` hears its number, by which the
- * agent's worker knows it.
+ * agent's worker knows it. `tag` is that of the target's ref, if it was named by one.
  */
 export function openAsk(
   dispatcher: Dispatcher,
@@ -346,6 +358,7 @@ export function openAsk(
   message: unknown,
   options: AskOptions | undefined,
   cell: AgentCell | undefined,
+  tag: number | undefined,
   onOpen?: (ask: number) => void,
 ): Promise<Answer> {
   const { asks, outbox, view } = dispatcher;
@@ -359,7 +372,12 @@ export function openAsk(
     sent = enclosed;
   }
   let edge = -1;
-  if (cell !== undefined) {
+  // Nobody waits for the child that has the row of one that has ended.
+  const hasEnded =
+    target >= view.topology.spawnBase &&
+    tag !== undefined &&
+    tag !== view.registry.childTag[target];
+  if (cell !== undefined && !hasEnded) {
     edge = view.waits.add(asker, target);
     const path = view.waits.findCycle(asker, target);
     if (path !== undefined) {
@@ -381,7 +399,17 @@ export function openAsk(
     if (signal !== undefined) asks.abortWith(id, signal);
     try {
       const priority = options?.priority ?? 1;
-      const sequence = outbox.ask(asker, target, sent, priority, id, messageDeadlineMs, cell, edge);
+      const sequence = outbox.ask(
+        asker,
+        target,
+        sent,
+        priority,
+        id,
+        messageDeadlineMs,
+        cell,
+        edge,
+        tag,
+      );
       if (messageDeadlineMs !== deadlineMs)
         asks.expireAt(id, messageDeadlineMs, () => isAtMessage(dispatcher, target, sequence));
     } catch (error) {

@@ -175,7 +175,7 @@ export class Checkpoints {
 
   /** The state that the newest snapshot makes. */
   restore(cell: AgentCell): unknown {
-    return cell.behavior.restore?.(this.#snapshotOf(cell.self), cell);
+    return cell.behavior.restore?.(this.#snapshotOf(cell.self), cell.context);
   }
 
   #snapshotOf(agent: number): unknown {

@@ -1,4 +1,5 @@
 import type { Envelope, OperationEnvelope, Priority } from "../../actors/context.ts";
+import { rowOfRef, senderRefOf } from "../../coordination/child-ref.ts";
 import { firstNameAt } from "../../mailbox/first-name.ts";
 import {
   FRAME_CREATED_F64,
@@ -35,15 +36,17 @@ export class SlotEnvelope implements Envelope {
   readonly #self: number;
 
   constructor(dispatcher: Dispatcher, slot: number, self: number) {
-    const { custody, topology } = dispatcher.view;
+    const { custody, topology, registry } = dispatcher.view;
     const word = slot + SLOT_FRAME;
     const double = word >>> 1;
     const type = custody.words[word + FRAME_TYPE];
     const source = custody.words[word + FRAME_SOURCE];
     const isOperation = frameKind(type) === FrameKind.OPERATION;
     const operation = isOperation ? dispatcher.operations.envelopeOf(slot, self) : undefined;
-    this.sender = source < 0 || source === topology.orchestrator ? undefined : source;
-    this.sequence = custody.doubles[double + FRAME_SEQUENCE_F64];
+    const sequence = custody.doubles[double + FRAME_SEQUENCE_F64];
+    const isOutside = source < 0 || source === topology.orchestrator;
+    this.sender = isOutside ? undefined : senderRefOf(topology, registry, source, sequence);
+    this.sequence = sequence;
     this.priority = framePriority(type) as Priority;
     this.createdMs = custody.doubles[double + FRAME_CREATED_F64];
     this.deadlineMs = custody.doubles[double + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
@@ -58,7 +61,8 @@ export class SlotEnvelope implements Envelope {
 
   get causationId(): string | undefined {
     const { view } = this.#dispatcher;
-    return causationIdOf(view, this.sender ?? view.topology.orchestrator, this.sequence);
+    const source = rowOfRef(view.topology, this.sender ?? view.topology.orchestrator);
+    return causationIdOf(view, source, this.sequence);
   }
 
   get originId(): string {

@@ -197,7 +197,7 @@ export class Failures {
         const { action } = decision;
         outbox.signal(child, parent, {
           type: "child-failed",
-          actor: child,
+          actor: cell.context.self,
           error: text,
           decision: action,
         });

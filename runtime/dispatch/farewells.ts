@@ -20,7 +20,7 @@ export class Farewells {
         "stopped() threw",
       );
     try {
-      const ending = cell.behavior.stopped(cell.state, cell);
+      const ending = cell.behavior.stopped(cell.state, cell.context);
       if (ending instanceof Promise) this.#keep(ending.catch(complain));
     } catch (error) {
       complain(error);

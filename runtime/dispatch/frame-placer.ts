@@ -50,7 +50,8 @@ export class FramePlacer {
       header.flags = FrameFlag.NOTHING;
       return 0;
     }
-    if (typeof message === "number") {
+    // A frame for a spawned child needs `release` for the child's tag.
+    if (typeof message === "number" && header.target < this.#dispatcher.view.topology.spawnBase) {
       header.flags = FrameFlag.NUMBER;
       header.release = message;
       return 0;

@@ -142,7 +142,7 @@ export class Heart implements TimerTarget {
     if (cell.behavior.probe === undefined || view.registry.state[cell.self] !== ACTIVE) return;
     const sentMs = ports.clock.nowMs();
     try {
-      const probe = cell.behavior.probe(cell.state, cell);
+      const probe = cell.behavior.probe(cell.state, cell.context);
       if (probe === undefined) return;
       if (probe instanceof Promise) this.#await(cell, probe, sentMs);
       else this.#observe(cell.self, probe, sentMs);

@@ -23,6 +23,7 @@ import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { hasRoom } from "../../mailbox/overflow.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { ThreadView } from "../plan/memory.ts";
+import { childStampAt } from "./child-stamp.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { type DepartureQueue, sendOn } from "./gateway.ts";
@@ -149,6 +150,10 @@ export class Inbox {
     const state = view.registry.state[agent];
     if (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(view, slot))) {
       burials.bury(slot, DeadLetterCode.EXPIRED);
+      return;
+    }
+    if (agent >= view.topology.spawnBase && isForEarlierChild(view, slot)) {
+      burials.bury(slot, agents.stoppedCode);
       return;
     }
     if (state === QUARANTINED) {
@@ -279,6 +284,14 @@ export class Inbox {
       words[word + FRAME_PAYLOAD],
     );
   }
+}
+
+/** Whether a message was sent to a child that has ended, and whose row another child may have by now. */
+function isForEarlierChild({ custody, registry }: ThreadView, slot: number): boolean {
+  const { words, doubles } = custody;
+  const at = slot + SLOT_FRAME;
+  const stamp = childStampAt(words, doubles, at);
+  return stamp !== 0 && stamp - 1 !== registry.childTag[words[at + FRAME_TARGET]];
 }
 
 /** Number of an ask from outside; 0 when the slot has none. Those of agents are numbered by their own threads. */

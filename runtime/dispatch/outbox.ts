@@ -90,13 +90,14 @@ export class Outbox implements TimerTarget {
     });
   }
 
-  /** See {@link ActorContext.tell}. `cell` is the sender when it is an agent of this thread. */
+  /** See {@link ActorContext.tell}. `cell` is the sender, if an agent of this thread. For `tag` see `#dispatch`. */
   tell(
     source: number,
     target: number,
     message: unknown,
     options: TellOptions | undefined,
     cell: AgentCell | undefined,
+    tag?: number,
   ): Receipt {
     const deadlineMs = deadlineAfter(this.#dispatcher.nowMs, options?.ttlMs);
     this.#marks.mark(options);
@@ -109,6 +110,7 @@ export class Outbox implements TimerTarget {
       0,
       deadlineMs,
       cell,
+      tag,
     );
   }
 
@@ -122,6 +124,7 @@ export class Outbox implements TimerTarget {
     deadlineMs: number,
     cell: AgentCell | undefined,
     edge: number,
+    tag?: number,
   ): number {
     this.#askEdge = edge;
     const sequence = this.#sequence + 1;
@@ -134,6 +137,7 @@ export class Outbox implements TimerTarget {
       id,
       deadlineMs,
       cell,
+      tag,
     );
     if (receipt === DROPPED || receipt === REJECTED) this.#refuseAsk(id, source, target);
     return sequence;
@@ -157,10 +161,14 @@ export class Outbox implements TimerTarget {
   }
 
   /** Tells an actor of a death (see {@link Signal}). */
-  signal(source: number, target: number, signal: unknown): void {
-    this.#dispatch(FrameKind.SIGNAL, source, target, signal, 3, 0, 0, undefined);
+  signal(source: number, target: number, signal: unknown, tag?: number): void {
+    this.#dispatch(FrameKind.SIGNAL, source, target, signal, 3, 0, 0, undefined, tag);
   }
 
+  /**
+   * A message for a spawned child carries the `tag` of the child's ref, by default that of the row's present child. The
+   * receiver checks it, because the row may be reused while the message is on its way.
+   */
   #dispatch(
     kind: number,
     source: number,
@@ -170,10 +178,13 @@ export class Outbox implements TimerTarget {
     operation: number,
     deadlineMs: number,
     cell: AgentCell | undefined,
+    tag: number | undefined,
   ): Receipt {
     if (!this.#admission.takes(source, target, priority, this.#backlog.fill)) return REJECTED;
     const { spans } = this.#dispatcher;
     const bare = this.#prepare(kind, source, target, message, priority, operation, deadlineMs);
+    const { topology, registry } = this.#dispatcher.view;
+    if (target >= topology.spawnBase) this.#header.release = 1 + (tag ?? registry.childTag[target]);
     const receipt = this.#marks.unsendable(this.#header, bare, cell);
     if (receipt !== undefined) return receipt;
     const length = spans.enclose(this.#header, bare, cell);

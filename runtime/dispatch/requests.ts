@@ -1,6 +1,8 @@
 import { inspect } from "node:util";
 import { addressOf } from "../../coordination/address.ts";
 import { OFFLINE, staysDown } from "../../coordination/agent-state.ts";
+import { rowOfRef } from "../../coordination/child-ref.ts";
+import type { Topology } from "../../coordination/topology.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
 import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -41,7 +43,7 @@ interface StatesRequest {
 
 /** What one thread may ask of another, or main of a shard, on behalf of the operator. */
 export type Request =
-  | { readonly verb: "watch" | "unwatch"; readonly watcher: number }
+  | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
   | { readonly verb: "inspect" }
   | RestartRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
@@ -83,8 +85,9 @@ const MAX_MESSAGE_TEXT = 1024;
 const MAX_STATE_TEXT = 8192;
 
 /** Agents may only ask to be told of an end; all else main orders. */
-function isOwnWatch(request: Request, asker: number): boolean {
-  return (request.verb === "watch" || request.verb === "unwatch") && request.watcher === asker;
+function isOwnWatch(request: Request, asker: number, topology: Topology): boolean {
+  if (request.verb !== "watch" && request.verb !== "unwatch") return false;
+  return rowOfRef(topology, request.watcher) === asker;
 }
 
 /** Carries out CONTROL requests; they travel on the urgent lane and are answered at once, between turns. */
@@ -106,7 +109,10 @@ export class Requests {
     const id = ring.doubles[(word >>> 1) + FRAME_OPERATION_F64];
     try {
       const request = inbox.decodeAt(ring.words, ring.bytes, word) as Request;
-      if (asker !== view.topology.orchestrator && !isOwnWatch(request, asker))
+      if (
+        asker !== view.topology.orchestrator &&
+        !isOwnWatch(request, asker, this.#dispatcher.view.topology)
+      )
         throw new Error(`the agent at ${asker} may not order ${request.verb}`);
       const answer = this.#carryOut(target, request);
       if (id === 0) return;
@@ -130,10 +136,10 @@ export class Requests {
     const { agents, turns } = this.#dispatcher;
     switch (request.verb) {
       case "watch":
-        agents.watches.watch(request.watcher, target);
+        agents.watches.watch(request.watcher, request.watched);
         return undefined;
       case "unwatch":
-        agents.watches.unwatch(request.watcher, target);
+        agents.watches.unwatch(request.watcher, request.watched);
         return undefined;
       case "renew":
         agents.watches.renew(request.thread);

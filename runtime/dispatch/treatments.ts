@@ -129,7 +129,7 @@ export class Treatments {
     const snapshot = (): unknown => answers.copyOf(behavior.snapshot?.(cell.state));
     const stored = isRestored ? snapshot() : undefined;
     // Each has a copy of its own.
-    cell.state = behavior.adoptContext?.(cell.state, answers.copyOf(context), cell);
+    cell.state = behavior.adoptContext?.(cell.state, answers.copyOf(context), cell.context);
     if (isRestored && !isDeepStrictEqual(snapshot(), stored)) {
       agents.reloadState(cell);
       return "kept";

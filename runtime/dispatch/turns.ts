@@ -200,13 +200,13 @@ export class Turns {
     if (kind === FrameKind.SIGNAL) return this.#signal(cell, message as Signal);
     if ((type & PROBE) !== 0) return this.#answerProbe(cell);
     if (kind === FrameKind.OPERATION && this.#dispatcher.operations.isActing(slot, cell.self))
-      return behavior.act?.(state, message, cell);
+      return behavior.act?.(state, message, cell.context);
     this.#dispatcher.ports.overhear?.(cell.address, EnclosedMessage.contentOf(message));
     // A field that is nearly always absent, and a look at a prototype: what guards and tokens cost who has none.
     if (behavior.guarded === undefined && !(message instanceof EnclosedMessage))
-      return behavior.receive(state, message, cell);
+      return behavior.receive(state, message, cell.context);
     const refusal = this.#dispatcher.admittance.refusal(cell, slot, message);
-    return refusal ?? behavior.receive(state, EnclosedMessage.contentOf(message), cell);
+    return refusal ?? behavior.receive(state, EnclosedMessage.contentOf(message), cell.context);
   }
 
   /**
@@ -242,14 +242,14 @@ export class Turns {
   #answerProbe(cell: AgentCell): unknown {
     // No measure of how long its work takes.
     cell.more.measured ??= UNMEASURED;
-    const probe = cell.behavior.probe?.(cell.state, cell);
+    const probe = cell.behavior.probe?.(cell.state, cell.context);
     return isThenable(probe) ? probe.then(nothing) : undefined;
   }
 
   #signal(cell: AgentCell, signal: Signal): unknown {
     if (signal.type === "terminated")
-      this.#dispatcher.agents.watches.heard(cell.self, signal.actor);
-    return cell.behavior.signal?.(cell.state, signal, cell);
+      this.#dispatcher.agents.watches.heard(cell.context.self, signal.actor);
+    return cell.behavior.signal?.(cell.state, signal, cell.context);
   }
 
   /** The turn goes on when the promise settles. */

@@ -1,11 +1,12 @@
 import { NOT_STARTED, QUARANTINED, STOPPED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { refOf, rowOfRef, tagOf } from "../../coordination/child-ref.ts";
 import { FLAG_LOST } from "../../coordination/registry.ts";
 import type { EndReason } from "./agents.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /**
  * Death watch: who wants to hear of whose end. Kept where the watched actor lives; a watch across threads is
- * asked for there, and asked for again when that thread comes back from the dead.
+ * asked for there, and asked for again when that thread comes back from the dead. Actors are named by ref, not by row.
  */
 export class Watches {
   readonly #dispatcher: Dispatcher;
@@ -48,13 +49,19 @@ export class Watches {
   renew(thread: number): void {
     const { placement } = this.#dispatcher.view;
     for (const [watched, watchers] of this.#remote) {
-      if (placement[watched] !== thread) continue;
+      if (placement[this.#rowOf(watched)] !== thread) continue;
       for (const watcher of watchers) this.#ask("watch", watcher, watched);
     }
   }
 
-  /** Who of this thread watches whom. */
+  /** Who of this thread watches whom, by row. Children whose row has been reused are left out. */
   *ofThisThread(): Iterable<readonly [watcher: number, watched: number]> {
+    for (const [watcher, watched] of this.#pairs())
+      if (this.#isCurrent(watcher) && this.#isCurrent(watched))
+        yield [this.#rowOf(watcher), this.#rowOf(watched)];
+  }
+
+  *#pairs(): Iterable<readonly [watcher: number, watched: number]> {
     for (const [watched, watchers] of this.#watchers)
       for (const watcher of watchers) if (this.#isLocal(watcher)) yield [watcher, watched];
     for (const [watched, watchers] of this.#remote)
@@ -73,7 +80,9 @@ export class Watches {
    * How an actor of this thread has ended; undefined while it lives. Who waits for a restart, or has yet to
    * begin in the start of its worker, has no incarnation either, but will have one.
    */
-  #endOf(watched: number): EndReason | undefined {
+  #endOf(ref: number): EndReason | undefined {
+    if (!this.#isCurrent(ref)) return "stopped";
+    const watched = this.#rowOf(ref);
     const { registry, topology } = this.#dispatcher.view;
     switch (registry.state[watched]) {
       case VACANT_SEAT:
@@ -92,22 +101,39 @@ export class Watches {
   }
 
   #tell(watcher: number, watched: number, reason: EndReason): void {
-    this.#dispatcher.outbox.signal(watched, watcher, {
-      type: "terminated",
-      actor: watched,
-      reason,
-    });
+    const { outbox, view } = this.#dispatcher;
+    const signal = { type: "terminated", actor: watched, reason };
+    outbox.signal(
+      this.#rowOf(watched),
+      this.#rowOf(watcher),
+      signal,
+      tagOf(view.topology, watcher),
+    );
     this.#dispatcher.nudge();
   }
 
   #ask(verb: "watch" | "unwatch", watcher: number, watched: number): void {
-    this.#dispatcher.outbox.control(watched, 0, { verb, watcher }, watcher);
+    this.#dispatcher.outbox.control(
+      this.#rowOf(watched),
+      0,
+      { verb, watcher, watched },
+      this.#rowOf(watcher),
+    );
     this.#dispatcher.nudge();
   }
 
   #isLocal(actor: number): boolean {
     const { view } = this.#dispatcher;
-    return view.placement[actor] === view.thread;
+    return view.placement[this.#rowOf(actor)] === view.thread;
+  }
+
+  #rowOf(ref: number): number {
+    return rowOfRef(this.#dispatcher.view.topology, ref);
+  }
+
+  #isCurrent(ref: number): boolean {
+    const { topology, registry } = this.#dispatcher.view;
+    return refOf(topology, registry, this.#rowOf(ref)) === ref;
   }
 }
 

@@ -1,4 +1,5 @@
 import { addressOf } from "../../coordination/address.ts";
+import { refWithTag } from "../../coordination/child-ref.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import {
   FRAME_DATA,
@@ -14,6 +15,7 @@ import {
 } from "../../mailbox/frame.ts";
 import type { CutDeadLetter } from "../api/cut.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../api/mesh-api.ts";
+import { childStampAt } from "../dispatch/child-stamp.ts";
 import { DEAD_LETTER_REASONS, STORED_LETTER } from "../dispatch/dead-letter-code.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
@@ -35,7 +37,7 @@ export interface DeadLetterHost {
   readonly topology: Topology;
   nowMs(): number;
   /** Sends the message again; true when it was accepted. That also takes a stored letter's `record` off the disk. */
-  resend(letter: DeadLetter, record?: CutDeadLetter): Promise<boolean>;
+  resend(letter: DeadLetter, record?: CutDeadLetter, childRef?: number): Promise<boolean>;
   /** The message of a stored letter; throws when it cannot be decoded. */
   decode(record: CutDeadLetter): unknown;
   /** Writes a letter to the journal, and deletes one from there. */
@@ -61,6 +63,8 @@ export class DeadLetterOffice implements DeadLetters {
   #evictedReportMs = Number.NEGATIVE_INFINITY;
   /** Ids of the letters that are being sent again just now. */
   readonly #replaying = new Set<number>();
+  /** The ref of the child that a letter was for: its address may be another child's by now. */
+  readonly #childRefs = new WeakMap<DeadLetter, number>();
   #total: Counts = noCounts();
   #window: Counts = noCounts();
   #windowSinceMs: number;
@@ -89,6 +93,10 @@ export class DeadLetterOffice implements DeadLetters {
     this.#count(facts.reason, 1 + unlisted);
     const isStored = words[word + FRAME_HASH] === STORED_LETTER;
     const letter = this.#letterOf(facts, message, isStored);
+    const { topology } = this.#host;
+    const stamp = childStampAt(words, doubles, word);
+    if (facts.target >= topology.spawnBase && stamp > 0)
+      this.#childRefs.set(letter, refWithTag(topology, facts.target, stamp - 1));
     if (isStored) {
       const record = {
         ...facts,
@@ -210,7 +218,8 @@ export class DeadLetterOffice implements DeadLetters {
     try {
       // Decoded again: a listener may have changed the message that is listed.
       const fresh = stored && { ...letter, message: this.#host.decode(stored.record) };
-      if (!(await this.#host.resend(fresh ?? letter, stored?.record))) return false;
+      if (!(await this.#host.resend(fresh ?? letter, stored?.record, this.#childRefs.get(letter))))
+        return false;
     } finally {
       this.#replaying.delete(id);
     }

@@ -6,6 +6,7 @@ import type { ActorRef, Target } from "../../actors/ref.ts";
 import { isRefusal } from "../../actors/refusal.ts";
 import type { Answer } from "../../actors/result.ts";
 import { addressOf } from "../../coordination/address.ts";
+import { tagOf } from "../../coordination/child-ref.ts";
 import { contradicting } from "../../coordination/disagreement.ts";
 import { countCapable, earliestToFinish, NoCapableAgentError } from "../../coordination/routing.ts";
 import { writeMeaning } from "../../coordination/written-value.ts";
@@ -88,7 +89,15 @@ export class Delegations {
       const index = resolve(dispatcher, target as ActorRef | string);
       const { orchestrator } = dispatcher.view.topology;
       return dispatcher.spans.asking(index, () =>
-        openAsk(dispatcher, orchestrator, index, message, options, undefined),
+        openAsk(
+          dispatcher,
+          orchestrator,
+          index,
+          message,
+          options,
+          undefined,
+          tagOf(dispatcher.view.topology, target),
+        ),
       ) as Promise<Answer<A>>;
     } catch (error) {
       return Promise.reject(error);
@@ -382,6 +391,7 @@ export class Delegations {
         agent,
         task,
         asked,
+        undefined,
         undefined,
         onOpen,
       )) as Answer<V>;
