@@ -109,7 +109,7 @@ test("adds, tells where and who is held back and why, and fails when that is not
 });
 
 test("of what came of it even so, undo takes back as many as there are, either way", async () => {
-  await said("scale add 7", "undo", "scale remove 7", "undo");
+  await said("scale add 7", "undo", "yes", "scale remove 7", "undo", "yes");
   assert.deepEqual(
     done().map((call) => (call as unknown[]).slice(0, 2)),
     [
@@ -122,7 +122,14 @@ test("of what came of it even so, undo takes back as many as there are, either w
 });
 
 test("what was done in one place is taken back there", async () => {
-  await said("scale add 7 --within sector-3", "undo", "scale remove 7 --within sector-3", "undo");
+  await said(
+    "scale add 7 --within sector-3",
+    "undo",
+    "yes",
+    "scale remove 7 --within sector-3",
+    "undo",
+    "yes",
+  );
   assert.deepEqual(
     done().map((call) => (call as unknown[])[2]),
     Array(4).fill({ within: "sector-3" }),
