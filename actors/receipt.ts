@@ -6,7 +6,7 @@ export type ReceiptStatus = "accepted" | "waiting" | "dropped" | "rejected";
 
 /**
  * Awaiting it resolves to the final status: `accepted`, `dropped` or `rejected`. That of a durable message rejects
- * when the journal cannot be written (`MESH_JOURNAL_DISK`).
+ * when the journal cannot be written (`MESH_JOURNAL_DISK`); the message is then never delivered.
  */
 export interface Receipt extends PromiseLike<ReceiptStatus> {
   readonly status: ReceiptStatus;

@@ -402,7 +402,10 @@ export interface Mesh extends AsyncDisposable {
    */
   liveCut(): Promise<LiveCut>;
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void;
-  /** Drains within `deadlineMs` (default 10,000), then stops in reverse order of start. */
+  /**
+   * Drains within `deadlineMs` (default 10,000), then stops in reverse order of start. Rejects, after it has stopped, when
+   * the disk did not take the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log (MESH_CONFLICT_LOG).
+   */
   stop(options?: { readonly deadlineMs?: number }): Promise<void>;
 }
 

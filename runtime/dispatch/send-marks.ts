@@ -131,6 +131,9 @@ export class SendMarks {
     if (receipt === undefined) return;
     if (state === "sent" && isDurable(header) && entry.ahead === undefined)
       this.#journal.receipt(receipt);
+    // Not before the journal has its end: a crash until then would deliver it.
+    else if (state === "rejected" && isDurable(header) && slot !== 0)
+      this.#journal.onDisk(() => receipt.settle(state));
     else receipt.settle(state === "sent" ? "accepted" : state);
   }
 
