@@ -42,19 +42,31 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    * Handles one message; never called again before it has settled. Return {@link ready},
    * {@link conflict} or {@link refuse}; throwing anything but a refusal is a failure and goes to the supervisor.
    */
-  receive(state: State, message: Message, ctx: ActorContext<Message>): Received<Answer>;
+  receive(
+    state: State,
+    message: Message,
+    ctx: ActorContext<Message, NoInfer<State>>,
+  ): Received<Answer>;
   /**
    * The moment itself: called at T for a message of an operation with a time, if `receive` was READY before
    * (READY-hold), and at once if it is READY later. `receive` prepares, `act` does; `message` is the same. A behavior
    * without it has acted when its result is let go.
    */
-  act?(state: State, message: Message, ctx: ActorContext<Message>): Received<unknown>;
+  act?(
+    state: State,
+    message: Message,
+    ctx: ActorContext<Message, NoInfer<State>>,
+  ): Received<unknown>;
   /** Hears of the end of a watched actor or of a child's failure. Without it, signals are dropped. */
-  signal?(state: State, signal: Signal, ctx: ActorContext<Message>): void | Promise<void>;
+  signal?(
+    state: State,
+    signal: Signal,
+    ctx: ActorContext<Message, NoInfer<State>>,
+  ): void | Promise<void>;
   /** Runs when the agent is stopped in good order; bounded by the supervisor's shutdown time. */
-  stopped?(state: State, ctx: ActorContext<Message>): void | Promise<void>;
+  stopped?(state: State, ctx: ActorContext<Message, NoInfer<State>>): void | Promise<void>;
   /**
-   * A value (msgpack-encodable) from which {@link restore} makes the same state. With it, the state
+   * A value (copied by the mesh's `values` mode) from which {@link restore} makes the same state. With it, the state
    * survives the death of the worker, and each message has its effect on it exactly once.
    */
   snapshot?(state: State): unknown;
@@ -87,7 +99,7 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   /** Ids of messages, or addresses, from which this agent has `value`, one for each source of its own. Only looks. */
   provenance?(state: State, value: unknown): readonly string[];
   /**
-   * What the agent has loaded and works from, and no turn changes (msgpack-encodable): instructions, a catalogue, the
+   * What the agent has loaded and works from, and no turn changes (data, as in a message): instructions, a catalogue, the
    * digest of a model. Its hash is looked at with every heartbeat; an agent whose context is no longer what it was is
    * restarted, and quarantined if that does not bring it back (spec 6.1).
    */
@@ -97,13 +109,16 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    * `mesh.heal` after `init` and before the first turn. Returns the state to go on with, whose `context` is then the
    * same. The result is dropped if it would change a stored snapshot.
    */
-  adoptContext?(state: State, context: unknown, ctx: ActorContext<Message>): State;
+  adoptContext?(state: State, context: unknown, ctx: ActorContext<Message, NoInfer<State>>): State;
   /**
    * For agents that stand for something elsewhere: asked at each heartbeat how far away and how slow the
    * other side is. In-process agents need none: the runtime measures them. One that rejects, as one that does not
    * settle, is a heartbeat missed (TRANSIENT_NETWORK); one that throws is a failure of the agent.
    */
-  probe?(state: State, ctx: ActorContext<Message>): Probe | undefined | Promise<Probe | undefined>;
+  probe?(
+    state: State,
+    ctx: ActorContext<Message, NoInfer<State>>,
+  ): Probe | undefined | Promise<Probe | undefined>;
 }
 
 /** What a behavior says of how heavy messages are. */
@@ -146,6 +161,30 @@ export interface Probe {
 }
 
 /**
+ * A {@link Behavior} as {@link defineAgent} infers it. `Returned` is all that `receive` returns, so that its answers may
+ * have several types. `Restored` and `InitMessage` default to `Snapshot` and `Message`; they are separate so that a hook
+ * that is written earlier does not settle those.
+ */
+export interface AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage>
+  extends Omit<Behavior<State, Message>, "init" | "receive" | "snapshot" | "restore"> {
+  /** See {@link Behavior.init}. */
+  init(ctx: ActorContext<InitMessage>): State | Promise<State>;
+  /** See {@link Behavior.receive}. */
+  receive(state: State, message: Message, ctx: ActorContext<Message, NoInfer<State>>): Returned;
+  /** See {@link Behavior.snapshot}. */
+  snapshot?(state: State): Snapshot;
+  /** Gets what `snapshot` returned; see {@link Behavior.restore}. */
+  restore?(snapshot: Restored, ctx: ActorContext<InitMessage>): State;
+}
+
+/** The union of the values that a handler answers READY with; `unknown` when it has none. */
+export type AnswerOf<Returned> = [ReadyOf<Returned>] extends [never]
+  ? unknown
+  : ReadyOf<Returned>["value"];
+
+type ReadyOf<Returned> = Extract<Awaited<Returned>, Ready>;
+
+/**
  * Declares an agent; the types of its state, messages and answers are inferred.
  *
  * @example
@@ -158,9 +197,18 @@ export interface Probe {
  *   },
  * });
  */
-export function defineAgent<State, Message, Answer>(
-  behavior: Behavior<State, Message, Answer>,
-): Behavior<State, Message, Answer> {
+export function defineAgent<
+  State,
+  Message,
+  Answer = unknown,
+  Returned extends Received<Answer> = Received<Answer>,
+  Snapshot = unknown,
+  Restored = Snapshot,
+  InitMessage = Message,
+>(
+  behavior: AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage>,
+): Behavior<State, Message, AnswerOf<Returned>>;
+export function defineAgent(behavior: Behavior): Behavior {
   if (typeof behavior.init !== "function" || typeof behavior.receive !== "function") {
     throw new TypeError("defineAgent: a behavior needs both `init` and `receive` functions");
   }

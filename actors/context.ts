@@ -129,7 +129,7 @@ export interface OperationEnvelope {
  * An agent's view of the mesh. The same interface is given by the threads of `runtime/` and by the
  * simulator, so a behavior cannot tell one from the other. Valid for the life of the incarnation.
  */
-export interface ActorContext<Message = unknown> {
+export interface ActorContext<Message = unknown, State = unknown> {
   readonly self: ActorRef<Message>;
   /** `sector-7/cluster-4/agent-12` */
   readonly address: string;
@@ -168,7 +168,9 @@ export interface ActorContext<Message = unknown> {
   /** Puts all stashed messages back in front of the mailbox, in their order. */
   unstashAll(): void;
   /** Handles the next messages with another behavior over the same state, until a restart. */
-  become(behavior: Pick<Behavior<never, never, unknown>, "receive">): void;
+  become(behavior: Pick<Behavior<State, Message>, "receive">): void;
+  /** The same with a behavior that declares other types. */
+  become(behavior: Pick<Behavior<never, never>, "receive">): void;
   /**
    * Says for people what the current turn waits for ("GPU memory"): `why` and `inspect` show it until the turn ends, or
    * says something else. At most 200 characters are kept.

@@ -14,12 +14,15 @@
 import { wholeNumber } from "./check.ts";
 import { type ClassShares, classCounts, dealClasses } from "./class-mix.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
+import { DEFAULT_SHAPE, MAX_AGENTS, MAX_SHAPE, type Shape, shapeFor } from "./shape.ts";
 
 /** What stands at an index. */
 export type NodeKind = "agent" | "lead" | "coordinator" | "orchestrator" | "spawned";
 
 /** Size of a mesh. All are optional; the defaults are those of spec 2.1. */
 export interface TopologyOptions {
+  /** Agents in all, 1–10,000,000. Those of the next three options that are not given are picked to make exactly that many. */
+  readonly total?: number;
   /** 1–65,536. Default 100. */
   readonly sectors?: number;
   /** 1–65,536. Default 10. */
@@ -40,7 +43,7 @@ export interface TopologyOptions {
 }
 
 /** What the options have to be for the same topology, its classes apart. */
-export type TopologySize = Required<Omit<TopologyOptions, "classes" | "classOf">>;
+export type TopologySize = Required<Omit<TopologyOptions, "total" | "classes" | "classOf">>;
 
 /** Size and index space of a mesh; frozen, the same on every thread. */
 export interface Topology {
@@ -71,24 +74,16 @@ export interface Topology {
   readonly classOf: Uint8Array;
 }
 
-/** More places for agents than this have no use for one process; it also keeps every index a small integer. */
-export const MAX_AGENTS = 10_000_000;
+export { MAX_AGENTS };
 
 /** Makes a topology. RangeError names the field, its value and what was expected. */
 export function createTopology(options: TopologyOptions = {}): Topology {
-  const sectors = wholeNumber("sectors", options.sectors ?? 100, 1, 65_536);
-  const startingClusters = wholeNumber(
-    "clustersPerSector",
-    options.clustersPerSector ?? 10,
-    1,
-    65_536,
-  );
-  const agentsPerCluster = wholeNumber(
-    "agentsPerCluster",
-    options.agentsPerCluster ?? 30,
-    1,
-    1_000,
-  );
+  const shape = options.total === undefined ? options : shapeFor(options.total, options);
+  const factor = (name: keyof Shape): number =>
+    wholeNumber(name, shape[name] ?? DEFAULT_SHAPE[name], 1, MAX_SHAPE[name]);
+  const sectors = factor("sectors");
+  const startingClusters = factor("clustersPerSector");
+  const agentsPerCluster = factor("agentsPerCluster");
   const spawnCapacity = wholeNumber("spawnCapacity", options.spawnCapacity ?? 4_096, 0, 1_000_000);
   const wanted = wholeNumber("growth", options.growth ?? 0, 0, 1_000_000);
   const reserved = Math.ceil(wanted / agentsPerCluster / sectors);

@@ -82,7 +82,7 @@ export class SectorStates {
     this.#ports = ports;
     const { bus, tail, orders } = ports;
     const isOwed = (log: string): boolean => orders.orders.journals?.[log] !== undefined;
-    this.#parcel = new StateParcel(bus, new PayloadCodec());
+    this.#parcel = new StateParcel(bus, PayloadCodec.forwarding());
     this.#estates = new JournalEstates({ ...ports, isOwed });
     this.journal =
       tail &&

@@ -5,11 +5,15 @@ import { systemClock } from "./machine/clock.ts";
 import { ThreadedMesh } from "./mesh.ts";
 import { topologyFrom } from "./plan/mesh-plan.ts";
 import { readOptions } from "./plan/options.ts";
+import { unknownOptions } from "./plan/unknown-options.ts";
 import { renewEndedKeys } from "./trust/ended-keys.ts";
 import { surveyModules } from "./workers/module-survey.ts";
 
 /** See `createMesh`. */
 export async function bootMesh(options: MeshOptions): Promise<Mesh> {
+  // First, because a misspelled option may be the cause of an error below.
+  for (const text of unknownOptions(options))
+    process.emitWarning(text, { code: "MESH_UNKNOWN_OPTION" });
   const settings = readOptions(options);
   const modules = await surveyModules(settings, topologyFrom(options), options.signal);
   const behaviors = modules.map(({ behavior }) => behavior);

@@ -8,10 +8,10 @@ import { createRequire } from "node:module";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Document, LineCounter, ParsedNode } from "yaml";
-import { MAX_AGENTS } from "../../coordination/topology.ts";
+import { didYouMean } from "../../coordination/nearest.ts";
+import { MAX_AGENTS, shapeFor } from "../../coordination/shape.ts";
 import { ConfigError, sentenceOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
-import { didYouMean } from "../terminal/nearest.ts";
 import { briefly } from "./command.ts";
 import {
   flagOf,
@@ -73,6 +73,7 @@ export function readConfig(from: ConfigSources): Config {
   }
   if (settings.agent === undefined) checkTraces(settings.traces, sources.traces, problems);
   settings.data = resolve(from.cwd, String(settings.data));
+  applyTotal(settings, sources, problems);
   checkSize(settings, sources.workers, problems);
   if (problems.length > 0) throw new ConfigError(problems);
   return {
@@ -189,6 +190,34 @@ function checkTraces(folder: unknown, source: string, problems: string[]): void 
 
 function problem(key: string, expected: string, written: Written, more = ""): string {
   return `${flagOf(key)}: ${expected}, got ${briefly(written.value)} (${written.source})${more}`;
+}
+
+/** Replaces the defaults of the three factors with a shape of `total` agents. */
+function applyTotal(
+  settings: Record<string, unknown>,
+  sources: Record<string, string>,
+  problems: string[],
+): void {
+  if (typeof settings.total !== "number") return;
+  const given = (key: string): number | undefined =>
+    sources[key] === "default" ? undefined : (settings[key] as number | undefined);
+  const fixed = {
+    sectors: given("sectors"),
+    clustersPerSector: given("clusters"),
+    agentsPerCluster: given("agents"),
+  };
+  try {
+    const {
+      sectors,
+      clustersPerSector: clusters,
+      agentsPerCluster: agents,
+    } = shapeFor(settings.total, fixed);
+    Object.assign(settings, { sectors, clusters, agents });
+  } catch (error) {
+    problems.push(`${sentenceOf(error).replaceAll(/Per(Sector|Cluster)/g, "")} (${sources.total})`);
+  }
+  for (const key of ["sectors", "clusters", "agents"])
+    if (sources[key] === "default") sources[key] = sources.total;
 }
 
 function checkSize(settings: Record<string, unknown>, source: string, problems: string[]): void {

@@ -65,6 +65,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     ...(settings.restart !== undefined && { restart: settings.restart }),
     ...(settings.predictor !== undefined && { predictor: settings.predictor }),
     ...(settings.trust !== undefined && { trust: settings.trust }),
+    ...(settings.values !== undefined && { values: settings.values }),
     ...(settings.seed !== undefined && { seed: settings.seed }),
     ...(settings.join !== undefined && { nodes: nodeOptions(settings, settings.join) }),
   };

@@ -4,6 +4,8 @@
  */
 import type { ClassShares } from "../../coordination/class-mix.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction.ts";
+import { MAX_AGENTS } from "../../coordination/shape.ts";
+import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
 import { DEFAULT_LEASE_MS } from "../../remote/lease-records.ts";
 import type { AgentKind, AgentsByClass } from "../../runtime/api/agent-api.ts";
 import type { OverflowPolicy } from "../../runtime/api/mesh-api.ts";
@@ -31,6 +33,8 @@ import {
 
 /** What `start` can be told, read and checked. Undefined means: as the mesh itself has it by default. */
 export interface Settings {
+  /** Agents in all; `sectors`, `clusters` and `agents` multiply to it. */
+  readonly total: number | undefined;
   readonly sectors: number;
   /** Clusters in each sector. */
   readonly clusters: number;
@@ -76,6 +80,7 @@ export interface Settings {
   readonly restart: RestartType | undefined;
   readonly predictor: PredictorKind | undefined;
   readonly trust: TrustLevel | undefined;
+  readonly values: ValueMode | undefined;
   /** NATS servers, separated by commas, over which other nodes are met. */
   readonly join: string | undefined;
   readonly node: string | undefined;
@@ -123,9 +128,19 @@ const POLICIES = ["block", "drop-oldest", "drop-newest", "reject"] as const;
 
 /** The table. Ranges are what the mesh takes; that the whole has at most 10,000,000 agents is checked after. */
 export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.freeze({
+  total: setting(
+    "agents in all; picks the sectors, clusters and agents that are not given",
+    "N",
+    wholeNumber(1, MAX_AGENTS),
+  ),
   sectors: setting("sectors of the mesh", "N", wholeNumber(1, 65_536), 100),
   clusters: setting("clusters in each sector", "N", wholeNumber(1, 65_536), 10),
-  agents: setting("agents in each cluster", "N", wholeNumber(1, 1_000), 30),
+  agents: setting(
+    "agents in each cluster, not in all: see --total",
+    "N",
+    wholeNumber(1, 1_000),
+    30,
+  ),
   classes: setting(
     'shares of the impedance classes, as JSON: \'{"CLASS_A_EDGE": 9, "CLASS_F_HUMAN": 1}\'',
     "shares",
@@ -352,6 +367,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   joinCa: { ...joining("PEM of who signed the server's certificate"), path: "file" },
   joinCert: { ...joining("PEM of this node's certificate"), path: "file" },
   joinKey: { ...joining("and of its key"), path: "file" },
+  values: setting(
+    "exact: messages and states keep Map, Set, typed arrays and errors (default: convert)",
+    "mode",
+    choice(VALUE_MODES),
+  ),
   seed: setting("seed of every agent's random numbers", "N", wholeNumber(0, 4_294_967_295)),
   log: {
     ...setting(`one of ${LEVELS.join(", ")}`, "level", choice(LEVELS), "info"),

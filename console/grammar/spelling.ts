@@ -2,7 +2,7 @@
  * Slips of the keyboard put right: a word that nobody has said becomes the one well-known word that is a letter away,
  * two in a long word, if there is only one such word. A short word has to have all letters, or lack one.
  */
-import { editDistance } from "../terminal/nearest.ts";
+import { editDistance } from "../../coordination/nearest.ts";
 
 /** Shorter words have too many neighbors. */
 const SHORTEST = 4;

@@ -18,7 +18,7 @@ import {
 import type { AgentDesk } from "../api/agent-api.ts";
 import { warnOfConversion } from "../machine/conversion-warning.ts";
 import type { LogOptions } from "../machine/log.ts";
-import { sourceLoader } from "../machine/source-loader.ts";
+import { agentThreadFlags } from "../machine/worker-flags.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 import type { Session } from "../trust/trust-plan.ts";
 import { serveDesks } from "./desk-line.ts";
@@ -135,7 +135,7 @@ export class ShardPool {
     const workers = plan.threads - 1;
     this.#pool = new Piscina({
       filename: new URL(isSource ? "./shard.ts" : "./shard.js", import.meta.url).href,
-      execArgv: isSource ? sourceLoader() : [],
+      execArgv: agentThreadFlags(),
       minThreads: workers,
       maxThreads: workers + 1,
       concurrentTasksPerWorker: 1,
