@@ -202,7 +202,7 @@ describe("errors name key, value, what was expected and where it stood", () => {
     [
       "a key unlike any",
       { yaml: "colour: red" },
-      /^colour: unknown key, .*expected one of sectors, /,
+      /^colour: unknown key, .*expected one of total, sectors, /,
     ],
     [
       "an agent that does not exist",
@@ -217,7 +217,7 @@ describe("errors name key, value, what was expected and where it stood", () => {
     [
       "traces that are not there",
       { flags: { traces: "conf/series" } },
-      /^traces: expected a folder of traces \(\*\.csv\.gz\), got ".*series" \(--traces\); it has none$/,
+      /^traces: expected a folder of traces \(\*\.csv, \*\.tsv, \*\.csv\.gz\), got ".*series" \(--traces\); it has none$/,
     ],
     [
       "more agents than fit",

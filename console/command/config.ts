@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import type { Document, LineCounter, ParsedNode } from "yaml";
 import { didYouMean } from "../../coordination/nearest.ts";
 import { MAX_AGENTS, shapeFor } from "../../coordination/shape.ts";
+import { TRACE_PATTERNS, traceFilesAmong } from "../../remote/trace-names.ts";
 import { ConfigError, sentenceOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { briefly } from "./command.ts";
@@ -182,9 +183,9 @@ function checkPath(
 /** The agents that replay traces need some; what other agents make of the folder is theirs to say. */
 function checkTraces(folder: unknown, source: string, problems: string[]): void {
   if (typeof folder !== "string" || !existsSync(folder) || !statSync(folder).isDirectory()) return;
-  if (readdirSync(folder).some((name) => name.endsWith(".csv.gz"))) return;
+  if (traceFilesAmong(readdirSync(folder)).length > 0) return;
   problems.push(
-    `traces: expected a folder of traces (*.csv.gz), got ${briefly(folder)} (${source}); it has none`,
+    `traces: expected a folder of traces (${TRACE_PATTERNS}), got ${briefly(folder)} (${source}); it has none`,
   );
 }
 

@@ -124,7 +124,7 @@ test("by keyboard alone: search, then a restart that keeps the state", async () 
   expect(await focused()).toBe("search-input");
 });
 
-test("a restart resets the state only when that is chosen, and says whom it touches", async () => {
+test("a restart resets the state only when that is chosen, and counts the affected agents", async () => {
   await mesh.ask(AGENT, "add");
   await open();
   await find("sector-2");
