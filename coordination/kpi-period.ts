@@ -35,7 +35,7 @@ export interface KpiSet {
 export interface LastHourKpis extends KpiSet {
   /**
    * Keys of the indicators that miss their target through a fault of the mesh or its agents. Two causes are excused:
-   * the warm-up of the predictor, and waiting for a T that the caller chose.
+   * the predictor's warm-up for its accuracy, and the wait for T for the latency of cascades.
    */
   readonly missed: readonly KpiKey[];
 }
@@ -64,10 +64,10 @@ const COUNTS = [
   "quorumSkipped",
   "timedSelected",
   "timedSkipped",
-  // Without warm-up operations: agents with a T and within 50 ms; cascades, and those too slow beyond a chosen T.
+  // Without warm-up operations: agents with a T and within 50 ms.
   "warmTimed",
   "warmWithin50",
-  "warmCascades",
+  // Cascades that missed the latency target even without their wait for T.
   "slowCascades",
 ] as const;
 
@@ -123,7 +123,7 @@ export class KpiPeriod {
 
   addOperation(record: OperationRecord, errors: Histogram): void {
     const counts = this.#counts;
-    const { skipped = 0, chosenWaitMs = 0, isWarmUp = false } = record;
+    const { skipped = 0, plannedWaitMs = 0, isWarmUp = false } = record;
     const selected = record.addressed + skipped;
     counts.selected += selected;
     counts.skipped += skipped;
@@ -151,9 +151,7 @@ export class KpiPeriod {
       this.#cascades ??= new Histogram();
       const latencyMs = record.quorumMs ?? record.elapsedMs;
       this.#cascades.add(latencyMs);
-      if (isWarmUp) return;
-      counts.warmCascades++;
-      if (latencyMs - chosenWaitMs > CASCADE_TARGET_MS) counts.slowCascades++;
+      if (latencyMs - plannedWaitMs > CASCADE_TARGET_MS) counts.slowCascades++;
     }
   }
 
@@ -259,11 +257,11 @@ export class KpiPeriod {
   /** The indicators, with those that are missed and not excused. */
   judged(): LastHourKpis {
     const kpis = this.kpis();
-    const { warmTimed, warmWithin50, warmCascades, slowCascades } = this.#counts;
+    const { warmTimed, warmWithin50, slowCascades } = this.#counts;
     const excused: Partial<Record<KpiKey, boolean>> = {
       impedancePredictionAccuracy:
         warmWithin50 >= kpis.impedancePredictionAccuracy.target * warmTimed,
-      cascadeLatencyP95: warmCascades - slowCascades >= CASCADE_QUANTILE * warmCascades,
+      cascadeLatencyP95: slowCascades <= (1 - CASCADE_QUANTILE) * kpis.cascadeLatencyP95.count,
     };
     const { arrivalErrorMs: _, ...indicators } = kpis;
     const keys = Object.keys(indicators) as KpiKey[];

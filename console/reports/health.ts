@@ -156,8 +156,15 @@ function kpiLine(mesh: Mesh): HealthLine {
   const { skippedShare = 0 } = lastHour.conflictRate;
   const skipped =
     skippedShare > 0 ? `; ${percentOf(skippedShare)} of the selected agents were skipped` : "";
-  if (lastHour.missed.length === 0)
-    return line("KPIs", "ok", `no fault in the last hour${skipped}`, "");
+  if (lastHour.missed.length === 0) {
+    const excused = [
+      lastHour.impedancePredictionAccuracy.met === false
+        ? ", apart from the predictor's warm-up"
+        : "",
+      lastHour.cascadeLatencyP95.met === false ? ", not counting the wait for T in cascades" : "",
+    ];
+    return line("KPIs", "ok", `none missed in the last hour${excused.join("")}${skipped}`, "");
+  }
   const missed = lastHour.missed.map((key) => {
     const { name, value = 0, target, unit } = lastHour[key];
     const format = unit === "share" ? percentOf : formatMs;

@@ -2,7 +2,6 @@ import type { RecoveryScope } from "../../coordination/kpi.ts";
 import type { KpiChanges } from "../../coordination/kpi-shares.ts";
 import { type ArrivalErrorCounts, KpiBook, type Kpis } from "../../coordination/kpis.ts";
 import type { OperationKind } from "../../coordination/operation-record.ts";
-import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Ended } from "./ended.ts";
 import { punctualityOf } from "./gather-outcome.ts";
 
@@ -79,7 +78,7 @@ export class Scorekeeper {
       endedMs = Math.max(endedMs, attempt.endedMs);
     }
     const achieved = attempts.every(({ outcome }) => outcome.quorum.achieved);
-    const times = { elapsedMs, quorumMs, chosenWaitMs: chosenWaitMs(attempts) };
+    const times = { elapsedMs, quorumMs, plannedWaitMs: plannedWaitMs(attempts) };
     const isWarmUp = this.#countWarmUp(attempts);
     this.#book.addOperation({ endedMs, kind, achieved, ...sum, ...times, isWarmUp }, errors);
     if (kind === "cascade") this.#cascadeMs = endedMs;
@@ -158,9 +157,10 @@ export class Scorekeeper {
   }
 }
 
-/** How long an operation waited for a T that its caller chose, ms. Only the first phase that reaches anybody has it. */
-function chosenWaitMs(attempts: readonly Ended[]): number {
-  const plan = attempts.find(({ nobody }) => nobody === undefined)?.gather.plan;
-  if (plan === undefined || (plan.flags & OperationFlag.EARLIEST) !== 0) return 0;
-  return Math.max(0, plan.arrivalMs - plan.createdMs);
+/** How long the attempts of an operation waited for their T, ms. One that reached nobody did not wait. */
+function plannedWaitMs(attempts: readonly Ended[]): number {
+  let waitMs = 0;
+  for (const { gather, nobody } of attempts)
+    if (nobody === undefined) waitMs += Math.max(0, gather.plan.arrivalMs - gather.plan.createdMs);
+  return waitMs;
 }
