@@ -129,6 +129,7 @@ describe("start", () => {
       person.talk,
       /booting: 0 \/ 24 agents \(0%\)\nbooting: 24 \/ 24 agents \(100%\)\n/,
     );
+    assert.match(person.talk, /starting \d+ sectors × \d+ clusters × \d+ agents = 24 agents\n/);
     assert.match(person.talk, /mesh ready: 24 agents on 2 workers in 1m 1s/);
     assert.match(person.talk, /stopping: up to 10.0s .*\nstopped\n$/);
   });

@@ -152,6 +152,11 @@ export class RunningMesh {
   }
 
   async #boot(signal: AbortSignal): Promise<Mesh> {
+    const { sectors, clusters, agents } = this.#settings;
+    const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map((count) =>
+      formatNumber(count),
+    );
+    say(this.#face, `starting ${s} sectors × ${c} clusters × ${a} agents = ${total} agents`);
     const progress = new Progress(this.#face.stderr);
     const abort = new AbortController();
     const onStop = (): void => abort.abort(signal.reason);

@@ -28,7 +28,7 @@ export const Tag = {
   BIGINT: 8,
   /** The primitive. */
   BOXED: 9,
-  /** The items, the indexes of the holes among them, then key, value, … of other properties. */
+  /** The indexes of the holes, the length, that many items, then key, value, … of other properties. */
   ARRAY: 10,
   /** Id, value: the first occurrence of an object that occurs again. */
   SHARED: 11,
@@ -105,9 +105,10 @@ export function untagged(list: unknown): unknown {
     case Tag.BOXED:
       return Object(first);
     case Tag.ARRAY: {
-      const array = listOf(first);
-      for (const hole of listOf(second)) if (typeof hole === "number") delete array[hole];
-      return withProperties(array, items, 3);
+      if (typeof second !== "number" || !(second >= 0)) throw malformed("a length");
+      const array = items.slice(3, 3 + second);
+      for (const hole of listOf(first)) if (typeof hole === "number") delete array[hole];
+      return withProperties(array, items, 3 + array.length);
     }
     case Tag.SHARED:
       shared.set(first, second);

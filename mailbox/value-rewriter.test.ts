@@ -121,6 +121,16 @@ describe("mode exact", () => {
       expect(copy.last).toBe(copy.list[count - 1]);
   });
 
+  test("counts a shared object as two levels", () => {
+    const chain = (length: number) => {
+      const links: unknown[] = [];
+      nested(length, (next) => links[links.push(new Set([next])) - 1]);
+      return links.reverse();
+    };
+    expect(copies("exact", chain(MAX_DEPTH / 2))).toHaveLength(3);
+    expect(() => copies("exact", chain(MAX_DEPTH / 2 + 1))).toThrow("levels deep");
+  });
+
   test("refuses a value that doubles at each of 60 levels", () => {
     const doubling = nested(60, (inner) => [inner, inner]);
     expect(() => copies("exact", doubling)).toThrow("too large");

@@ -20,7 +20,7 @@ export type ValueMode = "convert" | "exact";
 /** All value modes, the default first. */
 export const VALUE_MODES: readonly ValueMode[] = ["convert", "exact"];
 
-/** Levels of objects in one value. Every thread has the stack to encode and decode that many. */
+/** Levels of objects in one value; a shared object is two. Every thread has the stack to encode and decode that many. */
 export const MAX_DEPTH = 1_000;
 /** Levels that the runtime's own records may add around a value that it forwards. */
 const ENVELOPE_DEPTH = 32;
@@ -62,6 +62,7 @@ export class ValueRewriter {
   /** The objects that contain the current one, and how many steps lead to each. */
   #ancestors: object[] = [];
   #ancestorSteps: number[] = [];
+  #depth = 0;
   #parts = 0;
   /** When exact: the parts of each object that is done, and the ids of those that occur more than once. */
   readonly #done = new Map<object, number>();
@@ -76,6 +77,7 @@ export class ValueRewriter {
   /** What msgpack is given for `value`, whose path is `root`. Throws the policy's error when it cannot be carried. */
   rewrite(value: unknown, root: string): unknown {
     this.#root = root;
+    this.#depth = 0;
     this.#parts = 0;
     try {
       const rewritten = this.#value(value);
@@ -134,7 +136,10 @@ export class ValueRewriter {
       return new EnclosedMessage(value.requires, value.token, this.#value(value.message));
     if (this.#isExact && this.#done.has(value)) return this.#reference(value);
     const partsBefore = this.#parts;
-    this.#enter(value);
+    const id = this.#isExact ? this.#sharedIds.get(value) : undefined;
+    // The id wraps it in one more level.
+    const levels = id === undefined ? 1 : 2;
+    this.#enter(value, levels);
     let rewritten: unknown;
     if (Array.isArray(value)) rewritten = this.#array(value);
     else if (Object.getPrototypeOf(value) === Object.prototype) rewritten = this.#record(value);
@@ -142,20 +147,21 @@ export class ValueRewriter {
     else rewritten = this.#isExact ? this.#exactly(value) : this.#converted(value);
     this.#ancestors.pop();
     this.#ancestorSteps.pop();
+    this.#depth -= levels;
     if (!this.#isExact) return rewritten;
     this.#done.set(value, this.#parts - partsBefore);
-    const id = this.#sharedIds.get(value);
     return id === undefined ? rewritten : tagged(Tag.SHARED, id, rewritten);
   }
 
-  #enter(value: object): void {
+  #enter(value: object, levels: number): void {
     const ancestor = this.#ancestors.indexOf(value);
     if (ancestor >= 0) {
       const target = this.#path(this.#ancestorSteps[ancestor]);
       throw this.#refusal(`is circular: it refers back to ${target}; send an id instead`);
     }
     const slack = this.#policy.mode === "forward" ? ENVELOPE_DEPTH : 0;
-    if (this.#ancestors.length === MAX_DEPTH + slack)
+    this.#depth += levels;
+    if (this.#depth > MAX_DEPTH + slack)
       throw this.#refusal(`is nested more than ${MAX_DEPTH} levels deep; flatten the value`);
     this.#ancestors.push(value);
     this.#ancestorSteps.push(this.#steps.length);
@@ -191,7 +197,9 @@ export class ValueRewriter {
     const itemCount = array.length - holes.length;
     if (holes.length === 0 && Object.values(array).length === itemCount) return items;
     const others = Object.keys(array).slice(itemCount);
-    return this.#properties(tagged(Tag.ARRAY, items, holes), array, others);
+    const list = tagged(Tag.ARRAY, holes, items.length);
+    for (const item of items) list.push(item);
+    return this.#properties(list, array, others);
   }
 
   /** The own enumerable properties of any object. */

@@ -1,7 +1,7 @@
 /** From the words after a command to its arguments. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
+import { didYouMean } from "../../coordination/nearest.ts";
 import { UsageError } from "../terminal/exit.ts";
-import { didYouMean } from "../terminal/nearest.ts";
 import { type Command, checkArguments, isRequired, type Parameter } from "./command.ts";
 import { flagOf } from "./settings.ts";
 

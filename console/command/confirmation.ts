@@ -3,7 +3,7 @@
  * words as that message, so `cascade latency looks high` is as valid as `cascade sync`.
  */
 import { isDeepStrictEqual } from "node:util";
-import { didYouMean } from "../terminal/nearest.ts";
+import { didYouMean } from "../../coordination/nearest.ts";
 import { changesWith } from "./command.ts";
 import type { TypedLine } from "./typed-line.ts";
 import { splitLine } from "./words.ts";

@@ -1,7 +1,7 @@
 /** Commands about the console itself: help, version. */
 
+import { didYouMean } from "../../coordination/nearest.ts";
 import { UsageError } from "../terminal/exit.ts";
-import { didYouMean } from "../terminal/nearest.ts";
 import { facts } from "../terminal/table.ts";
 import { packageVersion } from "../terminal/version.ts";
 import { argumentsSchema, type Command, type FaceCommand, faceCommand } from "./command.ts";

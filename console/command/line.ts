@@ -4,10 +4,10 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { didYouMean } from "../../coordination/nearest.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { operatorOf, RefusedError } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
-import { didYouMean } from "../terminal/nearest.ts";
 import { toPlain } from "../terminal/plain.ts";
 import {
   type Command,

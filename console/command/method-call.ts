@@ -2,8 +2,9 @@
  * Commands written as method calls, in Python's notation: `mesh.heal(target='SECTOR-12')`. A call is read whole or
  * refused, because a dropped argument could turn a change of one sector into a change of the whole mesh.
  */
+
+import { didYouMean } from "../../coordination/nearest.ts";
 import { UsageError } from "../terminal/exit.ts";
-import { didYouMean } from "../terminal/nearest.ts";
 import { type Command, checkArguments } from "./command.ts";
 import { commandNamed } from "./help-commands.ts";
 

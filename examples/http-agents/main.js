@@ -99,6 +99,7 @@ const mesh = await createMesh({
   agentOptions: { url: server.url },
   supervision: { intensity: { maxRestarts: 2, withinMs: 60_000 } },
   watchdogMs: 1_000,
+  values: "exact",
   log: "silent",
 });
 say(

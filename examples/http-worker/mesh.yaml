@@ -4,6 +4,7 @@
 sectors: 2
 clusters: 2
 agents: 10
+values: exact
 agent:
   CLASS_A_EDGE:
     http:

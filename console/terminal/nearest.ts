@@ -1,1 +1,0 @@
-export { didYouMean, editDistance } from "../../coordination/nearest.ts";
