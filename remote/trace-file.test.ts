@@ -1,17 +1,12 @@
-import { mkdtemp, rm, truncate, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { gzipSync } from "node:zlib";
+import { gunzipSync, gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
-import {
-  MAX_FILE_BYTES,
-  MAX_ROWS,
-  parseTrace,
-  readTraceFile,
-  type Series,
-  TraceFileError,
-} from "./trace-file.ts";
+import { plainRows } from "./plain-trace-rows.ts";
+import { MAX_ROWS, TraceFileError } from "./trace-csv.ts";
+import { MAX_FILE_BYTES, parseTrace, readTraceFile, type Series } from "./trace-file.ts";
 import { shippedDirectory } from "./traces.ts";
 
 const HEADER = "agent,class,t_s,rtt_ms,proc_ms,weight,queue,other_ms";
@@ -66,6 +61,17 @@ describe("the shipped files", () => {
       assert.equal(new Set(series.map(({ name }) => name)).size, streams);
     });
   }
+
+  test("take the shortcut, which reads what the CSV library reads", async () => {
+    for (const { file } of shipped) {
+      const bytes = gunzipSync(await readFile(join(shippedDirectory(), `${file}.csv.gz`)));
+      assert.isDefined(plainRows(file, bytes), file);
+      const start = bytes.subarray(0, bytes.indexOf("\n", 30_000) + 1);
+      const withBom = Buffer.from(`\ufeff${start}`);
+      assert.isUndefined(plainRows(file, withBom));
+      assert.deepEqual(parseTrace(file, start), parseTrace(file, withBom));
+    }
+  });
 
   test("values are those of the file", async () => {
     const [first] = await readTraceFile(join(shippedDirectory(), "atlas.csv.gz"));
@@ -138,7 +144,7 @@ describe("a file in the format", () => {
   });
 
   test("no text crashes the parser otherwise than with its own error", () => {
-    const text = fc.array(fc.constantFrom(..."aA1.,\n\r-e".split("")), { maxLength: 80 });
+    const text = fc.array(fc.constantFrom(...'aA1.,;"# \n\r-e'.split("")), { maxLength: 80 });
     fc.assert(
       fc.property(text, (characters) => {
         try {
@@ -148,6 +154,63 @@ describe("a file in the format", () => {
         }
       }),
     );
+  });
+});
+
+describe("a file as people save it", () => {
+  const rows = ["pümp,E,0,1200.5,30.25,1,0,", "pümp,E,1,1.125,,2,3,4"];
+  const text = [HEADER, ...rows, ""].join("\n");
+  const european = text.replaceAll(",", ";").replaceAll(".", ",");
+  const eachRow = (change) =>
+    [HEADER, ...rows].map((row, index) => change(row.split(","), index).join(",")).join("\n");
+  const forms = {
+    "a byte order mark": `\ufeff${text}`,
+    "UTF-16 with tabs": Buffer.from(`\ufeff${text.replaceAll(",", "\t")}`, "utf16le"),
+    "Latin-1": Buffer.from(text, "latin1"),
+    "mixed line ends": `${HEADER}\r\n${rows[0]}\r${rows[1]}\n`,
+    "quotes around every field": eachRow((fields) => fields.map((field) => `"${field}"`)),
+    "spaces around fields": text.replaceAll(",", " , "),
+    semicolons: text.replaceAll(",", ";"),
+    "semicolons and decimal commas": european,
+    "points between thousands": european.replace("1200", "1.200"),
+    "commas between thousands": text.replace("1200.5", '"1,200.5"'),
+    "blank lines and empty rows": `\n${text.replaceAll("\n", "\n\n,,,,,,,\n \n")}`,
+    "a title and comments": `sep=,\nPump "latency\n${text}# end\n`,
+    "a repeated header": [HEADER, rows[0], HEADER, rows[1]].join("\n"),
+    "another case": text.replace(HEADER, HEADER.toUpperCase()).replaceAll(",E,", ",e,"),
+    "units in brackets": text.replace("rtt_ms", "RTT (ms)"),
+    "another column order": eachRow((fields) => fields.toReversed()),
+    "an extra column": eachRow((fields, index) => [index ? '"a,\nb"' : "note", ...fields]),
+    "no t_s column": eachRow((fields) => fields.toSpliced(2, 1)),
+    "NA for a missing value": text.replace("1.125,,", "1.125,NA,"),
+  };
+
+  test.each(Object.entries(forms))("%s", async (_, content) => {
+    const file = join(folder, "saved.csv");
+    await writeFile(file, content);
+    assert.deepEqual(await readTraceFile(file), [
+      {
+        name: "pümp",
+        impedanceClass: "CLASS_E_LOCAL",
+        rttMs: Float32Array.of(1200.5, 1.125),
+        processingMs: Float32Array.of(30.25, 4),
+        weight: Float32Array.of(1, 2),
+        queue: Float32Array.of(0, 3),
+      },
+    ]);
+  });
+
+  test.each([
+    ["agent;class;rtt_ms\na;A;7\na;A;1.234", /:3: rtt_ms: .*1234 for thousands or 1\.2340 for/],
+    ['agent,class,rtt_ms\na,A,"1,234"', /:2: rtt_ms: expected an unambiguous number/],
+    ["agent;class;rtt_ms\na;A;1,5\n\na;A;2.5", /:4: rtt_ms: .*mark ",", as in 1,5 on line 2/],
+    [`${HEADER}\na,A,,1,5,,,,`, /:2: row: .*got 9 fields \(quote a value that contains ","\)/],
+    ["title\nagent,class,rtt_ms,proc_s\na,A,1,2", /:2: header: .*proc_ms.*got "proc_s"/],
+    ["agent,class,rtt_ms,RTT_MS\na,A,1,2", /:1: header: .*rtt_ms twice/],
+    ['agent,class,rtt_ms\n"a\nb",A,1\n"c,A,1\nd,A,1', /:4: row: expected a closing quote/],
+    ["PK\u0003\u0004", /save the sheet as CSV/],
+  ])("an ambiguous or broken file names the line and the cause: %j", (content, says) => {
+    assert.match(faultOf(() => parseTrace("some.csv", Buffer.from(content))).message, says);
   });
 });
 
@@ -166,7 +229,6 @@ describe("a malformed file", () => {
     { of: "an agent without a name", row: ",A,,1,,,,", says: /:3: agent: expected the name/ },
     { of: "too few fields", row: "a,A,,1", says: /:3: row: expected 8 fields, got 4 fields/ },
     { of: "too many fields", row: "a,A,,1,,,,,", says: /:3: row: expected 8 fields, got 9 fields/ },
-    { of: "an empty line", row: "", says: /:3: row: expected 8 fields, got 1 fields/ },
   ];
 
   for (const { of, row, says } of malformed) {
@@ -198,12 +260,6 @@ describe("a malformed file", () => {
   test("a long value is cut in the sentence", () => {
     const fault = faultOf(() => parse(`a,A,,${"9x".repeat(5_000)},,,,`));
     assert.isBelow(fault.message.length, 200);
-  });
-
-  test("what is not gzip is refused", async () => {
-    const file = join(folder, "plain.csv.gz");
-    await writeFile(file, `${HEADER}\na,A,,1,,,,\n`);
-    assert.match((await readingFault(file)).message, /plain\.csv\.gz: content: expected gzip data/);
   });
 
   test("a file that stops in the middle is refused", async () => {

@@ -1,25 +1,20 @@
-// One trace file in memory: gzip CSV in, typed arrays out. The format is told in
-// examples/traces/README.md. Every worker thread reads the files before its first agent starts, so the
-// text is scanned as bytes, once, and a row costs no string; all columns of a file share four arrays.
+// One trace file in memory: CSV in, plain or gzipped, and typed arrays out. The format is described in
+// examples/traces/README.md. All series of a file share four arrays.
 import { readFile, stat } from "node:fs/promises";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import { MeshError } from "../actors/errors.ts";
 import type { ImpedanceClass } from "../coordination/impedance-class.ts";
+import { plainRows } from "./plain-trace-rows.ts";
+import { type RowVisitor, TraceCsv, TraceFileError, type TraceRows } from "./trace-csv.ts";
 
 /** Bytes of one file, packed or unpacked: a trace is for a start of a second, not for an archive. */
 export const MAX_FILE_BYTES: number = 64 * 1024 * 1024;
-/** Rows of one file. */
-export const MAX_ROWS = 2_000_000;
-/** Largest value of a field, ms for times: eleven days, which a timer can still wait for. */
-export const MAX_VALUE = 1e9;
 
 /** How often the rows of one agent may begin again: a second run is a second series, more is no order. */
 export const MAX_RUNS = 8;
 
 /** Larger than zlib's own: a file then unpacks in a few callbacks instead of hundreds. */
 const CHUNK_BYTES = 1024 * 1024;
-const HEADER = "agent,class,t_s,rtt_ms,proc_ms,weight,queue,other_ms";
 const CLASSES: readonly ImpedanceClass[] = [
   "CLASS_A_EDGE",
   "CLASS_B_SERVERLESS",
@@ -44,34 +39,14 @@ export interface Series {
   readonly queue: Float32Array;
 }
 
-/** A trace file is not in the format: where, what stands there, and what was expected. */
-export class TraceFileError extends MeshError {
-  readonly file: string;
-  /** 1 is the header; undefined when the file as a whole is at fault. */
-  readonly line: number | undefined;
-  readonly field: string;
-
-  constructor(
-    file: string,
-    line: number | undefined,
-    field: string,
-    value: string,
-    expected: string,
-  ) {
-    const place = line === undefined ? file : `${file}:${line}`;
-    const shown = value.length > 60 ? `${value.slice(0, 57)}…` : value;
-    super("MESH_TRACE_FILE", `${place}: ${field}: expected ${expected}, got ${shown}`);
-    this.file = file;
-    this.line = line;
-    this.field = field;
-  }
-}
-
-/** Reads one `.csv.gz`; throws {@link TraceFileError}, or the file system's own error. */
+/** Reads one CSV file, plain or gzipped; throws {@link TraceFileError}, or the file system's own error. */
 export async function readTraceFile(file: string): Promise<readonly Series[]> {
   const { size } = await stat(file);
   if (size > MAX_FILE_BYTES) throw tooLong(file, `${size} bytes`);
-  return parseTrace(file, await unpacked(file, await readFile(file)));
+  const bytes = await readFile(file);
+  // By content, not by name: browsers unpack a download and keep its `.gz`.
+  const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b;
+  return parseTrace(file, isGzip ? await unpacked(file, bytes) : bytes);
 }
 
 async function unpacked(file: string, packed: Uint8Array): Promise<Uint8Array> {
@@ -95,241 +70,125 @@ function tooLong(file: string, got: string): TraceFileError {
 
 /** The series of one unpacked file, in its order; `file` is for the errors. */
 export function parseTrace(file: string, bytes: Uint8Array): readonly Series[] {
-  return new TraceParser(file, bytes).series();
+  return new SeriesBuilder(plainRows(file, bytes) ?? new TraceCsv(file, bytes)).build();
 }
 
-const NEWLINE = 10;
-const RETURN = 13;
-const COMMA = 44;
-const DOT = 46;
-const ZERO = 48;
-const LETTER_A = 65;
-const FIELDS = 8;
-/** Places of the fields in a row; t_s (2) is not read. */
-const AGENT = 0;
-const CLASS = 1;
-const RTT = 3;
-const PROCESSING = 4;
-const WEIGHT = 5;
-const QUEUE = 6;
-const OTHER = 7;
-const FIELD_NAMES = HEADER.split(",");
 /** Of what was never measured. */
 export const NOTHING: Float32Array = new Float32Array(0);
-const POWERS_OF_TEN: readonly number[] = Array.from({ length: 16 }, (_, power) => 10 ** power);
 
-/** A stream while its rows go by. */
+const LETTERS = "ABCDEF";
+/** Bits that record which arrays of a stream have a value. */
+const RTT = 1;
+const PROCESSING = 2;
+const WEIGHT = 4;
+const QUEUE = 8;
+
+/** The stream whose rows are being read. */
 interface OpenStream {
+  readonly agent: string;
   readonly name: string;
-  readonly nameStart: number;
-  readonly nameEnd: number;
-  readonly letter: number;
+  readonly classIndex: number;
   readonly firstRow: number;
-  /** Bit f is set once field f was not empty. */
   measured: number;
 }
 
-class TraceParser {
-  readonly #file: string;
-  readonly #bytes: Uint8Array;
+class SeriesBuilder {
+  readonly #rows: TraceRows;
   readonly #rttMs: Float32Array;
   readonly #processingMs: Float32Array;
   readonly #weight: Float32Array;
   readonly #queue: Float32Array;
-  /** Where the fields of the current row begin; one more, so that a field ends before the next. */
-  readonly #starts: Int32Array = new Int32Array(FIELDS + 1);
   /** Agent → how many times its rows have begun. */
   readonly #runs: Map<string, number> = new Map();
   readonly #series: Series[] = [];
-  #line = 1;
+  #stream: OpenStream | undefined;
+  #row = 0;
 
-  constructor(file: string, bytes: Uint8Array) {
-    this.#file = file;
-    this.#bytes = bytes;
-    const rows = this.#countRows();
-    this.#rttMs = new Float32Array(rows);
-    this.#processingMs = new Float32Array(rows);
-    this.#weight = new Float32Array(rows);
-    this.#queue = new Float32Array(rows);
+  constructor(rows: TraceRows) {
+    this.#rows = rows;
+    this.#rttMs = new Float32Array(rows.capacity);
+    this.#processingMs = new Float32Array(rows.capacity);
+    this.#weight = new Float32Array(rows.capacity);
+    this.#queue = new Float32Array(rows.capacity);
   }
 
-  series(): readonly Series[] {
-    let at = this.#skipHeader();
-    let open: OpenStream | undefined;
-    let row = 0;
-    for (; at < this.#bytes.length; row++) {
-      this.#line++;
-      at = this.#splitRow(at);
-      if (open === undefined || !this.#continues(open)) {
-        if (open !== undefined) this.#close(open, row);
-        open = this.#open(row);
-      }
-      this.#readRow(open, row);
-    }
-    if (open === undefined) throw this.#fault("rows", "none", "at least one row after the header");
-    this.#close(open, row);
+  build(): readonly Series[] {
+    this.#rows.forEach(this.#add);
+    if (this.#row === 0)
+      throw this.#rows.fault("rows", "none", "at least one row after the header");
+    this.#close();
     return this.#series;
   }
 
-  #countRows(): number {
-    const bytes = this.#bytes;
-    let newlines = 0;
-    for (let at = 0; at < bytes.length; at++) if (bytes[at] === NEWLINE) newlines++;
-    // The header is no row, and the last row need not end in a newline.
-    const rows = bytes.at(-1) === NEWLINE ? newlines - 1 : newlines;
-    if (rows <= MAX_ROWS) return Math.max(0, rows);
-    throw new TraceFileError(this.#file, undefined, "rows", `${rows}`, `at most ${MAX_ROWS}`);
-  }
-
-  #skipHeader(): number {
-    const newline = this.#bytes.indexOf(NEWLINE);
-    const end = newline < 0 ? this.#bytes.length : newline;
-    const header = this.#text(0, end).trimEnd();
-    if (header !== HEADER) throw this.#fault("header", JSON.stringify(header), HEADER);
-    return end + 1;
-  }
-
-  /** Notes where the fields of the row at `at` begin; returns where the next row begins. */
-  #splitRow(at: number): number {
-    const bytes = this.#bytes;
-    const starts = this.#starts;
-    let fields = 1;
-    let end = at;
-    starts[0] = at;
-    for (; end < bytes.length && bytes[end] !== NEWLINE; end++) {
-      if (bytes[end] !== COMMA) continue;
-      if (fields < FIELDS) starts[fields] = end + 1;
-      fields++;
+  readonly #add: RowVisitor = (agent, className, rttMs, procMs, weight, queue, otherMs) => {
+    const stream = this.#streamOf(agent, className);
+    const hasRtt = !Number.isNaN(rttMs);
+    const hasProcessing = !Number.isNaN(procMs) || !Number.isNaN(otherMs);
+    if (!hasRtt && !hasProcessing) {
+      throw this.#rows.fault("row", "none of them", "a value for rtt_ms, proc_ms or other_ms");
     }
-    if (fields !== FIELDS) throw this.#fault("row", `${fields} fields`, `${FIELDS} fields`);
-    const isReturn = end > at && bytes[end - 1] === RETURN;
-    starts[FIELDS] = isReturn ? end : end + 1;
-    return end + 1;
-  }
+    if (hasRtt) stream.measured |= RTT;
+    if (hasProcessing) stream.measured |= PROCESSING;
+    if (!Number.isNaN(weight)) stream.measured |= WEIGHT;
+    if (!Number.isNaN(queue)) stream.measured |= QUEUE;
+    const row = this.#row++;
+    this.#rttMs[row] = rttMs || 0;
+    this.#processingMs[row] = (procMs || 0) + (otherMs || 0);
+    this.#weight[row] = weight || 0;
+    this.#queue[row] = queue || 0;
+  };
 
-  #continues(open: OpenStream): boolean {
-    const bytes = this.#bytes;
-    const start = this.#start(AGENT);
-    const length = this.#end(AGENT) - start;
-    if (length !== open.nameEnd - open.nameStart) return false;
-    for (let i = 0; i < length; i++) {
-      if (bytes[start + i] !== bytes[open.nameStart + i]) return false;
+  #streamOf(agent: string, classText: string): OpenStream {
+    const classIndex = classIndexOf(classText);
+    if (classIndex < 0) {
+      throw this.#rows.fault("class", JSON.stringify(classText), "one letter, A to F");
     }
-    return true;
+    if (this.#stream?.agent !== agent) {
+      this.#close();
+      const name = this.#nameOfRun(agent);
+      this.#stream = { agent, name, classIndex, firstRow: this.#row, measured: 0 };
+    }
+    if (classIndex === this.#stream.classIndex) return this.#stream;
+    const expected = `${LETTERS[this.#stream.classIndex]}, as in the row before`;
+    throw this.#rows.fault("class", JSON.stringify(classText), expected);
   }
 
-  #open(row: number): OpenStream {
-    const nameStart = this.#start(AGENT);
-    const nameEnd = this.#end(AGENT);
-    const name = this.#text(nameStart, nameEnd);
-    if (name === "") throw this.#fault("agent", '""', "the name of a stream");
-    const run = (this.#runs.get(name) ?? 0) + 1;
+  #nameOfRun(agent: string): string {
+    if (agent === "") throw this.#rows.fault("agent", '""', "the name of a stream");
+    const run = (this.#runs.get(agent) ?? 0) + 1;
     if (run > MAX_RUNS) {
       const expected = `rows sorted by agent, each in at most ${MAX_RUNS} runs`;
-      throw this.#fault("agent", JSON.stringify(name), expected);
+      throw this.#rows.fault("agent", JSON.stringify(agent), expected);
     }
-    this.#runs.set(name, run);
-    const unique = run === 1 ? name : `${name}#${run}`;
-    return { name: unique, nameStart, nameEnd, letter: this.#letter(), firstRow: row, measured: 0 };
+    this.#runs.set(agent, run);
+    // A substring would keep the text of the whole file in memory for as long as the series lives.
+    return structuredClone(run === 1 ? agent : `${agent}#${run}`);
   }
 
-  /** Index of the class; compared as a byte, since every row has one. */
-  #letter(): number {
-    const start = this.#start(CLASS);
-    const letter = this.#bytes[start] - LETTER_A;
-    const isLetter = this.#end(CLASS) - start === 1 && letter >= 0 && letter < CLASSES.length;
-    if (isLetter) return letter;
-    throw this.#fault("class", JSON.stringify(this.#fieldText(CLASS)), "one letter, A to F");
-  }
-
-  #readRow(open: OpenStream, row: number): void {
-    if (this.#letter() !== open.letter) {
-      const expected = `${String.fromCharCode(LETTER_A + open.letter)}, as in the row before`;
-      throw this.#fault("class", JSON.stringify(this.#fieldText(CLASS)), expected);
-    }
-    const before = open.measured;
-    open.measured = 0;
-    this.#rttMs[row] = this.#number(RTT, open);
-    this.#processingMs[row] = this.#number(PROCESSING, open) + this.#number(OTHER, open);
-    if (open.measured === 0) {
-      throw this.#fault("row", "none of them", "a value for rtt_ms, proc_ms or other_ms");
-    }
-    this.#weight[row] = this.#number(WEIGHT, open);
-    this.#queue[row] = this.#number(QUEUE, open);
-    open.measured |= before;
-  }
-
-  /** An empty field counts 0. */
-  #number(field: number, open: OpenStream): number {
-    const start = this.#start(field);
-    const end = this.#end(field);
-    if (start === end) return 0;
-    open.measured |= 1 << field;
-    const value = parseDecimal(this.#bytes, start, end);
-    // Written so that NaN fails it too.
-    if (value >= 0 && value <= MAX_VALUE) return value;
-    const got = JSON.stringify(this.#text(start, end));
-    throw this.#fault(FIELD_NAMES[field], got, `a number from 0 to ${MAX_VALUE}, or nothing`);
-  }
-
-  #close(open: OpenStream, row: number): void {
-    const part = (column: Float32Array, ...fields: number[]): Float32Array =>
-      fields.some((field) => open.measured & (1 << field))
-        ? column.subarray(open.firstRow, row)
-        : NOTHING;
+  #close(): void {
+    const stream = this.#stream;
+    if (stream === undefined) return;
+    const part = (column: Float32Array, bit: number): Float32Array =>
+      stream.measured & bit ? column.subarray(stream.firstRow, this.#row) : NOTHING;
     this.#series.push({
-      name: open.name,
-      impedanceClass: CLASSES[open.letter],
+      name: stream.name,
+      impedanceClass: CLASSES[stream.classIndex],
       rttMs: part(this.#rttMs, RTT),
-      processingMs: part(this.#processingMs, PROCESSING, OTHER),
+      processingMs: part(this.#processingMs, PROCESSING),
       weight: part(this.#weight, WEIGHT),
       queue: part(this.#queue, QUEUE),
     });
   }
-
-  #start(field: number): number {
-    return this.#starts[field];
-  }
-
-  #end(field: number): number {
-    return this.#starts[field + 1] - 1;
-  }
-
-  #fieldText(field: number): string {
-    return this.#text(this.#start(field), this.#end(field));
-  }
-
-  #text(start: number, end: number): string {
-    return Buffer.from(this.#bytes.subarray(start, end)).toString("utf8");
-  }
-
-  #fault(field: string, value: string, expected: string): TraceFileError {
-    return new TraceFileError(this.#file, this.#line, field, value, expected);
-  }
 }
 
-/** The number in these bytes, or NaN. Plain decimals, which nearly all are, make no string. */
-function parseDecimal(bytes: Uint8Array, start: number, end: number): number {
-  let digits = 0;
-  let decimals = -1;
-  for (let at = start; at < end; at++) {
-    const digit = bytes[at] - ZERO;
-    if (digit >= 0 && digit <= 9) {
-      digits = digits * 10 + digit;
-      if (decimals >= 0) decimals++;
-    } else if (bytes[at] === DOT && decimals < 0) {
-      decimals = 0;
-    } else {
-      return parseUnusual(bytes, start, end);
-    }
-  }
-  // Past fifteen digits the sum would no longer be exact.
-  if (end - start > 15 || end - start === 1 + decimals) return parseUnusual(bytes, start, end);
-  return decimals <= 0 ? digits : digits / POWERS_OF_TEN[decimals];
-}
+const CLASS_INDEX: ReadonlyMap<string, number> = new Map(
+  CLASSES.flatMap((name, index) => [
+    [name, index],
+    [LETTERS[index], index],
+  ]),
+);
 
-/** Exponents, long fractions, signs; what `Number` takes besides, such as 0x10 or spaces, is refused. */
-function parseUnusual(bytes: Uint8Array, start: number, end: number): number {
-  const text = Buffer.from(bytes.subarray(start, end)).toString("latin1");
-  return /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
+/** Of a letter or a full name such as `CLASS_E_LOCAL`, in either case; −1 for anything else. */
+function classIndexOf(text: string): number {
+  return CLASS_INDEX.get(text) ?? CLASS_INDEX.get(text.trim().toUpperCase()) ?? -1;
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import { InvalidOptionError } from "../actors/errors.ts";
-import { TraceFileError } from "./trace-file.ts";
+import { TraceFileError } from "./trace-csv.ts";
 import { type ClassTraces, loadTraceMix, loadTraces, MAX_FILES } from "./traces.ts";
 
 const HEADER = "agent,class,t_s,rtt_ms,proc_ms,weight,queue,other_ms";
@@ -111,6 +111,18 @@ describe("a folder of one's own", () => {
     assert.deepEqual([...(await loadTraces(folder)).keys()], ["CLASS_E_LOCAL"]);
   });
 
+  test("may hold plain CSV files, and a trace that is there twice counts once", async () => {
+    const folder = await folderOf({ both: ["packed,A,,1,,,,"] });
+    await writeFile(join(folder, "both.csv"), `${HEADER}\nunpacked,A,,1,,,,\n`);
+    await writeFile(join(folder, "Export.CSV"), `${HEADER}\nplain,A,,1,,,,\n`);
+    await writeFile(join(folder, "._Export.CSV"), "\0\u0005");
+    const paths = (await loadTraces(folder)).get("CLASS_A_EDGE")?.paths ?? [];
+    assert.deepEqual(
+      paths.map(({ name }) => name),
+      ["plain", "packed"],
+    );
+  });
+
   test("is refused with file, line and field when a row is wrong", async () => {
     const folder = await folderOf({ good: ["a,A,,1,,,,"], wrong: ["a,A,,1,,,,", "a,A,,?,,,,"] });
     const error: unknown = await loadTraceMix(folder).catch((reason) => reason);
@@ -129,8 +141,8 @@ describe("a folder of one's own", () => {
     for (const [folder, says] of [
       [join(root, "nowhere"), /^traces: expected a folder that exists, got .*nowhere/],
       [file, /^traces: expected a folder that exists/],
-      [empty, /^traces: expected a folder of 1 to 256 traces \(\*\.csv\.gz\), not 0, got/],
-      [full, /^traces: expected a folder of 1 to 256 traces \(\*\.csv\.gz\), not 257, got/],
+      [empty, /^traces: expected a folder of 1 to 256 traces \(.*\), not 0, got/],
+      [full, /^traces: expected a folder of 1 to 256 traces \(.*\), not 257, got/],
     ] as const) {
       const error: unknown = await loadTraceMix(folder).catch((reason) => reason);
       assert.instanceOf(error, InvalidOptionError);

@@ -3,12 +3,13 @@
 // that is far away. The parts are those the project's figures for prediction are measured on.
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../actors/errors.ts";
 import type { ImpedanceClass } from "../coordination/impedance-class.ts";
 import { drawPeople, drawServerless } from "./drawn-series.ts";
 import { readTraceFile, type Series } from "./trace-file.ts";
+import { TRACE_PATTERNS, traceFilesAmong, traceName } from "./trace-names.ts";
 
 /** What the agents of one class replay; one of the two lists may be empty, not both. */
 export interface ClassTraces {
@@ -49,8 +50,6 @@ const PARTS: ReadonlyMap<string, Part> = new Map<string, Part>([
 
 /** Known files that are in no class: modelled service times, series of 18 samples, cold starts. */
 const UNUSED: ReadonlySet<string> = new Set(["queue", "planetlab", "faas_cold"]);
-
-const FILE_ENDING = ".csv.gz";
 
 /**
  * What every class replays: the traces of `directory` where it has any, else the shipped ones, else (for
@@ -93,7 +92,7 @@ export async function loadTraces(directory: string): Promise<FolderTraces> {
   const paths = new Map<ImpedanceClass, Series[]>();
   const works = new Map<ImpedanceClass, Series[]>();
   for (const [index, series] of files.entries()) {
-    const part = PARTS.get(basename(names[index], FILE_ENDING));
+    const part = PARTS.get(traceName(names[index]));
     for (const one of series) assign(one, part, paths, works);
   }
   const classes = new Set([...paths.keys(), ...works.keys()]);
@@ -118,12 +117,9 @@ async function traceFiles(directory: string): Promise<readonly string[]> {
     if (error.code !== "ENOENT" && error.code !== "ENOTDIR") throw error;
     throw new InvalidOptionError("traces", directory, "a folder that exists");
   });
-  // Sorted, because the order of series decides which agent replays which.
-  const names = entries
-    .filter((name) => name.endsWith(FILE_ENDING) && !UNUSED.has(basename(name, FILE_ENDING)))
-    .sort();
+  const names = traceFilesAmong(entries).filter((name) => !UNUSED.has(traceName(name)));
   if (names.length === 0 || names.length > MAX_FILES) {
-    const expected = `a folder of 1 to ${MAX_FILES} traces (*${FILE_ENDING})`;
+    const expected = `a folder of 1 to ${MAX_FILES} traces (${TRACE_PATTERNS})`;
     throw new InvalidOptionError("traces", directory, `${expected}, not ${names.length}`);
   }
   return names;
