@@ -17,8 +17,8 @@ export interface Registry {
   readonly currentSinceMs: Float64Array;
   /** When the last turn began that gave up at its message's deadline, ms of the mesh clock; 0 when none has. */
   readonly abandonedSinceMs: Float64Array;
-  /** The longest recent wait for its worker among the delays that the predictor has learned, ms. */
-  readonly workerWaitMs: Float32Array;
+  /** The longest of the recent delays that the predictor has learned, each less its wait for the worker, ms. */
+  readonly ownDelayMs: Float32Array;
   /** Of a spawned child: the tag in its ref. See `child-ref.ts`. */
   readonly childTag: Float64Array;
   /** Of a spawned child: the number of the last message that its thread sent before the spawn. */
@@ -101,7 +101,7 @@ export const REGISTRY_LAYOUT: readonly Column<keyof Columns>[] = [
   ["lastHeartbeatMs", "f64"],
   ["currentSinceMs", "f64"],
   ["abandonedSinceMs", "f64"],
-  ["workerWaitMs", "f32"],
+  ["ownDelayMs", "f32"],
   ["childTag", "f64"],
   ["bornAfter", "f64"],
   ["latencyMs", "f32"],
@@ -146,7 +146,7 @@ export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry 
     lastHeartbeatMs: views.f64("lastHeartbeatMs"),
     currentSinceMs: views.f64("currentSinceMs"),
     abandonedSinceMs: views.f64("abandonedSinceMs"),
-    workerWaitMs: views.f32("workerWaitMs"),
+    ownDelayMs: views.f32("ownDelayMs"),
     childTag: views.f64("childTag"),
     bornAfter: views.f64("bornAfter"),
     latencyMs: views.f32("latencyMs"),

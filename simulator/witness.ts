@@ -17,6 +17,7 @@ export const INVARIANTS = {
   circuits: "breakers open, rest, are tried and close as in spec 6.2, and say so",
   modes: "modes follow the share of active agents as in spec 6.3, and say so",
   threats: "no threat is found where there is none",
+  safeguards: "without an injected fault, no safeguard acts",
   settles: "what is asked of the mesh ends in time",
   sound: "the runtime itself throws nothing that it does not catch",
 } as const;

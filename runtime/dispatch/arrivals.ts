@@ -102,19 +102,21 @@ export function outstandingWork(registry: Registry, agent: number): number {
 /** Asks a predictor about a message that finds nobody before it. */
 const UNLADEN: Load = { tMs: 0, weight: 1, queuedWork: 0 };
 
-/** A prediction may hold this many times the longest recent wait for the worker: it has a margin on top of it. */
-const WAITS_PREDICTED = 4;
-/** Share of that wait that is still remembered after one more measurement. */
-const WAIT_KEPT = 31 / 32;
+/** An agent's own part of a lead is at most this many times its longest recent own delay. */
+const OWN_DELAY_MARGIN = 1.5;
+/** Share of that delay that is still remembered after one more measurement. */
+const OWN_DELAY_KEPT = 31 / 32;
 /** Mean deviations above the median within which nearly all turns of an agent end. */
 const SURE_SPREADS = 2;
 /** A time up to this may be one garbage collection, or a thread that was not scheduled, ms. */
 const NOISE_MS = 50;
 
 /**
- * Whether a lead of `leadMs` exceeds `availableMs` only because the agent has had to wait for its worker. The predictor
- * learns such waits, so that operations which keep a worker busy are sent early enough. They are no reason to leave the
- * agent out. `index` is the agent's number to the predictor, and `q` the probability that the lead was predicted for.
+ * Whether a lead of `leadMs` exceeds `availableMs` only because agents have had to wait for their worker. The predictor
+ * learns such waits, of the agent and of its class, so that operations which keep a worker busy are sent early enough.
+ * They are no reason to leave an agent out.
+ *
+ * `index` is the agent's number to the predictor, and `q` the probability that the lead was predicted for.
  */
 export function isDelayedByWorker(
   registry: Registry,
@@ -130,15 +132,17 @@ export function isDelayedByWorker(
   const usualMs = predictor.predict(index, q, UNLADEN);
   const turnMs = registry.processingMs[agent] + SURE_SPREADS * registry.processingSpreadMs[agent];
   const wayMs = registry.latencyMs[agent] + SURE_SPREADS * registry.latencySpreadMs[agent];
-  const unwaitedMs = usualMs - WAITS_PREDICTED * registry.workerWaitMs[agent];
-  const ownMs = Math.max(turnMs + (isRemote ? wayMs : 0), unwaitedMs);
+  const ownMs = Math.max(
+    turnMs + (isRemote ? wayMs : 0),
+    OWN_DELAY_MARGIN * registry.ownDelayMs[agent],
+  );
   // Its own queue and the payload's weight count as they do in the lead.
   const needsMs = ownMs < usualMs ? (leadMs * ownMs) / usualMs : leadMs;
   return needsMs <= (isRemote ? availableMs : Math.max(availableMs, NOISE_MS));
 }
 
 /**
- * Outstanding work in messages like the one that is to be sent; `index` is the agent's number to the predictor. How long those
+ * Outstanding work in messages like the one to be sent; `index` is the agent's number to the predictor. How long those
  * take of an agent of which no operation has been measured yet is not known from others of its class, who may do other
  * work: its own turns tell, where it has had some.
  */
@@ -279,12 +283,11 @@ export class Arrivals {
     const queuedWork = part.loads?.[bit] ?? 0;
     const { threadDoubles } = this.#dispatcher.view;
     const isAlone = turnMs !== undefined && queuedWork === 0;
-    this.#waited(
-      agent,
-      isAlone ? nowMs - sentMs - turnMs : longestStallMs(threadDoubles, sentMs, nowMs),
-    );
+    const waitedMs = isAlone
+      ? nowMs - sentMs - turnMs
+      : longestStallMs(threadDoubles, sentMs, nowMs);
     if (queuedWork === 0) this.ownWord.seen(agent, "operation", nowMs - sentMs);
-    this.observe(agent, nowMs - sentMs, this.#weightAt(part, agent), queuedWork);
+    this.observe(agent, nowMs - sentMs, this.#weightAt(part, agent), queuedWork, waitedMs);
   }
 
   /**
@@ -303,15 +306,9 @@ export class Arrivals {
     // Read again only where it has a weight: who was asked has it no more.
     const message =
       behavior?.weigh && this.#dispatcher.inbox.decodeAt(words, view.custody.bytes, at);
-    this.#waited(agent, nowMs - createdMs - this.#dispatcher.turns.times.lastMs);
+    const waitedMs = nowMs - createdMs - this.#dispatcher.turns.times.lastMs;
     this.ownWord.seen(agent, "ask", nowMs - createdMs);
-    this.observe(agent, nowMs - createdMs, weightOf(behavior, message), 0);
-  }
-
-  /** So much of the delay that the predictor is about to learn was spent waiting for the worker, ms. */
-  #waited(agent: number, ms: number): void {
-    const { workerWaitMs } = this.#dispatcher.view.registry;
-    workerWaitMs[agent] = Math.max(ms, workerWaitMs[agent] * WAIT_KEPT);
+    this.observe(agent, nowMs - createdMs, weightOf(behavior, message), 0, waitedMs);
   }
 
   /** How heavy the operation's payload is to this agent: as its caller says, else as the agent does. */
@@ -328,14 +325,19 @@ export class Arrivals {
     return weight;
   }
 
-  /** Notes that an agent was READY `delayMs` after a message of `weight` was sent to it. */
-  observe(agent: number, delayMs: number, weight: number, queuedWork: number): void {
+  /** Notes that an agent was READY `delayMs` after a message of `weight` was sent to it, of which it waited `waitedMs` for its worker. */
+  observe(agent: number, delayMs: number, weight: number, queuedWork: number, waitedMs = 0): void {
     if (agent < this.#firstAgent || agent >= this.#lastAgent) return;
     const seen = this.#observation;
     seen.tMs = this.#dispatcher.nowMs;
     seen.weight = weight;
     seen.queuedWork = queuedWork;
-    seen.delayMs = delayMs / this.#proportionAt(agent, weight);
+    const proportion = this.#proportionAt(agent, weight);
+    seen.delayMs = delayMs / proportion;
+    const { ownDelayMs } = this.#dispatcher.view.registry;
+    const ownMs = (delayMs - waitedMs) / proportion / (1 + queuedWork);
+    const keptMs = ownDelayMs[agent] * OWN_DELAY_KEPT;
+    ownDelayMs[agent] = ownMs > keptMs ? ownMs : keptMs;
     this.#predictor?.observe(agent - this.#firstAgent, seen);
   }
 

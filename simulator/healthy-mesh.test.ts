@@ -1,0 +1,88 @@
+import { expect, test } from "vitest";
+import { observeLatency } from "../coordination/profile.ts";
+import { FRAME_CREATED_F64, FRAME_TARGET } from "../mailbox/frame.ts";
+import { CONTROL_PULSE_F64 } from "../mailbox/layout.ts";
+import { runHealthyMesh } from "./healthy-mesh.ts";
+
+const SEEDS = [1, 2, 3, 4, 5, 6];
+const workersOf = (mesh) => [1, 2].map((thread) => mesh.threads.dispatcherOf(thread));
+
+test("bursts and pauses make no safeguard act", async () => {
+  let [timeouts, pauses] = [0, 0];
+  for (const seed of SEEDS) {
+    const outcome = await runHealthyMesh(seed);
+    expect(outcome.violation).toBeUndefined();
+    timeouts += outcome.timeouts;
+    pauses += outcome.pauses;
+  }
+  expect(timeouts).toBeGreaterThan(1_000);
+  expect(pauses).toBeGreaterThan(5);
+}, 120_000);
+
+const MUTANTS = [
+  {
+    name: "every timeout counts against its agent",
+    detail: /not answered/,
+    sabotage({ headquarters: { dispatcher, guards } }) {
+      dispatcher.answers.onAskTimeout = (agent, ms) => guards.failures.silent(agent, ms);
+    },
+  },
+  {
+    name: "the wait on a lane counts as latency",
+    detail: /degraded|impedance|spike/,
+    sabotage(mesh) {
+      for (const worker of workersOf(mesh)) {
+        const accept = worker.inbox.accept.bind(worker.inbox);
+        worker.inbox.accept = (ring, word, ...rest) => {
+          const waitedMs = worker.nowMs - ring.doubles[(word >>> 1) + FRAME_CREATED_F64];
+          observeLatency(worker.view.registry, ring.words[word + FRAME_TARGET], waitedMs);
+          return accept(ring, word, ...rest);
+        };
+      }
+    },
+  },
+  {
+    name: "workers do not log their stalls",
+    detail: /degraded|impedance|spike|skips/,
+    sabotage(mesh) {
+      for (const worker of workersOf(mesh)) worker.stalls.busy = () => {};
+    },
+  },
+  {
+    name: "a wait for the worker makes an agent too slow for later cascades",
+    detail: /skips|none of 240 agents/,
+    sabotage(mesh) {
+      for (const { arrivals, view } of workersOf(mesh)) {
+        const plan = arrivals.plan.bind(arrivals);
+        arrivals.plan = (part, bit) => {
+          view.registry.ownDelayMs[part.firstAgent + bit] = Number.POSITIVE_INFINITY;
+          return plan(part, bit);
+        };
+      }
+    },
+  },
+  {
+    name: "pauses of the process go unnoticed",
+    detail: /has not yielded/,
+    sabotage({ headquarters, later }) {
+      const forget = () => {
+        headquarters.dispatcher.view.controlDoubles[CONTROL_PULSE_F64] = 0;
+        later(10, forget);
+      };
+      forget();
+    },
+  },
+];
+
+test.each(MUTANTS)(
+  "the invariant fails when $name",
+  async ({ detail, sabotage }) => {
+    let violation: unknown;
+    for (const seed of SEEDS) violation ??= (await runHealthyMesh(seed, sabotage)).violation;
+    expect(violation).toMatchObject({
+      invariant: "safeguards",
+      detail: expect.stringMatching(detail),
+    });
+  },
+  120_000,
+);
