@@ -38,12 +38,13 @@ async function take(name, options, act = async () => {}) {
 try {
   // Estimates settle within two heartbeats.
   await pause(10_000);
-  for (let i = 0; i < BEFORE; i++) {
-    await mesh.cascade(OPERATION, { strategy: "wave" });
-    await pause(500);
-  }
   let running;
   await take("dashboard", { ...DESK, colorScheme: "dark" }, async () => {
+    // With the page open, because the charts are only sampled while it is.
+    for (let i = 0; i < BEFORE; i++) {
+      await mesh.cascade(OPERATION, { strategy: "wave" });
+      await pause(500);
+    }
     running = mesh.cascade(OPERATION, { strategy: "wave" });
     let out;
     while (out === undefined || out.arrivalMs - Date.now() > EARLY_MS) {
