@@ -133,7 +133,11 @@ function renderGroups({ asked, responses, groups }: AskGroups, paint: Paint): st
 }
 
 function renderOutcome(outcome: AskGroups["groups"][number]["outcome"], paint: Paint): string {
-  if ("error" in outcome) return `${paint.red("FAILED")} (${brief(outcome.error)})`;
+  if ("error" in outcome) {
+    const { code, error } = outcome;
+    if (code === undefined) return `${paint.red("FAILED")} (${brief(error)})`;
+    return `${paint.yellow("REFUSED")} (${brief(`${code}: ${error}`)})`;
+  }
   switch (outcome.state) {
     case 1:
       return outcome.value === undefined ? paint.green("READY") : brief(outcome.value);

@@ -8,6 +8,7 @@ import { Gate } from "../operator/gate.ts";
 import { ownerOf } from "../operator/role.ts";
 import {
   ConfigError,
+  codeOf,
   EXIT,
   exitCodeOf,
   NoMeshError,
@@ -16,6 +17,7 @@ import {
 } from "../terminal/exit.ts";
 import { paintFor } from "../terminal/paint.ts";
 import { toPlain } from "../terminal/plain.ts";
+import { tame } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";
 import type { Invocation } from "./arguments.ts";
 import { type Command, checkArguments, type MeshCommand } from "./command.ts";
@@ -165,11 +167,19 @@ function finish(
  */
 export function report(face: Face, error: unknown, length: "full" | "brief" = "full"): number {
   const { red } = paintFor(face.stderr, face.env);
-  const problems = error instanceof ConfigError ? error.problems : [sentenceOf(error)];
+  const problems = error instanceof ConfigError ? error.problems : [sentenceWithCode(error)];
   for (const problem of problems) say(face, `${red("error")}: ${problem}`);
   if (error instanceof UsageError && length === "full") say(face, usageHint(face, error));
   if (face.env.MESH_DEBUG === "1" && error instanceof Error) say(face, error.stack ?? "");
   return exitCodeOf(error);
+}
+
+/** Adds a code that is not one of ours and that the message does not name: that of an agent's refusal. */
+function sentenceWithCode(error: unknown): string {
+  const sentence = sentenceOf(error);
+  const code = codeOf(error);
+  const isOurs = /^(?:MESH|CONSOLE)_/.test(code);
+  return isOurs || sentence.includes(code) ? sentence : `${sentence} (${tame(code)})`;
 }
 
 function usageHint(face: Face, error: UsageError): string {

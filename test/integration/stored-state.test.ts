@@ -117,7 +117,9 @@ test("the command line counts resets, undoes them, and reports states that do no
     `ask ${ONE} '{"add": 1}'`,
     `ask ${ONE} '{"next": "return-refusal"}'`,
   ]);
-  expect(first.said).toMatch(/2 stored states reset[\s\S]*4243[\s\S]*balance is too low/);
+  expect(first.said).toMatch(
+    /2 stored states reset[\s\S]*4243[\s\S]*balance is too low \(NO_FUNDS\)/,
+  );
   expect(first.code).toBe(1);
   const second = await run(data, ["health"], { BROKEN_FROM: "100" });
   expect(second.said).toMatch(/stored states +1 could not be restored/);

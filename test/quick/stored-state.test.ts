@@ -192,6 +192,24 @@ describe("a restore that throws", () => {
   });
 });
 
+test("a snapshot that cannot be decoded stops its agent, and stays in the journal byte for byte", async () => {
+  const cutOf = async (mesh: Mesh) => {
+    await mesh.freeze();
+    return mesh.cut();
+  };
+  await using first = await start();
+  for (const address of [ONE, TWO]) await call(first, address, { add: 100 });
+  const cut = await cutOf(first);
+  const [whole, other] = cut.snapshots;
+  const damaged = { ...whole, bytes: Uint8Array.of(0xdc, 0xff) };
+  const dataDir = newDirectory();
+  await (await start({ dataDir, from: { ...cut, snapshots: [damaged, other] } })).stop();
+  await using mesh = await start({ dataDir });
+  expect(mesh.status().unrestored?.addresses).toEqual([ONE]);
+  expect(await balance(mesh, TWO)).toBe(100);
+  expect([...(await cutOf(mesh)).snapshots[0].bytes]).toEqual([0xdc, 0xff]);
+});
+
 test("an AbortError from ctx.signal is a timeout", async () => {
   await using mesh = await start();
   await call(mesh, ONE, { add: 7 });
