@@ -33,6 +33,7 @@ describe("an agent's impedance for people", () => {
       currentQueueDepth: 2,
       lastHeartbeat: "2024-11-30T12:00:00.000Z",
       impedanceScore: 132.5,
+      isPerson: false,
       lastingScore: 80,
       usualScore: 52.5,
       reliabilityScore: 0.75,

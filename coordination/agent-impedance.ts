@@ -11,6 +11,7 @@ import {
   FLAG_PROCESSING_MEASURED,
   type Registry,
 } from "./registry.ts";
+import { isPerson } from "./timing-class.ts";
 import { clusterOf, sectorOf, type Topology } from "./topology.ts";
 
 /** Spec 2.3's `AgentImpedance`, its names in camelCase. A copy: it does not follow the row. */
@@ -18,6 +19,8 @@ export interface AgentImpedance {
   /** Address, such as `sector-7/cluster-4/agent-12`. */
   readonly agentId: string;
   readonly agentClass: ImpedanceClass;
+  /** Whether it is treated as a person. A program is not, even if the default class mix labels it CLASS_F_HUMAN. */
+  readonly isPerson: boolean;
   /** Address of the sector; empty for actors that are in none. */
   readonly sectorId: string;
   /** Address of the cluster; empty for actors that are in none. */
@@ -62,6 +65,7 @@ export function readRow(
   return {
     agentId,
     agentClass: impedanceClassName(registry.class[index]),
+    isPerson: isPerson(registry, index),
     sectorId: sector < 0 ? "" : sectorAddress(sector),
     clusterId: cluster < 0 ? "" : clusterAddress(topology, cluster),
     currentLatencyMs: registry.latencyMs[index],

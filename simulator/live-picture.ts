@@ -20,6 +20,8 @@ export interface LivePicture {
   readonly topology: TopologyOptions;
   /** Class index by agent. */
   readonly classOf: readonly number[];
+  /** Agents that are labelled CLASS_F_HUMAN and are not people. */
+  readonly programs?: readonly number[];
   readonly workers: number;
   /** By agent, ms, as its row of the registry has it. */
   readonly rttMs: readonly number[];
@@ -51,12 +53,14 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
   const rttMs = new Array<number>(agents).fill(0);
   const processingMs = new Array<number>(agents).fill(0);
   const skillsOf = new Array<number>(agents).fill(0);
+  const programs: number[] = [];
   const skills = new Map<string, number>();
   // A place that nobody has taken has no row.
   const isThere = new Uint8Array(agents);
   for (let sector = 1; sector <= sectors; sector++) {
     for (const row of mesh.agents({ within: `sector-${sector}`, limit: agents })) {
       const agent = indexOfAddress(topology, row.agentId);
+      if (row.agentClass === "CLASS_F_HUMAN" && !row.isPerson) programs.push(agent);
       rttMs[agent] = 2 * row.currentLatencyMs;
       processingMs[agent] = row.currentProcessingMs;
       const key = JSON.stringify(row.capabilities);
@@ -80,6 +84,7 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
     // Those in reserve are away like others, or have been let in.
     topology: { sectors, clustersPerSector, agentsPerCluster, spawnCapacity: 0 },
     classOf: Array.from(classOf),
+    programs,
     workers: workers.length,
     rttMs,
     processingMs,

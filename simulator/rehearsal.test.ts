@@ -163,3 +163,20 @@ test("a picture is of a mesh as it is, which goes on as before", async () => {
   assert.deepEqual(JSON.parse(JSON.stringify(picture)), picture);
   assert.equal(mesh.status().agents.active, AGENTS);
 });
+
+test("programs that are labelled as people are not skipped in a what-if", async () => {
+  const programs = Array.from({ length: AGENTS }, (_, agent) => agent);
+  let addressed = 0;
+  await rehearse({
+    picture: pictureOf(0, { classOf: allOf("CLASS_F_HUMAN"), programs }),
+    seed: 5,
+    faults: profile("none"),
+    loss: undefined,
+    forMs: 0,
+    everyMs: 1000,
+    operate: async (mesh) => {
+      ({ addressed } = await mesh.scatterGather({ payload: 1, at: "in 2s" }));
+    },
+  });
+  assert.equal(addressed, AGENTS);
+});

@@ -5,6 +5,7 @@ import { createCapabilityTable } from "../coordination/capability.ts";
 import { type ImpedanceClass, impedanceClassName } from "../coordination/impedance-class.ts";
 import type { Kpis } from "../coordination/kpis.ts";
 import { placeIndices } from "../coordination/placement.ts";
+import { createRegistry } from "../coordination/registry.ts";
 import { createTopology, type Topology, type TopologyOptions } from "../coordination/topology.ts";
 import { DEFAULT_BOUNDS } from "../mailbox/overflow.ts";
 import type { DoneIds, LinkReceiver } from "../remote/link.ts";
@@ -448,7 +449,7 @@ export const SILENT: Log = Object.freeze({ debug() {}, info() {}, warn() {}, err
 
 /** The plan of a simulated mesh whose agents have these behaviors. */
 export function planOf(
-  options: Pick<SimulationOptions, "topology" | "workers" | "seed" | "custodyBytes">,
+  options: Pick<SimulationOptions, "topology" | "workers" | "seed" | "custodyBytes" | "live">,
   topology: Topology,
   behaviors: readonly Behavior[],
   moduleOf: Uint16Array,
@@ -457,6 +458,9 @@ export function planOf(
   const maxPayloadBytes = 64 * 1024;
   const lanes = planLanes(threads, maxPayloadBytes);
   const custodyBytes = options.custodyBytes ?? 64 * 1024 * 1024;
+  const memory = createMemory(topology, threads, lanes, custodyBytes, "arrival");
+  const { isProgram } = createRegistry(memory.registry, topology.rows);
+  for (const agent of options.live?.programs ?? []) isProgram[agent] = 1;
   return {
     topology: options.topology,
     threads,
@@ -474,7 +478,7 @@ export function planOf(
     capabilities: behaviors.flatMap(({ capabilities = [] }) => capabilities),
     seed: options.seed,
     predictor: "arrival",
-    memory: createMemory(topology, threads, lanes, custodyBytes, "arrival"),
+    memory,
   };
 }
 

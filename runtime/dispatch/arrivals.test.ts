@@ -1,9 +1,9 @@
 // What an agent has to do before it begins with one more, in messages like that one.
 import { expect, test } from "vitest";
 import { createPredictor } from "../../coordination/prediction.ts";
-import { observeProcessing } from "../../coordination/profile.ts";
+import { observeProcessing, reportLatency } from "../../coordination/profile.ts";
 import { createRegistry, registryBytes } from "../../coordination/registry.ts";
-import { queuedWork } from "./arrivals.ts";
+import { queuedWork, waitsOnlyForWorker } from "./arrivals.ts";
 
 const BARE = { tMs: 0, weight: 1, queuedWork: 0 };
 
@@ -24,4 +24,15 @@ test("of an agent that was never measured, its own turns tell what waits before 
   observeProcessing(registry, 3, 0.01);
   predictor.observe(3, { ...BARE, delayMs: usualMs });
   expect(work(3)).toBe(13);
+});
+
+test("only a measured agent in this process whose own work fits is said to wait for its worker", () => {
+  const registry = createRegistry(new ArrayBuffer(registryBytes(5)), 5);
+  const [fast, slow, backlogged, remote, unmeasured] = [0, 1, 2, 3, 4];
+  for (const agent of [fast, backlogged, remote]) observeProcessing(registry, agent, 1);
+  observeProcessing(registry, slow, 300);
+  registry.queueDepth[backlogged] = 200;
+  reportLatency(registry, remote, 1);
+  const agents = [fast, slow, backlogged, remote, unmeasured];
+  expect(agents.filter((agent) => waitsOnlyForWorker(registry, agent, 100))).toEqual([fast]);
 });
