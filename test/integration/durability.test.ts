@@ -264,9 +264,7 @@ describe("a mesh whose process dies", () => {
       await mesh.journal.flushed();
     `);
     await using mesh = await start();
-    const people = new Set(mesh.select("CLASS_F_HUMAN").map((ref) => mesh.address(ref)));
     for (let agent = 0; agent < 40; agent++) {
-      if (people.has(mesh.address(agent))) continue;
       const once = { next: { main: 1 }, twice: 0 };
       const isDone = async (): Promise<boolean> => (await booksOf(mesh, agent)).next.main === 1;
       await until(`agent ${agent} does it`, isDone);

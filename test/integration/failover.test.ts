@@ -97,9 +97,9 @@ describe("a cluster that is given up", () => {
     expect(mesh.roles.lead(SIBLING).caresFor).toEqual([CLUSTER]);
     const states = mesh.agents({ within: CLUSTER }).map((row) => row.operationalState);
     expect(states.toSorted()).toEqual(["active", "active", "active", "active", "quarantined"]);
-    // Operations reach them, and who is in quarantine is TRANSIT.
+    // Operations reach them, and the one in quarantine is skipped.
     const result = await mesh.broadcast({ do: "note", id: 2 }, { select: "sector-2" });
-    expect(result).toMatchObject({ addressed: 10, ready: 9, transit: 1 });
+    expect(result).toMatchObject({ selected: 10, ready: 9, skippedBy: { quarantined: 1 } });
     expect(mesh.incidents()[0]).toMatchObject({ subject: CLUSTER, decision: "adopt" });
   });
 

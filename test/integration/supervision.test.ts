@@ -230,7 +230,7 @@ describe("restart intensity", () => {
     await using mesh = await start({ supervision: { ...strict, intensity: { maxRestarts: 0 } } });
     await fail(mesh, ONE);
     const result = await mesh.broadcast({ do: "note", id: 1 }, { timeoutMs: 15_000 });
-    expect(result).toMatchObject({ addressed: 40, ready: 39, conflict: 0, transit: 1 });
+    expect(result).toMatchObject({ selected: 40, ready: 39, skippedBy: { quarantined: 1 } });
     expect(result.elapsedMs).toBeLessThan(10_000);
     await settled(mesh);
     expect(mesh.status().lost).toBe(0);

@@ -84,7 +84,7 @@ async function disturb(random) {
   return reasons;
 }
 
-test.each([1, 2, 3, 4])("results add up whoever is left out (seed %i)", async (seed) => {
+test.each([1, 2, 3, 4])("results add up whichever agents are left out (seed %i)", async (seed) => {
   const random = randomOf(seed);
   mesh = await startMesh("puppet");
   const reasons = await disturb(random);
