@@ -6,6 +6,7 @@ import type { GrowResult, ScaleStatus, ShrinkResult } from "../runtime/api/scale
 import { FakeMesh } from "../test/fake-mesh.ts";
 import { Person } from "../test/person.ts";
 import { localLine } from "./command/line.ts";
+import { COMMANDS } from "./commands.ts";
 import { Repl } from "./repl.ts";
 
 const GROWN: GrowResult = {
@@ -108,8 +109,16 @@ test("adds, tells where and who is held back and why, and fails when that is not
   assert.equal(failed, 1);
 });
 
+async function addAndRemoveWithUndo(more: object): Promise<void> {
+  const line = localLine(fake.mesh, COMMANDS);
+  for (const action of ["add", "remove"]) {
+    await line.call("scale", { action, count: 7, ...more });
+    await line.call("undo", {});
+  }
+}
+
 test("of what came of it even so, undo takes back as many as there are, either way", async () => {
-  await said("scale add 7", "undo", "yes", "scale remove 7", "undo", "yes");
+  await addAndRemoveWithUndo({});
   assert.deepEqual(
     done().map((call) => (call as unknown[]).slice(0, 2)),
     [
@@ -122,14 +131,7 @@ test("of what came of it even so, undo takes back as many as there are, either w
 });
 
 test("what was done in one place is taken back there", async () => {
-  await said(
-    "scale add 7 --within sector-3",
-    "undo",
-    "yes",
-    "scale remove 7 --within sector-3",
-    "undo",
-    "yes",
-  );
+  await addAndRemoveWithUndo({ within: "sector-3" });
   assert.deepEqual(
     done().map((call) => (call as unknown[])[2]),
     Array(4).fill({ within: "sector-3" }),

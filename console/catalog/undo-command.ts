@@ -2,7 +2,9 @@
 import type { OperationsMet } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { lastDeeds, remember, takeLastDeeds } from "../command/deeds.ts";
+import { meshCommandNamed } from "../command/line.ts";
 import { flag } from "../command/values.ts";
+import { writtenCommand } from "../command/written-command.ts";
 import { formatCount } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 
@@ -14,6 +16,8 @@ interface Undone {
   readonly by: readonly {
     readonly command: string;
     readonly arguments: Readonly<Record<string, unknown>>;
+    /** The same as one would type it. */
+    readonly line: string;
     readonly data: unknown;
   }[];
   /** Commands of the same yes that cannot be taken back. */
@@ -35,14 +39,15 @@ export const undoCommand: MeshCommand = meshCommand({
   examples: ["undo", "undo --dry-run"],
   changes: ({ dryRun }) => dryRun !== true,
   asksFirst: true,
-  run: async ({ mesh, perform }, { dryRun = false }): Promise<Undone> => {
+  run: async ({ mesh, commands, perform }, { dryRun = false }): Promise<Undone> => {
     const deeds = dryRun ? lastDeeds(mesh) : await takeLastDeeds(mesh);
     const ways = deeds.flatMap((deed) => (deed.inverse == null ? [] : [{ deed, ...deed.inverse }]));
     const by: Undone["by"][number][] = [];
     try {
       for (const { command, args } of ways) {
         const data = await perform(command, { ...args, ...(dryRun && { dryRun }) });
-        by.push({ command, arguments: args, data });
+        const line = writtenCommand(meshCommandNamed(commands, command), args);
+        by.push({ command, arguments: args, line, data });
       }
     } catch (error) {
       const left = ways.slice(by.length).map(({ deed }) => deed);
@@ -57,10 +62,7 @@ export const undoCommand: MeshCommand = meshCommand({
 });
 
 function renderUndone({ dryRun, undone, by, kept }: Undone, paint: Paint): string {
-  const ways = by.map(({ command, arguments: args }) => {
-    const words = Object.values(args).map(String).join(" ");
-    return paint.bold(`${command} ${words}`.trim());
-  });
+  const ways = by.map(({ line }) => paint.bold(line));
   const what = undone.length === 1 ? undone[0] : formatCount(undone.length, "change");
   const how = ways.length === 1 ? ` ${ways[0]}` : ways.map((way) => `\n- ${way}`).join("");
   const lines = dryRun

@@ -247,7 +247,7 @@ describe("a round trip", () => {
         (reason) => resolve(reason as Error),
       );
     });
-    assert.match(error.message, /top: sort: expected one of impedance/);
+    assert.match(error.message, /top: sort: expected one of total/);
   });
 
   test("what is asked during the boot is answered after it", async () => {

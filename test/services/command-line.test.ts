@@ -265,7 +265,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
       JSON.parse((await run("status", "--json", "--data", beside)).out).agents.total,
       12,
     );
-    assert.match((await run("undo")).out, /^fork taken back: fork fork-2/);
+    assert.match((await run("undo")).out, /^fork taken back: fork --stop fork-2/);
     const dry = await run("fork", "--dry-run");
     assert.equal(dry.code, 0, dry.talk);
     const missing = await run("fork", "nowhere.mesh");
