@@ -1,6 +1,7 @@
 /** What is asked of a chat endpoint, and what that may cost at most. */
 import type { LlmMessage } from "../runtime/api/agent-api.ts";
 import type { Amount } from "./llm-budget.ts";
+import { withCollections } from "./message-body.ts";
 
 /** What holds for all messages of an agent. */
 export interface ChatDefaults {
@@ -91,7 +92,8 @@ function promptOf(
     if (Array.isArray(messages) && messages.length > 0 && messages.every(isOne)) return messages;
     throw new TypeError("messages: expected a list of { role, content } of text, not empty");
   }
-  const content = prompt ?? (typeof message === "string" ? message : JSON.stringify(message));
+  const content =
+    prompt ?? (typeof message === "string" ? message : JSON.stringify(message, withCollections));
   if (typeof content !== "string") throw new TypeError(`prompt: expected text, got ${content}`);
   return [{ role: "user", content }];
 }

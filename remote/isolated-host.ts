@@ -6,6 +6,7 @@ import type { ActorContext } from "../actors/context.ts";
 import { MeshError } from "../actors/errors.ts";
 import { isRefusal, RefusalError, reasonOf } from "../actors/refusal.ts";
 import { asResult } from "../actors/result.ts";
+import { UnsupportedValueError } from "../actors/unsupported-value.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import { seededRandom, systemClock } from "../runtime/machine/clock.ts";
@@ -46,7 +47,10 @@ function hear(
   if ("module" in order) {
     const { values: mode = "convert" } = order;
     writer = new FrameWriter(write, mode);
-    codec = new PayloadCodec(undefined, { mode });
+    codec = new PayloadCodec(undefined, {
+      mode,
+      errorOf: (path, problem) => new UnsupportedValueError(path, problem),
+    });
     turns = load(order.module, order.options);
     return;
   }
@@ -114,7 +118,7 @@ async function turn(order: TurnOrder): Promise<void> {
     say({ kind: "done", turn: order.turn, state, value, snapshot });
   } catch (error) {
     const text = String((error as Error)?.message ?? error);
-    if (isRefusal(error) && "message" in order)
+    if ((isRefusal(error) || error instanceof UnsupportedValueError) && "message" in order)
       say({
         kind: "done",
         turn: order.turn,
@@ -159,6 +163,7 @@ function contextOf(order: TurnOrder): ActorContext {
       const call = ++lastCall;
       calls.set(call, { resolve, reject });
       const { signal: _, ...plain } = (options ?? {}) as { readonly signal?: unknown };
+      codec.check(message, "message");
       say({ kind: "ask", turn: number, call, to, message, options: plain });
     });
   const context = {
@@ -180,6 +185,7 @@ function contextOf(order: TurnOrder): ActorContext {
     },
     tell(to: number | string, message: unknown, options?: object) {
       checkOpen("tell");
+      codec.check(message, "message");
       say({ kind: "tell", turn: number, to, message, options });
       return { status: "accepted" };
     },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { PayloadCodec } from "../mailbox/payload.ts";
-import { checkValues } from "./isolated-values.ts";
+import { checkExpansion, checkValues } from "./isolated-values.ts";
 
 const codec = new PayloadCodec();
 const encoded = (value: unknown): Buffer => {
@@ -21,6 +21,18 @@ const HONEST: readonly unknown[] = [
 
 test("whatever an honest process writes passes", () => {
   for (const value of HONEST) expect(() => checkValues(encoded([value, { value }]))).not.toThrow();
+});
+
+test("exact values pass, unless their references expand to more values than a frame may have", () => {
+  const exact = new PayloadCodec(undefined, { mode: "exact" });
+  let doubling: unknown = new Set([-0]);
+  for (let level = 0; level < 19; level++) {
+    if (level === 10) expect(() => checkExpansion(doubling)).not.toThrow();
+    doubling = new Map([[doubling, doubling]]);
+  }
+  const length = exact.encode(doubling);
+  expect(() => checkValues(Buffer.from(exact.bytes.slice(0, length)))).not.toThrow();
+  expect(() => checkExpansion(exact.decodeOwn(length))).toThrow(/more than 262144 values/);
 });
 
 test("more values than a frame may have are refused before they are made", () => {

@@ -2,6 +2,7 @@
 import type { Clock, Log, Random } from "../actors/ports.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "./back-off.ts";
 import { HttpPool, originOf } from "./http-pool.ts";
+import { withCollections } from "./message-body.ts";
 import type { Signer } from "./request-signature.ts";
 
 /** Where notices go. */
@@ -18,8 +19,8 @@ const BACK_OFF: BackOff = { firstMs: 500, mostMs: 60_000 };
 const TIMEOUT_MS = 10_000;
 
 /** JSON has no bigints, and agents ask about anything. */
-function withBigints(_name: string, value: unknown): unknown {
-  return typeof value === "bigint" ? `${value}n` : value;
+function withBigints(name: string, value: unknown): unknown {
+  return typeof value === "bigint" ? `${value}n` : withCollections(name, value);
 }
 
 /** The notices of one sender. */

@@ -62,6 +62,14 @@ test("shares of the classes are a mapping in the file, and JSON elsewhere", () =
     assert.match(problemsOf({ flags: { classes: wrong } })[0], /^classes: expected shares/);
 });
 
+test("a total picks the factors that are not given, and the value mode is a key like any other", () => {
+  const { settings } = read({ flags: { total: "120" }, yaml: "sectors: 2\nvalues: exact" });
+  assert.deepInclude(settings, { sectors: 2, values: "exact" });
+  assert.equal(settings.clusters * settings.agents, 60);
+  const [problem] = problemsOf({ flags: { total: "10", agents: "3" } });
+  assert.match(problem, /^total: expected a multiple of 3 \(agents 3\).* got 10 \(--total\)$/);
+});
+
 describe("precedence", () => {
   const everywhere = {
     flags: { sectors: "1" },

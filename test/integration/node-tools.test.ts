@@ -1,8 +1,10 @@
 // The package under Node's flags, module formats, fake timers and bundlers: each test is a program of its own.
+import { deepStrictEqual } from "node:assert";
 import { join } from "node:path";
 import { build } from "rolldown";
 import { expect, test, vi } from "vitest";
-import { call, startMesh } from "../mesh.ts";
+import { exactValues } from "../exact-values.ts";
+import { call, createMesh, startMesh } from "../mesh.ts";
 import { projectWith } from "../project.ts";
 
 const IMPORTS = 'import { createMesh, defineAgent, ready } from "mesh-30k";';
@@ -116,3 +118,24 @@ test.each([
     expect(await run(/^mesh-30k$/)).toMatchObject({ code: 0, stdout: "hello\n" });
   },
 );
+
+test("an isolated CommonJS agent has exact values, and a circular answer is refused", async () => {
+  const { directory } = projectWith({
+    "agent.cjs": `exports.__esModule = true;
+      const loop = {}; loop.self = loop;
+      exports.default = { init: () => new Set(), snapshot: (seen) => seen, restore: (seen) => seen,
+        receive: (seen, value) => ({ state: 1, value: value === "loop" ? loop : seen.add(value) }) };`,
+  });
+  const module = join(directory, "agent.cjs");
+  const agent = { module, isolation: "process", allowWithoutNamespaces: true, turnMs: 20_000 };
+  await using mesh = await createMesh({
+    agent,
+    values: "exact",
+    topology: { total: 1 },
+    log: "silent",
+  });
+  await expect(call(mesh, 0, "loop")).rejects.toMatchObject({ code: "MESH_UNSUPPORTED_VALUE" });
+  const value = exactValues();
+  deepStrictEqual(await call(mesh, 0, value), new Set([value]));
+  expect(mesh.status().restarts.agents).toBe(0);
+});
