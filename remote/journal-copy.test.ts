@@ -49,6 +49,7 @@ beforeEach(() => {
     log,
     sealed: async () => {},
     vanished() {},
+    hasLostSeal: () => false,
     mayCopy: () => true,
     renamed: async () => {},
     register: { has: () => true, enter: async () => {} },

@@ -44,6 +44,8 @@ export interface JournalCopyPorts {
   readonly sealed: (log: string) => Promise<void>;
   /** The server has lost the log or its end: it had come so far in this start, and may have been sealed. */
   readonly vanished: (at: JournalPlace | undefined) => void;
+  /** Whether others are known to have continued from the log, although the server has lost their seal. */
+  readonly hasLostSeal: () => boolean;
   /** False while the journal may hold turns that have to be rolled back before it is copied further. */
   readonly mayCopy: () => boolean;
   /** After a seal the journal is in another log: resolves when the sectors that this node still has name that one. */
@@ -144,7 +146,7 @@ export class JournalCopy {
     const { bus, tail } = this.#ports;
     const entry = await bus.last(this.name);
     const word = entry && wordOf(this.#codec, entry);
-    if (word?.kind === "seal") return false;
+    if (word?.kind === "seal" || (word !== undefined && this.#ports.hasLostSeal())) return false;
     const reached = this.#reached;
     this.#reached = word && behind(word.part);
     const isShorter = !this.#reached || (reached !== undefined && isBefore(this.#reached, reached));

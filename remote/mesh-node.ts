@@ -256,8 +256,9 @@ export class MeshNode {
     const { sectors } = side.topology;
     if (change.kind === "declared-dead") {
       log.warn({ node: name }, "this node was given up by the others, and begins anew");
-      for (const { key } of this.#peers.all) this.#peers.part(key);
+      // First: parting from a node sends what was on its way there to the next one.
       this.#givenUp = this.#states.givenUp();
+      for (const { key } of this.#peers.all) this.#peers.part(key);
       return;
     }
     const { post } = change;

@@ -58,6 +58,10 @@ export class OwnJournal {
   #hadAlone: readonly number[];
   /** Those of them that others had gone on with when it came back. */
   #overtaken: readonly number[] = [];
+  /** At its start, other nodes had continued with a sector that its disk has. */
+  #wasReplaced = false;
+  /** Seals under way since the node was given up. */
+  #sealing = 0;
   #isClosed = false;
 
   constructor(ports: OwnJournalPorts) {
@@ -70,7 +74,7 @@ export class OwnJournal {
     this.apart = new TimeApart(ports);
     this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.go() });
     this.#fenced.lost(this.apart.posts);
-    side.isCopied = () => tail.isConfirmed && !this.#fenced.isPending;
+    side.isCopied = () => tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending;
     this.#finished = new OwnFinished(tail, side, later, log);
     this.#register = new JournalRegister({
       ...ports,
@@ -82,6 +86,8 @@ export class OwnJournal {
       register: this.#register,
       sealed: (name) => this.#onSealed(name),
       vanished: (at) => this.#onVanished(at),
+      hasLostSeal: () =>
+        this.#wasReplaced && this.copy.wasEntered && this.#register.isInherited(this.copy.name),
       mayCopy: () => !this.#fenced.isPending,
     });
   }
@@ -103,12 +109,25 @@ export class OwnJournal {
 
   /** At its start, before it says anything of any sector. */
   cameBack(): void {
-    const { leases } = this.#ports;
-    this.#overtaken = this.#hadAlone.filter((post) => {
+    const { leases, tail } = this.#ports;
+    const overtaken = this.#onDisk.filter((post) => {
       const states = leases.statesOf(post);
       if (typeof states === "string") return !this.copy.owns(states);
       return states !== undefined && states > (this.disk.get(post)?.epoch ?? 0);
     });
+    this.#wasReplaced = overtaken.length > 0;
+    this.#overtaken = tail.wasAlone ? overtaken : [];
+  }
+
+  /** The node was declared dead: ends its log, and sends nothing durable before it knows what is still its own. */
+  async givenUp(): Promise<void> {
+    this.#sealing++;
+    this.#ports.side.withhold();
+    try {
+      await this.copy.seal();
+    } finally {
+      this.#sealing--;
+    }
   }
 
   /** Called several times in a lease; `isSettled`: the sectors that were lost have ended here. */
@@ -120,6 +139,7 @@ export class OwnJournal {
     if (!this.#register.has(this.copy.name)) void this.copy.go();
     else if (this.copy.isInStep) {
       this.#hasPromised = true;
+      this.#wasReplaced = false;
       if (side.gateway.durable?.isFailing !== true) this.#register.look();
       if (isSettled) this.apart.look();
     }
@@ -163,6 +183,7 @@ export class OwnJournal {
   async #onSealed(log: string): Promise<void> {
     const { estates, side, tail } = this.#ports;
     const { at = tail.begin, isGone, estate: copied } = await estates.open(log);
+    this.#wasReplaced = false;
     // The journal has what the server has let go of.
     const estate = isGone ? new JournalEstate(tail.filesUpTo(at)) : copied;
     // This log got nothing since the one before it ended.

@@ -269,7 +269,7 @@ export class SectorStates {
 
   /** This node was given up: what its journal says from now on is not what its sectors go on from. */
   async givenUp(): Promise<void> {
-    await this.#copy?.seal();
+    await this.journal?.givenUp();
     for (const post of this.outdated) this.#ports.side.gateway.durable?.forget(post);
   }
 

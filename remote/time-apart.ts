@@ -50,6 +50,8 @@ export class TimeApart {
   /** The journal as others may have gone on from it; undefined while there is nothing to make good. */
   #before: JournalEstate | undefined;
   readonly #lost: LostSector[] = [];
+  /** Every sector that was lost since then, including those that are made good. */
+  readonly #everLost = new Set<number>();
   /** See `Fence.arrivalsAreResent`; not known after a restart. */
   #arrivalsAreResent = false;
   #againMs = 0;
@@ -109,6 +111,7 @@ export class TimeApart {
 
   /** A sector has ended here, which was another's; `chunks` is what its agents had become. */
   lost(post: number, chunks: readonly StateChunk[]): void {
+    this.#everLost.add(post);
     if (!this.#lost.some(([other]) => other === post))
       this.#lost.push([post, chunks, this.#ports.clock.nowMs()]);
   }
@@ -120,6 +123,7 @@ export class TimeApart {
     if (this.#lost.length === 0) {
       if (this.isOpen) this.#note((files) => files.remove(NAME));
       this.#before = undefined;
+      this.#everLost.clear();
       return;
     }
     this.#atWork = [];
@@ -143,7 +147,7 @@ export class TimeApart {
     const estate = this.#before;
     if (estate === undefined) return;
     await side.flushed();
-    const isLost = lostAgents(side, new Set(lost.map(([post]) => post)));
+    const isLost = lostAgents(side, this.#everLost);
     const handled = estate.handledSince(
       tail.files,
       (message) => !isSentAgain(message, isLost, this.#arrivalsAreResent),

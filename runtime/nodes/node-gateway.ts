@@ -306,7 +306,7 @@ export class NodeGateway implements Gateway {
   /** Its agent is here by now. False when the lane is full. */
   #bringHome(id: number): boolean {
     const held = this.#held.get(id);
-    if (held === undefined) return true;
+    if (held === undefined || held.isUnwritten) return true;
     const { slot } = held;
     // It has left again while this waited for room.
     if (!this.#map.isHere(held.sector)) {
@@ -393,6 +393,17 @@ export class NodeGateway implements Gateway {
     this.durable?.disown(messages);
     for (const [id, { slot, name, isTaken }] of [...this.#held]) {
       if (name !== null && !isTaken && this.durable?.isDisowned(name) === true) this.#end(id, slot);
+    }
+  }
+
+  /** This node was given up: an heir may have finished its durable messages, so they wait for the journal's copy. */
+  withhold(): void {
+    const { words } = this.#dispatcher.view.custody;
+    for (const [id, held] of this.#held) {
+      if (held.name === null || held.isUnwritten) continue;
+      const sender = words[held.slot + SLOT_FRAME + FRAME_SOURCE];
+      held.isUnwritten = this.#unwritten?.keeps(id, sender, true) === true;
+      if (held.isUnwritten) held.node = undefined;
     }
   }
 

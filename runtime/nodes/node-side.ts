@@ -200,6 +200,13 @@ export class NodeSide {
     this.#dispatcher.nudge();
   }
 
+  /** See {@link NodeGateway.withhold}. */
+  withhold(): void {
+    this.#now();
+    this.gateway.withhold();
+    this.#dispatcher.nudge();
+  }
+
   /** See {@link NodeGateway.discard}. */
   discard(messages: readonly CutMessage[]): void {
     this.#now();

@@ -23,6 +23,7 @@ const LOG = { debug() {}, info() {}, warn() {}, error() {} };
 const DEAF = {
   sealed: async () => {},
   vanished() {},
+  hasLostSeal: () => false,
   mayCopy: () => true,
   renamed: async () => {},
   register: { has: () => true, enter: async () => {} },
@@ -60,6 +61,7 @@ beforeEach(async () => {
     sealed: async (log) => void events.push(`sealed ${log}`),
     renamed: async () => void events.push(`renamed ${copy.name}`),
     mayCopy: () => true,
+    hasLostSeal: () => false,
     vanished: (at) => void (at && events.push(`vanished at ${at.offset}`)),
     register: { has: (log) => registered.has(log), enter: async (log) => void registered.add(log) },
   });
