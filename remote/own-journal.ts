@@ -8,7 +8,7 @@ import type { Later } from "../runtime/machine/later.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
 import type { StateChunk } from "../runtime/nodes/sector-moves.ts";
 import { DiskSectors } from "./disk-sectors.ts";
-import { type Fence, FencedTurns } from "./fenced-turns.ts";
+import { type Fence, FencedTurns, isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { isBefore, JournalCopy } from "./journal-copy.ts";
 import type { JournalEstates } from "./journal-estates.ts";
 import { JournalRegister } from "./journal-register.ts";
@@ -58,8 +58,10 @@ export class OwnJournal {
   #hadAlone: readonly number[];
   /** Those of them that others had gone on with when it came back. */
   #overtaken: readonly number[] = [];
-  /** At its start, other nodes had continued with a sector that its disk has. */
-  #wasReplaced = false;
+  /** Sectors on its disk that other nodes had continued with at its start, until its log is known to be intact. */
+  #replaced: readonly number[] = [];
+  /** The last fence, while the sectors' records still name the log that ended there. */
+  #lastFence: readonly [fence: Fence, at: JournalPlace] | undefined;
   /** Seals under way since the node was given up. */
   #sealing = 0;
   #isClosed = false;
@@ -87,7 +89,13 @@ export class OwnJournal {
       sealed: (name) => this.#onSealed(name),
       vanished: (at) => this.#onVanished(at),
       hasLostSeal: () =>
-        this.#wasReplaced && this.copy.wasEntered && this.#register.isInherited(this.copy.name),
+        this.#replaced.length > 0 &&
+        this.copy.wasEntered &&
+        this.#register.isInherited(this.copy.name),
+      renamed: () => {
+        this.#lastFence = undefined;
+        return ports.renamed();
+      },
       mayCopy: () => !this.#fenced.isPending,
     });
   }
@@ -115,7 +123,7 @@ export class OwnJournal {
       if (typeof states === "string") return !this.copy.owns(states);
       return states !== undefined && states > (this.disk.get(post)?.epoch ?? 0);
     });
-    this.#wasReplaced = overtaken.length > 0;
+    this.#replaced = overtaken;
     this.#overtaken = tail.wasAlone ? overtaken : [];
   }
 
@@ -139,7 +147,7 @@ export class OwnJournal {
     if (!this.#register.has(this.copy.name)) void this.copy.go();
     else if (this.copy.isInStep) {
       this.#hasPromised = true;
-      this.#wasReplaced = false;
+      this.#replaced = [];
       if (side.gateway.durable?.isFailing !== true) this.#register.look();
       if (isSettled) this.apart.look();
     }
@@ -183,11 +191,11 @@ export class OwnJournal {
   async #onSealed(log: string): Promise<void> {
     const { estates, side, tail } = this.#ports;
     const { at = tail.begin, isGone, estate: copied } = await estates.open(log);
-    this.#wasReplaced = false;
+    this.#replaced = [];
     // The journal has what the server has let go of.
     const estate = isGone ? new JournalEstate(tail.filesUpTo(at)) : copied;
-    // This log got nothing since the one before it ended.
-    if (this.#fenced.isPending && !this.copy.wasEntered) return;
+    // No record has named this log, so others continue from the one before it.
+    if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
     const { wasEntered } = this.copy;
     const inherited = (): readonly LeftMessage[] =>
       wasEntered && this.#register.isInherited(log) ? estate.messages : [];
@@ -200,7 +208,8 @@ export class OwnJournal {
     if (isCutShort) this.#hadAlone = this.#onDisk;
     if (mayHavePromised || isCutShort) {
       const arrivalsAreResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
-      this.#part({ before: estate, arrivalsAreResent, inherited }, at);
+      this.#lastFence = [{ before: estate, arrivalsAreResent, inherited }, at];
+      this.#part(...this.#lastFence);
       side.disown(inherited());
       return;
     }
@@ -214,6 +223,7 @@ export class OwnJournal {
   /** The server has lost the log, and any seal on it; `at` is how far that had come, if that is known. */
   #onVanished(at: JournalPlace | undefined): void {
     const { tail } = this.#ports;
+    if (at === undefined && !tail.wasAlone) this.#discardUnconfirmed();
     if (at === undefined) this.#hadAlone = this.#overtaken;
     if (at === undefined && this.#hadAlone.length === 0) return;
     // Better all that the journal has once more: the sectors know what they have finished.
@@ -221,6 +231,22 @@ export class OwnJournal {
     const before = new JournalEstate(tail.filesUpTo(place));
     // The senders may not have given this node up, and wait for its acknowledgements.
     this.#part({ before, arrivalsAreResent: false, inherited: () => [] }, place);
+  }
+
+  /**
+   * The copy may have lacked the last batch of the run before. Either the sends of its turns are with an heir, or those
+   * turns were repeated.
+   */
+  #discardUnconfirmed(): void {
+    const { side, tail } = this.#ports;
+    if (this.#replaced.length === 0) return;
+    const isLost = lostAgents(side, new Set(this.#replaced));
+    const { segment, offset } = this.#startedAt;
+    // Without its last byte the last batch is torn, and left out.
+    const confirmed = new JournalEstate(tail.filesUpTo({ segment, offset: offset - 1 }));
+    const open = confirmed.openSince(tail.files);
+    side.discard(open.filter((message) => isSentAgain(message, isLost, false)));
+    this.#replaced = [];
   }
 
   /** Others may have gone on from the journal as it was at this place. */

@@ -23,16 +23,49 @@ test(`${SEEDS} storms: no durable message is lost, none has its effect twice`, a
   for (const sum of Object.values(sums)) expect(sum).toBeGreaterThan(0);
 }, 120_000);
 
+// Chains of up to three hops with up to three sends a turn, whose content depends on the sender's state.
+test.each([
+  ["paused", ["pauses"]],
+  ["partitioned", ["cuts"]],
+  ["paused and partitioned again while it recovers", ["cuts", "pauses"]],
+])(
+  "durable sends take effect once when a node is %s past its lease",
+  async (_, faults) => {
+    let takeovers = 0;
+    for (let seed = 1; seed <= 3; seed++) {
+      const outcome = await storm(seed, { faults });
+      expect({ seed, violation: outcome.violation }).toEqual({ seed });
+      takeovers += outcome.takeovers;
+    }
+    expect(takeovers).toBeGreaterThan(0);
+  },
+  120_000,
+);
+
+test("nodes recover when the server restarts without its last writes", async () => {
+  const sums = { rewinds: 0, takeovers: 0 };
+  for (let seed = 1; seed <= 3; seed++) {
+    const outcome = await storm(seed, { faults: ["rewinds", "stops", "kills"] });
+    expect({ seed, violation: outcome.violation }).toEqual({ seed });
+    sums.rewinds += outcome.rewinds;
+    sums.takeovers += outcome.takeovers;
+  }
+  for (const sum of Object.values(sums)) expect(sum).toBeGreaterThan(0);
+}, 120_000);
+
 test("the same seed is the same storm", async () => {
   expect(await storm(5)).toEqual(await storm(5));
 }, 60_000);
 
-/** The first invariant that breaks among nodes that are spoilt in this way, and killed. */
-async function foundOf(spoil: (side: NodeSide) => void): Promise<string | undefined> {
+/** The first invariant that breaks among nodes that are spoilt in this way. */
+async function foundOf(
+  spoil: (side: NodeSide) => void,
+  faults = ["kills"],
+): Promise<string | undefined> {
   const sabotage: NodeStormOptions["sabotage"] = ({ headquarters }) =>
     spoil(headquarters.nodes as NodeSide);
   for (let seed = 1; seed <= 40; seed++) {
-    const { violation } = await storm(seed, { sabotage, faults: ["kills"] });
+    const { violation } = await storm(seed, { sabotage, faults });
     if (violation !== undefined) return violation.invariant;
   }
   return undefined;
@@ -52,4 +85,11 @@ test("sectors that forget on their way what they have finished are found", async
       takeOver(sector, epoch, states, tenure, past && { ...past, finished: [] });
   };
   expect(await foundOf(forgetful)).toBe("once");
+}, 120_000);
+
+test("nodes that keep what their lost sectors have sent are found", async () => {
+  const keeping = (side: NodeSide): void => {
+    side.discard = () => {};
+  };
+  expect(await foundOf(keeping, ["cuts", "pauses"])).toBe("once");
 }, 120_000);

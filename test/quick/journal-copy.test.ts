@@ -350,6 +350,7 @@ test("a node that was cut off until its log had gone tells what it has done sinc
       isHere: () => false,
       gateway: {},
       disown() {},
+      discard() {},
       flushed: async () => {},
       inherit: async (...[handled]: Parameters<NodeSide["inherit"]>) =>
         told.push(...handled.map(({ sequence }) => sequence)) > 0,
@@ -359,6 +360,8 @@ test("a node that was cut off until its log had gone tells what it has done sinc
       incarnation: "own",
       nodes: [],
       validUntilMs: Number.POSITIVE_INFINITY,
+      renewedMs: Number.POSITIVE_INFINITY,
+      renewNow() {},
       holds: () => false,
       statesOf: () => 1,
     } as unknown as SectorLeases,
@@ -386,6 +389,9 @@ test("a node that was cut off until its log had gone tells what it has done sinc
   handle(2);
   await pass(600);
   states.reconcile(0, []);
+  // The first look rolls back, the second finds the new log copied.
+  states.look();
+  await pass(100);
   states.look();
   await pass(600);
   assert.deepEqual(told, [2]);
