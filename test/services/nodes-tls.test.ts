@@ -1,13 +1,16 @@
 // Nodes over a real nats-server that asks each for a certificate: deploy/nats.conf, with the certificates of `certs`.
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
+import { createConnection, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { afterAll, assert, beforeAll } from "vitest";
 import type { Mesh } from "../../index.ts";
+import { connectNats } from "../../remote/nats-transport.ts";
 import { TierCertificates } from "../../runtime/trust/tier-certificates.ts";
-import { createMesh, startMesh } from "../mesh.ts";
+import { createMesh, startMesh, until } from "../mesh.ts";
 import { Person } from "../person.ts";
 import { testWith } from "../programs.ts";
 import { startTlsServer, type TlsServer } from "../tls-server.ts";
@@ -95,3 +98,41 @@ test("the command line joins with a certificate, and sends its frames through Je
   const { config } = await streams.info("cli-frames").finally(() => onlooker.close());
   assert.equal(config.storage, "memory");
 });
+
+test("a connection reconnects with TLS, and tells a server without it nothing", async () => {
+  const seen = { isPlain: false, plainConnections: 0, text: "" };
+  const sockets = [];
+  const proxy = createServer((near) => {
+    sockets.push(near.on("error", () => {}));
+    if (!seen.isPlain) {
+      const far = createConnection(server.port, "127.0.0.1").on("error", () => {});
+      sockets.push(far);
+      near.pipe(far).pipe(near);
+      return;
+    }
+    near.write('INFO {"version":"2.11.0","proto":1}\r\n');
+    near.on("data", (bytes) => (seen.text += bytes)).on("close", () => seen.plainConnections++);
+  }).listen(0, "127.0.0.1");
+  await once(proxy, "listening");
+  const file = join(own, "node-1.pem");
+  const access = { tls: { ca: join(own, "ca.pem"), cert: file, key: file } };
+  const servers = [`tls://127.0.0.1:${proxy.address().port}`];
+  const connection = await connectNats("nodes", "", servers, access, { reconnectTimeWait: 10 });
+  try {
+    seen.isPlain = true;
+    for (const socket of sockets) socket.destroy();
+    await until("it has tried twice", () => seen.plainConnections >= 2);
+    seen.isPlain = false;
+    await until("it is back", () =>
+      connection.rtt().then(
+        () => true,
+        () => false,
+      ),
+    );
+    assert.equal(seen.text, "");
+  } finally {
+    await connection.close();
+    for (const socket of sockets) socket.destroy();
+    proxy.close();
+  }
+}, 60_000);
