@@ -224,7 +224,8 @@ class Session {
       return this.#repl.type("");
     }
     this.#repl ??= new Repl(["start"], this.#cwd);
-    return this.#repl.type(own);
+    // Shell commands are typed into the REPL here, where undo asks first.
+    return this.#repl.type(!inRepl && own === "undo" ? "undo\nyes" : own);
   }
 
   /** Asks the mesh of this page, wherever it listens, with the token that it has printed. */
