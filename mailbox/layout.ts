@@ -110,6 +110,9 @@ export const CONTROL_BUSY_SINCE_F64 = 80;
 export const CONTROL_PULSE_F64 = 81;
 /** Float64 index: stalls logged so far. */
 export const CONTROL_STALL_COUNT_F64 = 82;
+/** Float64 indices, of the main thread: from when until when a debugger last held a thread, ms of the mesh clock. */
+export const CONTROL_DEBUG_FROM_F64 = 88;
+export const CONTROL_DEBUG_UNTIL_F64 = 89;
 /** Float64 index of a ring with the start and end of the last {@link STALLS_KEPT} stalls, ms of the mesh clock. */
 export const CONTROL_STALLS_F64 = 96;
 export const STALLS_KEPT = 64;

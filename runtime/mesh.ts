@@ -66,6 +66,7 @@ import { systemLater } from "./machine/later.ts";
 import { createLog, droppedLinesCounter } from "./machine/log.ts";
 import { RecentLog, recentLogMemory } from "./machine/recent-log.ts";
 import { openTelemetry } from "./machine/telemetry.ts";
+import { systemDebugger } from "./machine/worker-stack.ts";
 import { MeshNodes } from "./mesh-nodes.ts";
 import { withdrawConsents } from "./operators.ts";
 import type { MeshPlan } from "./plan/memory.ts";
@@ -214,8 +215,18 @@ export class ThreadedMesh implements Mesh {
       versions,
     );
     this.nodes?.reload(this.#reloads);
-    const onHang = losses.onHang.bind(losses);
-    this.#watchdog = new Watchdog(this.#plan, systemClock, settings.watchdogMs, onHang);
+    this.#watchdog = this.#newWatchdog(settings.watchdogMs);
+  }
+
+  #newWatchdog(limitMs: number): Watchdog {
+    const { losses } = this.#headquarters;
+    return new Watchdog(
+      this.#plan,
+      systemClock,
+      limitMs,
+      (hang) => losses.onHang(hang),
+      systemDebugger,
+    );
   }
 
   #trustDesk(settings: Settings, nodes: MeshOptions["nodes"]): TrustDesk | undefined {

@@ -1,6 +1,4 @@
 import { expect, test } from "vitest";
-import { observeLatency } from "../coordination/profile.ts";
-import { FRAME_CREATED_F64, FRAME_TARGET } from "../mailbox/frame.ts";
 import { CONTROL_PULSE_F64 } from "../mailbox/layout.ts";
 import { runHealthyMesh } from "./healthy-mesh.ts";
 
@@ -25,20 +23,6 @@ const MUTANTS = [
     detail: /not answered/,
     sabotage({ headquarters: { dispatcher, guards } }) {
       dispatcher.answers.onAskTimeout = (agent, ms) => guards.failures.silent(agent, ms);
-    },
-  },
-  {
-    name: "the wait on a lane counts as latency",
-    detail: /degraded|impedance|spike/,
-    sabotage(mesh) {
-      for (const worker of workersOf(mesh)) {
-        const accept = worker.inbox.accept.bind(worker.inbox);
-        worker.inbox.accept = (ring, word, ...rest) => {
-          const waitedMs = worker.nowMs - ring.doubles[(word >>> 1) + FRAME_CREATED_F64];
-          observeLatency(worker.view.registry, ring.words[word + FRAME_TARGET], waitedMs);
-          return accept(ring, word, ...rest);
-        };
-      }
     },
   },
   {

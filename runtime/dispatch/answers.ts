@@ -18,6 +18,7 @@ import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { isTooLong } from "../../supervisors/silence.ts";
 import type { AskEnd } from "./asks.ts";
+import { extendedDeadline } from "./debugger-pauses.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { isSilent } from "./silent-agents.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
@@ -28,6 +29,10 @@ export class Answers implements AskEnd {
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
+  }
+
+  extendedDeadline(sinceMs: number, deadlineMs: number): number {
+    return extendedDeadline(this.#dispatcher.view.threadDoubles[0], sinceMs, deadlineMs);
   }
 
   /** An ask of this thread came to nothing; what that says of the agent is noted where its failures are. */

@@ -12,6 +12,8 @@ export interface AskEnd {
   onAskEnd(asker: number, edge: number): void;
   /** Nothing was heard of `target` until the deadline of an ask of it. */
   onAskTimeout?(target: number, waitedMs: number): void;
+  /** The deadline of an ask begun at `sinceMs`, which a debugger's pause may have moved, ms. */
+  extendedDeadline?(sinceMs: number, deadlineMs: number): number;
 }
 
 /**
@@ -27,6 +29,7 @@ export class Asks implements TimerTarget {
   #generation = new Int32Array(256);
   #timer = new Float64Array(256);
   #startedMs = new Float64Array(256);
+  #deadlineMs = new Float64Array(256);
   #asker = new Int32Array(256);
   #edge = new Int32Array(256);
   /** Who was asked; −1 when that is nobody's business. */
@@ -65,6 +68,7 @@ export class Asks implements TimerTarget {
     this.#edge[slot] = edge;
     this.#target[slot] = target;
     this.#startedMs[slot] = nowMs;
+    this.#deadlineMs[slot] = deadlineMs;
     this.#timer[slot] = deadlineMs === 0 ? 0 : this.#wheel.schedule(deadlineMs, this, slot);
     this.#open++;
     return this.#epochBase + this.#generation[slot] * SLOTS + slot;
@@ -95,7 +99,7 @@ export class Asks implements TimerTarget {
   /** There will be no answer: as if the deadline of the ask had come. */
   expire(id: number, nowMs: number): void {
     const slot = this.#slotOf(id);
-    if (slot >= 0) this.onTimer(slot, nowMs);
+    if (slot >= 0) this.#timeOut(slot, nowMs);
   }
 
   #atEnd(slot: number, letGo: () => void): void {
@@ -133,6 +137,14 @@ export class Asks implements TimerTarget {
 
   /** The deadline of an ask: the outcome is unknown. */
   onTimer(slot: number, nowMs: number): void {
+    const deadlineMs = this.#deadlineMs[slot];
+    const dueMs = this.#end.extendedDeadline?.(this.#startedMs[slot], deadlineMs) ?? deadlineMs;
+    if (dueMs > deadlineMs && dueMs > nowMs)
+      this.#timer[slot] = this.#wheel.schedule(dueMs, this, slot);
+    else this.#timeOut(slot, nowMs);
+  }
+
+  #timeOut(slot: number, nowMs: number): void {
     const resolve = this.#resolve[slot];
     if (resolve === undefined) return;
     const waitedMs = nowMs - this.#startedMs[slot];
@@ -196,6 +208,7 @@ export class Asks implements TimerTarget {
     this.#generation = larger(this.#generation, new Int32Array(length));
     this.#timer = larger(this.#timer, new Float64Array(length));
     this.#startedMs = larger(this.#startedMs, new Float64Array(length));
+    this.#deadlineMs = larger(this.#deadlineMs, new Float64Array(length));
     this.#asker = larger(this.#asker, new Int32Array(length));
     this.#edge = larger(this.#edge, new Int32Array(length));
     this.#target = larger(this.#target, new Int32Array(length));

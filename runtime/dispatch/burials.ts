@@ -32,7 +32,8 @@ const REFUSALS: Readonly<Record<number, string>> = {
   [DeadLetterCode.DROPPED_OLDEST]: "it made room in its mailbox for newer messages",
   [DeadLetterCode.STOPPED]: "it has stopped",
   [DeadLetterCode.QUARANTINED]: "it is in quarantine",
-  [DeadLetterCode.POISON]: "the message killed its worker too often",
+  [DeadLetterCode.POISON]:
+    "the message killed its worker too often, by a crash or by running longer than watchdogMs",
   [DeadLetterCode.MESH_STOPPING]: "the mesh is stopping",
   [DeadLetterCode.UNKNOWN_ACTOR]: "there is no such actor",
   [DeadLetterCode.VOLATILE]: "it was lost with its worker",

@@ -17,7 +17,7 @@ import { addressOf, indexOfAddress } from "../../coordination/address.ts";
 import { refOf, rowOfRef, tagOf } from "../../coordination/child-ref.ts";
 import { type ImpedanceClass, impedanceClassName } from "../../coordination/impedance-class.ts";
 import type { Topology } from "../../coordination/topology.ts";
-import { FRAME_DEADLINE_F64, FRAME_SEQUENCE_F64 } from "../../mailbox/frame.ts";
+import { FRAME_SEQUENCE_F64 } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { seededRandom } from "../machine/clock.ts";
 import { bytesOfToken, isEnclosing } from "./admittance.ts";
@@ -27,6 +27,7 @@ import { ChildContext } from "./child-context.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { SlotEnvelope } from "./envelope.ts";
 import { checkAskOptions, deadlineAfter } from "./send-options.ts";
+import { deadlineOf } from "./turn-bars.ts";
 import type { TurnSends } from "./turn-sends.ts";
 
 /** Default of `ask`'s timeout, ms. */
@@ -188,7 +189,15 @@ export class AgentCell implements ActorContext {
       if (!this.alive) controller.abort(endedError(this));
       const { deadlineMs } = this;
       if (deadlineMs !== Number.POSITIVE_INFINITY) {
-        const target = { onTimer: () => controller.abort(deadlineError()) };
+        const target = {
+          onTimer: (_: number, nowMs: number): void => {
+            // A debugger's pause may have moved the deadline.
+            const dueMs = this.alive ? this.deadlineMs : 0;
+            if (dueMs > deadlineMs && dueMs > nowMs && Number.isFinite(dueMs))
+              more.deadlineTimer = dispatcher.wheel.schedule(dueMs, target, 0);
+            else controller.abort(deadlineError());
+          },
+        };
         more.deadlineTimer = dispatcher.wheel.schedule(deadlineMs, target, 0);
       }
     }
@@ -209,10 +218,7 @@ export class AgentCell implements ActorContext {
   /** Of the current message, ms of the mesh clock; Infinity when it has none. */
   get deadlineMs(): number {
     if (this.slot === 0) return Number.POSITIVE_INFINITY;
-    const { doubles } = this.dispatcher.view.custody;
-    return (
-      doubles[((this.slot + SLOT_FRAME) >>> 1) + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY
-    );
+    return deadlineOf(this.dispatcher.view, this.slot);
   }
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {

@@ -10,8 +10,10 @@ import {
   frameKind,
 } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { ThreadView } from "../plan/memory.ts";
 import type { AgentCell } from "./cell.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
+import { extendedDeadline } from "./debugger-pauses.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /** Of an ASK for a sign of life, as it stands in the word of a frame's type. */
@@ -29,7 +31,7 @@ export function barOf(dispatcher: Dispatcher, cell: AgentCell, slot: number): nu
   const type = words[at + FRAME_TYPE];
   const kind = frameKind(type);
   const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
-  const isOver = deadlineMs !== 0 && deadlineMs <= nowMs;
+  const isOver = deadlineMs !== 0 && deadlineMs <= nowMs && deadlineOf(view, slot) <= nowMs;
   if (isOver && !(kind === FrameKind.OPERATION && operations.mayAct(slot, cell.self)))
     return DeadLetterCode.EXPIRED;
   if (isShunned(view.routes.marks, cell, type)) return DeadLetterCode.REVOKED;
@@ -41,6 +43,18 @@ export function barOf(dispatcher: Dispatcher, cell: AgentCell, slot: number): nu
   if (!trust.isVoid(view.routes.homeOf(sender), saidMs)) return NO_BAR;
   trust.refusedRevoked();
   return DeadLetterCode.UNTRUSTED;
+}
+
+/**
+ * The deadline of the message in `slot`, ms of the mesh clock; Infinity when it has none. A debugger's pause extends it,
+ * except for an operation, which is due at one moment everywhere.
+ */
+export function deadlineOf({ custody, threadDoubles }: ThreadView, slot: number): number {
+  const { words, doubles } = custody;
+  const at = slot + SLOT_FRAME;
+  const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
+  if (frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION) return deadlineMs;
+  return extendedDeadline(threadDoubles[0], doubles[(at >>> 1) + FRAME_CREATED_F64], deadlineMs);
 }
 
 /** Whether a message of this type is not for the agent, nor its answer for anybody: its keys are revoked. */

@@ -45,6 +45,14 @@ const TURNS_AN_AGENT = 16;
  * thread, which costs as much as a hundred short turns.
  */
 const TURNS_A_CYCLE = 2048;
+/**
+ * What turns do after an `await` runs between two cycles, where no time budget applies. So a backlog begins with few
+ * suspended turns a cycle, which double while the gap between cycles stays short and halve when it does not. Otherwise
+ * thousands of short continuations in a row would look like one hang.
+ */
+const FIRST_SUSPENSIONS = 64;
+const FEWEST_SUSPENSIONS = 4;
+const SHORT_GAP_MS = 20;
 const UNMEASURED = { rttMs: 0, processingMs: 0 };
 /** Time for them, ms, while releases are to be made, which are to be punctual to well under a millisecond. */
 const CYCLE_WITH_RELEASES_MS = 0.25;
@@ -58,6 +66,8 @@ export class Turns {
   readonly #marks: Uint16Array;
   /** When the current turn began; the end of the one before, to read the clock once a turn. */
   #sinceMs = 0;
+  /** Turns that the next cycle may suspend, while there is a backlog; 0 when the last cycle left none. */
+  #suspendable = 0;
   readonly #suspensions = new Suspensions((cell, slot, value, error) =>
     this.#resume(cell, slot, value, error),
   );
@@ -87,13 +97,24 @@ export class Turns {
     const { runQueue, releases, trust } = this.#dispatcher;
     const startMs = this.#dispatcher.nowMs;
     const budgetMs = releases.size > 0 ? CYCLE_WITH_RELEASES_MS : turnsMsACommit(trust);
+    const suspendable = this.#mostSuspensions(startMs - this.#sinceMs);
+    const mostSuspended = this.#suspensions.size + suspendable;
     this.#sinceMs = startMs;
     let turns = 0;
     while (runQueue.length > 0 && turns < TURNS_A_CYCLE) {
       turns += this.#serve(runQueue.shift());
-      if (this.#dispatcher.nowMs - startMs > budgetMs) break;
+      if (this.#dispatcher.nowMs - startMs > budgetMs || this.#suspensions.size >= mostSuspended)
+        break;
     }
+    this.#suspendable = runQueue.length > 0 ? suspendable : 0;
     return turns;
+  }
+
+  #mostSuspensions(gapMs: number): number {
+    if (this.#suspendable === 0) return FIRST_SUSPENSIONS;
+    return gapMs < SHORT_GAP_MS
+      ? Math.min(TURNS_A_CYCLE, 2 * this.#suspendable)
+      : Math.max(FEWEST_SUSPENSIONS, this.#suspendable >> 1);
   }
 
   #serve(agent: number): number {

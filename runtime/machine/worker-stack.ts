@@ -1,4 +1,4 @@
-import { Session } from "node:inspector";
+import { Session, url } from "node:inspector";
 
 /** How long a thread may take to show its stack, ms. */
 const STACK_MS = 1500;
@@ -31,21 +31,63 @@ interface Told {
  * running JavaScript, or is gone. One at a time: threads are attached to as a whole.
  */
 export function stackOfThread(threadId: number): Promise<readonly string[] | undefined> {
-  const next = turn.then(() => sample(threadId));
+  return inSession((session) => paused(session, threadId));
+}
+
+/** What the watchdog needs to know of a debugger. */
+export interface DebuggerPort {
+  /** Whether the process accepts a debugger, as with `--inspect`. */
+  isOpen(): boolean;
+  /** Whether a debugger holds this worker thread now. Never rejects. */
+  isPaused(threadId: number): Promise<boolean>;
+}
+
+/** The inspector of this process. */
+export const systemDebugger: DebuggerPort = {
+  isOpen: () => process.features.inspector && url() !== undefined,
+  isPaused: (threadId) => inSession((session) => isPaused(session, threadId)).catch(() => false),
+};
+
+let turn: Promise<unknown> = Promise.resolve();
+
+function inSession<T>(use: (session: Session) => Promise<T>): Promise<T> {
+  const next = turn.then(async () => {
+    const session = new Session();
+    session.connect();
+    try {
+      return await use(session);
+    } finally {
+      session.disconnect();
+    }
+  });
   turn = next.catch(() => undefined);
   return next;
 }
 
-let turn: Promise<unknown> = Promise.resolve();
-
-async function sample(threadId: number): Promise<readonly string[] | undefined> {
-  const session = new Session();
-  session.connect();
-  try {
-    return await paused(session, threadId);
-  } finally {
-    session.disconnect();
-  }
+/** A thread that is paused says so to every session that enables its debugger, and stays paused when that one leaves. */
+function isPaused(session: Session, threadId: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    let saidPaused = false;
+    const end = (): void => {
+      clearTimeout(timer);
+      session.post("NodeWorker.disable", () => resolve(saidPaused));
+    };
+    const timer = setTimeout(end, STACK_MS);
+    session.on("NodeWorker.attachedToWorker", ({ params: { sessionId, workerInfo } }) => {
+      if (workerInfo.title !== `[worker ${threadId}]`) return;
+      for (const [id, method] of ["Debugger.enable", "Debugger.disable"].entries())
+        session.post("NodeWorker.sendMessageToWorker", {
+          sessionId,
+          message: JSON.stringify({ id, method }),
+        });
+    });
+    session.on("NodeWorker.receivedMessageFromWorker", ({ params }) => {
+      const told = JSON.parse(params.message) as Told;
+      if (told.method === "Debugger.paused") saidPaused = true;
+      if (told.id === 1) end();
+    });
+    session.post("NodeWorker.enable", { waitForDebuggerOnStart: false });
+  });
 }
 
 function paused(session: Session, threadId: number): Promise<readonly string[] | undefined> {
@@ -87,7 +129,7 @@ function paused(session: Session, threadId: number): Promise<readonly string[] |
 }
 
 function written({ functionName, location }: Frame, urls: ReadonlyMap<string, string>): string {
-  const url = urls.get(location.scriptId);
-  const place = `${url || "(no file)"}:${location.lineNumber + 1}:${location.columnNumber + 1}`;
+  const file = urls.get(location.scriptId);
+  const place = `${file || "(no file)"}:${location.lineNumber + 1}:${location.columnNumber + 1}`;
   return functionName === "" ? `at ${place}` : `at ${functionName} (${place})`;
 }

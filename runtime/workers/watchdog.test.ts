@@ -22,6 +22,7 @@ function watched(): {
   since: Float64Array;
   hangs: Hang[];
   to: (ms: number) => void;
+  suspend: (ms: number) => void;
 } {
   const plan = planThreads(options, 1, 64 * 1024);
   const control = controlOf(plan.memory.control, 1);
@@ -33,7 +34,10 @@ function watched(): {
   const to = (ms: number): void => {
     for (; nowMs + EVERY_MS <= ms; dog.look()) nowMs += EVERY_MS;
   };
-  return { control, since: doubles, hangs, to };
+  const suspend = (ms: number): void => {
+    nowMs += ms;
+  };
+  return { control, since: doubles, hangs, to, suspend };
 }
 
 /** As a thread says that it begins a turn of agent 2. */
@@ -66,6 +70,17 @@ test("what stands in the word of an earlier turn says nothing of one that has no
   to(900 + LIMIT_MS - EVERY_MS);
   expect(hangs).toEqual([]);
   to(900 + LIMIT_MS + 2 * EVERY_MS);
+  expect(hangs).toHaveLength(1);
+});
+
+test("time in which the process was suspended does not count, and the rest does", () => {
+  const { control, since, hangs, to, suspend } = watched();
+  begin(control, since, 0);
+  to(500);
+  suspend(60_000);
+  to(60_000 + LIMIT_MS - 100);
+  expect(hangs).toEqual([]);
+  to(60_000 + LIMIT_MS + 200);
   expect(hangs).toHaveLength(1);
 });
 

@@ -9,10 +9,13 @@ import {
   CONTROL_RESUMED,
   CONTROL_SINCE_F64,
   CONTROL_STATE,
+  CONTROL_THREAD_ID,
   CONTROL_TURNS,
   ThreadState,
 } from "../../mailbox/layout.ts";
+import { noteDebuggerPause } from "../dispatch/debugger-pauses.ts";
 import { StallLog } from "../dispatch/stalls.ts";
+import type { DebuggerPort } from "../machine/worker-stack.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 
 /** A thread that does not move. */
@@ -25,6 +28,8 @@ export interface Hang {
   /** It hangs in the `init` of the agent, while its thread starts. */
   readonly starting: boolean;
   readonly sinceMs: number;
+  /** The option `watchdogMs`. */
+  readonly watchdogMs: number;
 }
 
 interface Seen {
@@ -35,12 +40,18 @@ interface Seen {
   movedMs: number;
   /** Time since then in which the process was suspended, ms. */
   pausedMs: number;
+  /** Whether a debugger held the thread when the inspector was last asked; undefined before its first answer. */
+  isDebugged?: boolean;
+  /** When to ask the inspector again, ms; Infinity while a question is open. */
+  askAtMs?: number;
 }
 
 /** Between two looks, ms, at most: a hang is noticed when it begins, and named when it is due, up to that much late. */
 const LOOK_MS = 80;
 /** A thread with nothing to do is asked to show that it is well once it has been still for this share of the limit. */
 const RING_SHARE = 0.5;
+/** With an open inspector, a thread that stays still is checked for a breakpoint this often, ms. */
+const DEBUG_EVERY_MS = 250;
 /** A thread that starts has so many times the limit for one `init`: it is done once, and may load much. */
 const START_PATIENCE = 5;
 
@@ -48,7 +59,7 @@ const START_PATIENCE = 5;
  * Reads the control words of each thread and names the one that has begun neither a turn nor a cycle for
  * longer than the limit or, while it starts, hangs in the `init` of one agent. Costs the threads nothing
  * but a doorbell now and then, so that a sleeping one shows that it could wake. Time in which the whole process was
- * suspended does not count.
+ * suspended, or a debugger held the thread, does not count.
  */
 export class Watchdog {
   readonly #plan: MeshPlan;
@@ -58,15 +69,25 @@ export class Watchdog {
   readonly #onHang: (hang: Hang) => void;
   readonly #seen: Seen[] = [];
   readonly #pauses: StallLog;
+  readonly #main: Float64Array;
+  readonly #debugger: DebuggerPort | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(plan: MeshPlan, clock: Clock, limitMs: number, onHang: (hang: Hang) => void) {
+  constructor(
+    plan: MeshPlan,
+    clock: Clock,
+    limitMs: number,
+    onHang: (hang: Hang) => void,
+    debug?: DebuggerPort,
+  ) {
     this.#plan = plan;
     this.#clock = clock;
     this.#limitMs = limitMs;
     this.#everyMs = Math.max(10, Math.min(LOOK_MS, limitMs / 4));
     this.#onHang = onHang;
-    this.#pauses = new StallLog(controlDoublesOf(plan.memory.control, 0));
+    this.#debugger = debug;
+    this.#main = controlDoublesOf(plan.memory.control, 0);
+    this.#pauses = new StallLog(this.#main);
   }
 
   start(): void {
@@ -86,10 +107,13 @@ export class Watchdog {
     const pausedMs = this.#pauses.pulse(nowMs);
     if (pausedMs > 0)
       for (const seen of this.#seen) if (seen) seen.pausedMs += pausedMs - this.#everyMs;
-    for (let thread = 1; thread < this.#plan.threads; thread++) this.#lookAt(thread, nowMs);
+    const debug = this.#debugger?.isOpen() === true ? this.#debugger : undefined;
+    // The main thread itself may have been at a breakpoint.
+    if (debug !== undefined && pausedMs > 0) noteDebuggerPause(this.#main, nowMs - pausedMs, nowMs);
+    for (let thread = 1; thread < this.#plan.threads; thread++) this.#lookAt(thread, nowMs, debug);
   }
 
-  #lookAt(thread: number, nowMs: number): void {
+  #lookAt(thread: number, nowMs: number, debug: DebuggerPort | undefined): void {
     const control = controlOf(this.#plan.memory.control, thread);
     const turns = Atomics.load(control, CONTROL_TURNS);
     const cycles = Atomics.load(control, CONTROL_CYCLES);
@@ -115,6 +139,7 @@ export class Watchdog {
     // had begun by the look that first saw it.
     const earliestMs = current === 0 || starting ? seen.movedMs : seen.movedMs - this.#everyMs;
     const movedMs = Math.min(seen.movedMs, Math.max(sinceMs, earliestMs));
+    if (debug !== undefined && this.#mayBeDebugged(debug, control, seen, movedMs, nowMs)) return;
     const stillMs = nowMs - movedMs - seen.pausedMs;
     const limitMs = this.#limitMs * (starting ? START_PATIENCE : 1);
     if (stillMs < limitMs) {
@@ -130,6 +155,31 @@ export class Watchdog {
       certain: current !== 0,
       starting,
       sinceMs: current === 0 ? nowMs - stillMs : sinceMs,
+      watchdogMs: this.#limitMs,
     });
+  }
+
+  /** Whether a thread that has been still since `movedMs` is at a breakpoint, or the inspector has yet to say. */
+  #mayBeDebugged(
+    debug: DebuggerPort,
+    control: Int32Array,
+    seen: Seen,
+    movedMs: number,
+    nowMs: number,
+  ): boolean {
+    // An idle thread moves when it is rung, and is not asked about.
+    ringDoorbell(control);
+    if (nowMs >= (seen.askAtMs ?? movedMs + DEBUG_EVERY_MS)) {
+      seen.askAtMs = Number.POSITIVE_INFINITY;
+      debug.isPaused(Atomics.load(control, CONTROL_THREAD_ID)).then((isPaused) => {
+        seen.isDebugged = isPaused;
+        seen.askAtMs = this.#clock.nowMs() + DEBUG_EVERY_MS;
+      });
+    }
+    if (seen.isDebugged === true) {
+      seen.pausedMs = nowMs - movedMs;
+      noteDebuggerPause(this.#main, movedMs, nowMs);
+    }
+    return seen.isDebugged !== false;
   }
 }

@@ -150,15 +150,16 @@ export class WorkerLosses implements PoolListener {
     const guess = hang.certain ? "" : " (by what its thread did last)";
     const where = hang.starting ? " in its init" : "";
     const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}${guess}`;
+    const advice = `(watchdogMs is ${hang.watchdogMs}: raise it, or await during long work)`;
     this.#reported.add(hang.thread);
     incidents.add({
       atMs: nowMs,
       subject: culprit < 0 ? `worker-${hang.thread}` : name,
-      error: `${what}; worker-${hang.thread} is replaced`,
+      error: `${what}; worker-${hang.thread} is replaced ${advice}`,
       decision: "replace-worker",
       delayMs: 0,
     });
-    replace(hang.thread, what);
+    replace(hang.thread, `${what} ${advice}`);
   }
 
   onHopeless(thread: number, error: Error, retryMs?: number): void {

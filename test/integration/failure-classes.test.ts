@@ -256,3 +256,28 @@ test("CASCADE_FAILURE: failures that double from window to window isolate the se
   expect(mesh.tell(4, "work")).toBe("dropped");
   expect(mesh.tell(0, "work")).toBe("accepted");
 });
+
+test("sends refused during one burst are backpressure; refused for three seconds they are a flood", async () => {
+  const mesh = await Guarded.of({});
+  const traffic = { sent: 0, shed: 0, dropped: 0 };
+  const second = (shed) => {
+    mesh.threads.clock.nowMs += 1_000;
+    traffic.sent += 2 * shed;
+    traffic.shed += shed;
+    mesh.guards.tick(8, 8, { ...traffic });
+    return mesh.guards.threats.list().map(({ kind }) => kind);
+  };
+  expect([30_000, 30_000, 0, 90_000, 90_000].flatMap(second)).toEqual([]);
+  expect(second(90_000)).toEqual(["denial_of_service"]);
+});
+
+test("the time that a message waits for a busy worker is not its agent's latency", async () => {
+  const { main, clock, settle } = (await Guarded.of({})).threads;
+  main.nowMs = clock.nowMs;
+  main.outbox.tell(main.view.topology.orchestrator, 0, "work", {}, undefined);
+  settle([main]);
+  clock.nowMs += 3_000;
+  settle();
+  expect(main.view.registry.handled[0]).toBe(1);
+  expect(main.view.registry.latencyMs[0]).toBeLessThanOrEqual(1);
+});

@@ -467,3 +467,13 @@ describe("EMERGENCY", () => {
     expect(mesh.incidents.at(-1)?.error).toMatch(/not preserved/);
   });
 });
+
+test("agents that have stopped themselves are no outage", async () => {
+  const mesh = await Guarded.of({ receive: (_state, _message, ctx) => ctx.stop() });
+  for (let agent = 0; agent < 6; agent++) mesh.tell(agent, "finish");
+  for (let second = 0; second < 10; second++) {
+    mesh.threads.clock.nowMs += 1_000;
+    mesh.guards.tick(2, 8);
+  }
+  expect(mesh.modes).toEqual([]);
+});
