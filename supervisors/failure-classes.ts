@@ -66,7 +66,7 @@ export const FAILURE_CLASSES: readonly FailureClassEntry[] = Object.freeze([
     class: "CASCADE_FAILURE",
     description: "Failure spreading through mesh",
     detection: "failures at least double in three windows of 5 s on end",
-    recovery: "the sector with most of them is isolated by its breaker",
+    recovery: "the sector with most of them is isolated by its breaker, if most of it is failing",
     escalation: "at once: orchestrator intervention",
     escalateAt: 1,
   },

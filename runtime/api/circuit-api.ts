@@ -4,7 +4,10 @@ import type { BreakerSettings, CircuitLevel } from "../../coordination/breaker-t
 
 export type { CircuitLevel, CircuitState };
 
-/** Thresholds and times of the circuit breakers (spec 6.2); those of the specification by default. */
+/**
+ * Thresholds and times of the circuit breakers. A threshold that is set opens a circuit by itself. A default one also
+ * needs at least half of the region's recently used agents to be failing.
+ */
 export type BreakerOptions = Partial<BreakerSettings>;
 
 /** How a circuit stands. */

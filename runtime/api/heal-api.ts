@@ -10,7 +10,7 @@ export type HealProblem =
   | "blocked"
   /** A worker's successor is on its way. */
   | "restarting"
-  /** A worker died too often before its agents were up, and is not started any more. */
+  /** A worker died too often before its agents were up, and waits for its next retry. */
   | "given-up"
   /** Another cluster's lead cares for the agents of a cluster. */
   | "adopted"
