@@ -35,7 +35,7 @@ export interface KpiSet {
 export interface LastHourKpis extends KpiSet {
   /**
    * Keys of the indicators that miss their target through a fault of the mesh or its agents. Two causes are excused:
-   * the predictor's warm-up for its accuracy, and the wait for T for the latency of cascades.
+   * the predictor's warm-up for the two arrival rates, and the wait for T for the latency of cascades.
    */
   readonly missed: readonly KpiKey[];
 }
@@ -64,8 +64,9 @@ const COUNTS = [
   "quorumSkipped",
   "timedSelected",
   "timedSkipped",
-  // Without warm-up operations: agents with a T and within 50 ms.
+  // Without warm-up operations: agents with a T, those within the window, those within 50 ms.
   "warmTimed",
+  "warmHits",
   "warmWithin50",
   // Cascades that missed the latency target even without their wait for T.
   "slowCascades",
@@ -144,6 +145,7 @@ export class KpiPeriod {
     counts.conflicts += record.conflict;
     if (!isWarmUp) {
       counts.warmTimed += record.timed;
+      counts.warmHits += record.hits;
       counts.warmWithin50 += record.within50;
     }
     if (errors.count > 0) this.#errors = merged(this.#errors, errors);
@@ -257,8 +259,9 @@ export class KpiPeriod {
   /** The indicators, with those that are missed and not excused. */
   judged(): LastHourKpis {
     const kpis = this.kpis();
-    const { warmTimed, warmWithin50, slowCascades } = this.#counts;
+    const { warmTimed, warmHits, warmWithin50, slowCascades } = this.#counts;
     const excused: Partial<Record<KpiKey, boolean>> = {
+      arrivalWindowHitRate: warmHits >= kpis.arrivalWindowHitRate.target * warmTimed,
       impedancePredictionAccuracy:
         warmWithin50 >= kpis.impedancePredictionAccuracy.target * warmTimed,
       cascadeLatencyP95: slowCascades <= (1 - CASCADE_QUANTILE) * kpis.cascadeLatencyP95.count,

@@ -157,10 +157,9 @@ function kpiLine(mesh: Mesh): HealthLine {
   const skipped =
     skippedShare > 0 ? `; ${percentOf(skippedShare)} of the selected agents were skipped` : "";
   if (lastHour.missed.length === 0) {
+    const arrivals = [lastHour.arrivalWindowHitRate, lastHour.impedancePredictionAccuracy];
     const excused = [
-      lastHour.impedancePredictionAccuracy.met === false
-        ? ", apart from the predictor's warm-up"
-        : "",
+      arrivals.some(({ met }) => met === false) ? ", apart from the predictor's warm-up" : "",
       lastHour.cascadeLatencyP95.met === false ? ", not counting the wait for T in cascades" : "",
     ];
     return line("KPIs", "ok", `none missed in the last hour${excused.join("")}${skipped}`, "");
