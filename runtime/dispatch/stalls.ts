@@ -1,6 +1,6 @@
 /**
  * When a thread could not serve its agents: a worker had a backlog or ran one long turn, or the whole process was
- * suspended. Each thread logs its stalls in its control block, where any thread can read them, so that whoever measures
+ * suspended. Each thread logs its stalls in its control block, where any thread can read them, so that measurements of
  * an agent can leave out time that was not the agent's.
  */
 import {
