@@ -213,7 +213,7 @@ describe("stop", () => {
 
   test("handles first what waits for room at the sender", async () => {
     const mesh = await startMesh("puppet", { mailbox: { maxMessages: 5 } });
-    mesh.tell(FAR, { do: "dawdle", ms: 100, id: "busy" });
+    mesh.tell(FAR, { do: "dawdle", ms: 1_500, id: "busy" });
     await until("its turn", async () => (await mesh.inspect(FAR)).current !== undefined);
     for (let id = 0; id < 5; id++) mesh.tell(FAR, { do: "note", id });
     await until("its full mailbox", async () => (await mesh.inspect(FAR)).queue.depth === 5);
