@@ -9,7 +9,6 @@ import { requireA2a } from "./a2a-sdk.ts";
 import { type BackOff, backOffMs } from "./back-off.ts";
 import { HttpPool } from "./http-pool.ts";
 import { KindOptions } from "./kind-options.ts";
-import { withCollections } from "./message-body.ts";
 import { messageKey } from "./message-key.ts";
 import { addressed, isTemplate } from "./url-template.ts";
 
@@ -41,13 +40,6 @@ interface A2aSettings {
   readonly backOff: BackOff;
 }
 
-/** The SDK writes the message with a plain `JSON.stringify`. */
-function asJson(message: unknown): unknown {
-  return typeof message === "object"
-    ? JSON.parse(JSON.stringify(message, withCollections))
-    : message;
-}
-
 /** Sends the current message and follows its task; rejects at its deadline, which its asker sees as TRANSIT. */
 async function exchange(
   { url: template, skill, timeoutMs, attempts, backOff }: A2aSettings,
@@ -66,14 +58,7 @@ async function exchange(
     ...(isBound && { deadlineMs, timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)) }),
     ...(operation !== undefined && { operation: { id: operation.id, verb: operation.verb } }),
   };
-  const sent = {
-    url,
-    key: messageKey(ctx),
-    message: asJson(message),
-    metadata,
-    timeoutMs,
-    signal: ctx.signal,
-  };
+  const sent = { url, key: messageKey(ctx), message, metadata, timeoutMs, signal: ctx.signal };
   let taskId: string | undefined;
   let pace = backOff;
   for (let failed = 0, polls = 0, wait = 1; ; wait++) {

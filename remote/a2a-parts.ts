@@ -1,5 +1,6 @@
 /** Values of the mesh as parts of A2A messages, and back. */
 import type { Part } from "./a2a-sdk.ts";
+import { withCollections } from "./message-body.ts";
 
 /** Text is a text part, anything else a data part; undefined is none. */
 export function partsOf(value: unknown): Part[] {
@@ -7,9 +8,14 @@ export function partsOf(value: unknown): Part[] {
   const content =
     typeof value === "string"
       ? { $case: "text" as const, value }
-      : { $case: "data" as const, value };
+      : { $case: "data" as const, value: asJson(value) };
   const mediaType = typeof value === "string" ? "text/plain" : "application/json";
   return [{ content, mediaType, filename: "", metadata: undefined }];
+}
+
+/** The SDK writes parts with a plain `JSON.stringify`, which empties a Map or Set. */
+function asJson(value: unknown): unknown {
+  return typeof value === "object" ? JSON.parse(JSON.stringify(value, withCollections)) : value;
 }
 
 /** One part as it is, several as a list, none as undefined. */
