@@ -1,3 +1,5 @@
+// Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
+/// <reference lib="esnext.disposable" preserve="true" />
 import { InvalidOptionError } from "../actors/errors.ts";
 import type { Mesh } from "../runtime/api/mesh-api.ts";
 import { isLoopback } from "./command/listen-address.ts";

@@ -6,7 +6,7 @@ import { projectWith, ROOT } from "../project.ts";
 test("correct programs compile against the built declarations, and wrong ones do not", async () => {
   const source = readFileSync(join(ROOT, "test/fixtures/typed-agents.ts"), "utf8");
   const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
-  const flags = "--strict --noEmit --module nodenext --skipLibCheck --types node".split(" ");
+  const flags = "--strict --noEmit --module nodenext".split(" ");
   const ended = await projectWith({ "agents.ts": source }).node(tsc, ...flags, "agents.ts");
   expect(ended).toEqual({ code: 0, stdout: "", stderr: "" });
 });
