@@ -119,7 +119,7 @@ export class FencedTurns {
       const discarded = before.openSince(tail.files).filter(
         (message) =>
           isSentAgain(message, isLost, arrivalsAreResent) ||
-          // Its next turn would skip the sends that are discarded here. `TimeApart` delivers it anew.
+          // Its next turn would skip the sends that are discarded here. `TimeApart` delivers it again.
           (message.hasSent && isLost(message.target)),
       );
       if (discarded.length === 0) return;

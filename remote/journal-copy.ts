@@ -160,7 +160,7 @@ export class JournalCopy {
     return true;
   }
 
-  /** The server has lost writes, maybe of this log or its seal: also a journal that does not grow is copied anew. */
+  /** The server has lost writes, maybe of this log or its seal: an idle journal is checked and copied again, too. */
   doubt(): void {
     this.#isDoubted = true;
     this.#hasLostData = true;

@@ -138,7 +138,7 @@ class NatsBus implements NodeBus {
   #closed = false;
   /** Of the watch that counts; those before it are over. */
   #watching = 0;
-  /** The records are being read anew. */
+  /** The records are being read again. */
   #isReopening = false;
 
   constructor(

@@ -52,7 +52,7 @@ export interface RecordListener {
   /**
    * Of which bucket the records are that are told from now on: at first, and when it is another one, because the server
    * has lost the last. `madeMs` is when it was made, by the server's clock. Also when the same bucket has lost its last
-   * writes: revisions begin anew then too, and a record that is older than a known one is told as foreign.
+   * writes: known revisions are void then too, and a record older than a known one is reported as foreign.
    */
   onBucket(madeMs: number): void;
   /** Records can be had again, all of them told; or no more. */

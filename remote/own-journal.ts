@@ -234,7 +234,7 @@ export class OwnJournal {
   }
 
   /**
-   * The copy may have lacked the last batch of the run before. Either the sends of its turns are with an heir, or those
+   * The copy may have lacked the last batch of the run before. Either the sends of its turns are with another node, or those
    * turns were repeated.
    */
   #discardUnconfirmed(): void {

@@ -127,7 +127,7 @@ export class SectorStates {
     this.#leaveAgain();
   }
 
-  /** Whoever has a sector that this node gave up may be waiting for a parcel that the server has lost. */
+  /** The next holder of a sector that this node gave up may be waiting for a parcel that the server has lost. */
   #leaveAgain(): void {
     for (const [post, { epoch, left }] of this.#left)
       if (left !== undefined && !isEmpty(left)) void this.#parcel.leave(post, epoch, left);

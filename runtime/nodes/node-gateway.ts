@@ -396,7 +396,7 @@ export class NodeGateway implements Gateway {
     }
   }
 
-  /** This node was given up: an heir may have finished its durable messages, so they wait for the journal's copy. */
+  /** This node was declared dead: others may have finished its durable messages, so they wait for the journal's copy. */
   withhold(): void {
     const { words } = this.#dispatcher.view.custody;
     for (const [id, held] of this.#held) {
