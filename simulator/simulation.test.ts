@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { assert, describe, test } from "vitest";
-import { profile, simulateSmall } from "../test/simulated.ts";
+import { failingCluster, profile, simulateSmall } from "../test/simulated.ts";
 import { EVENTS, readRecords } from "./event-trace.ts";
 import { FAULT_NAMES, type ScriptedFault } from "./faults.ts";
 import { shapeOf } from "./shape.ts";
@@ -113,16 +113,12 @@ describe("invariants", () => {
 });
 
 test("breakers and modes go through all their states, in their times", async () => {
-  const kill = (atMs: number): ScriptedFault => ({
-    atMs,
-    fault: { kind: "kill-worker", thread: 2 },
-  });
   const away = { kind: "lose-worker", thread: 3, ms: 9000 } as const;
   const seen = new Set<string>();
   const { violation } = await simulateSmall(2, {
     forMs: 110_000,
     faults: profile("none"),
-    script: [...[1, 2, 3, 4, 5, 6, 7].map((s) => kill(1000 * s)), { atMs: 12_000, fault: away }],
+    script: [...failingCluster(1000, 4000, 7000), { atMs: 12_000, fault: away }],
     load: { ...DENSE_LOAD, tellEveryMs: 150, askEveryMs: 900, cascadeEveryMs: 10_000 },
     sabotage: {
       headquarters: ({ listeners }) => {

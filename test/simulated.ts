@@ -1,6 +1,6 @@
 // Small simulated meshes for tests: sixty agents on three workers, everything going wrong.
 import { loadTraceMix } from "../remote/traces.ts";
-import { FAULT_PROFILES, type FaultProfile } from "../simulator/faults.ts";
+import { FAULT_PROFILES, type FaultProfile, type ScriptedFault } from "../simulator/faults.ts";
 import { shapeOf } from "../simulator/shape.ts";
 import {
   type SimulationOptions,
@@ -15,6 +15,17 @@ export function profile(name: string): FaultProfile {
   const found = FAULT_PROFILES.find((one) => one.name === name);
   if (found === undefined) throw new Error(`no fault profile is called ${name}`);
   return found;
+}
+
+/** Makes the agents of the first cluster throw in their next turn after each of these times, which opens its breaker. */
+export function failingCluster(...timesMs: number[]): ScriptedFault[] {
+  const { agentsPerCluster = 0 } = shapeOf(60).topology;
+  return timesMs.flatMap((atMs) =>
+    Array.from({ length: agentsPerCluster }, (_, agent) => ({
+      atMs,
+      fault: { kind: "crash-agent", agent } as const,
+    })),
+  );
 }
 
 /** Simulates sixty agents for ten seconds in a storm; what is given wins. */

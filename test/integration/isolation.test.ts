@@ -100,9 +100,11 @@ test("handlers that fail open their cluster's circuit; the mesh says why", async
 
 test("operations that hardly anybody in a cluster answers open its circuit", async () => {
   await using mesh = await startMesh("puppet", { breakers: { clusterFailures: 1 } });
+  // Measured as quick first: until then an agent may take as long as its class does.
+  await mesh.scatterGather(NOTHING, { select: SECTOR });
   for (let agent = 1; agent <= 5; agent++)
-    mesh.tell(`${CLUSTER}/agent-${agent}`, { do: "dawdle", ms: 1_000, id: agent });
-  for (let i = 0; i < 2; i++) await mesh.scatterGather(NOTHING, { select: SECTOR, timeoutMs: 150 });
+    mesh.tell(`${CLUSTER}/agent-${agent}`, { do: "dawdle", ms: 3_000, id: agent });
+  for (let i = 0; i < 2; i++) await mesh.scatterGather(NOTHING, { select: SECTOR, timeoutMs: 600 });
   expect(mesh.circuits.list()).toMatchObject([
     { target: CLUSTER, reason: expect.stringMatching(/of \d agents did not answer an operation/) },
   ]);

@@ -8,7 +8,7 @@ import type { Headquarters } from "../../runtime/headquarters.ts";
 import type { FaultProfile } from "../../simulator/faults.ts";
 import type { Sabotage, SimulationOptions } from "../../simulator/simulation.ts";
 import type { Invariant } from "../../simulator/witness.ts";
-import { profile, simulateSmall } from "../simulated.ts";
+import { failingCluster, profile, simulateSmall } from "../simulated.ts";
 
 /** Seeds that are tried until one finds the bug. */
 const SEEDS = 30;
@@ -43,7 +43,6 @@ function atAnotherTime(headquarters: Headquarters, timeOf: (nowMs: number) => nu
   }
 }
 
-const FATAL: FaultProfile = { ...profile("crashes"), workerDeathsAnHour: 3600 };
 const ABSENT: FaultProfile = { ...profile("crashes"), workerOutagesAnHour: 1200 };
 
 const MUTANTS: readonly Mutant[] = [
@@ -266,8 +265,8 @@ const MUTANTS: readonly Mutant[] = [
     sabotage: {
       headquarters: (headquarters) => atAnotherTime(headquarters, (nowMs) => nowMs + 30_000),
     },
-    faults: FATAL,
-    options: { forMs: 20_000 },
+    faults: profile("none"),
+    options: { forMs: 20_000, script: failingCluster(1000, 4000, 7000) },
   },
   {
     name: "a breaker that takes an answered probe for recovery",
@@ -279,8 +278,8 @@ const MUTANTS: readonly Mutant[] = [
         });
       },
     },
-    faults: FATAL,
-    options: { forMs: 60_000 },
+    faults: profile("none"),
+    options: { forMs: 60_000, script: failingCluster(1000, 4000, 7000) },
   },
   {
     name: "a mode that is taken without being due for long",
