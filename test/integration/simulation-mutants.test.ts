@@ -188,10 +188,11 @@ const MUTANTS: readonly Mutant[] = [
     found: ["lost", "once", "order"],
     sabotage: {
       thread: ({ agents: { checkpoints } }) => {
-        const take = checkpoints.take.bind(checkpoints);
+        const commit = checkpoints.commit.bind(checkpoints);
         const forgets = every(5);
-        checkpoints.take = (cell) => {
-          if (!forgets()) take(cell);
+        checkpoints.commit = (agent, slot, durably) => {
+          if (forgets()) checkpoints.discard(agent, slot);
+          else commit(agent, slot, durably);
         };
       },
     },
