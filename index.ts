@@ -1,6 +1,7 @@
 /** The one public door of mesh-30k. */
 export {
   type Behavior,
+  type CleanupReason,
   defineAgent,
   type Probe,
   type Received,
@@ -17,6 +18,7 @@ export type {
   Timers,
   TokenWish,
 } from "./actors/context.ts";
+export type { ErrorDetails } from "./actors/error-details.ts";
 export {
   AgentFailedError,
   AskCycleError,

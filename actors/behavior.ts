@@ -9,6 +9,29 @@ export type Received<Answer> = Outcome<Answer> | Promise<Outcome<Answer>>;
 // biome-ignore lint/suspicious/noConfusingVoidType: a handler without a return statement returns void
 type Outcome<Answer> = Result<Answer> | RefusalError | void;
 
+/** Why {@link Behavior.cleanup} is called. */
+export interface CleanupReason {
+  readonly reason:
+    | "failed"
+    /** By an operator. */
+    | "killed"
+    /** Without a failure of its own: by an operator, or together with a sibling that failed. */
+    | "restarted"
+    | "quarantined"
+    /** By `ctx.stop`, with its parent, or because the mesh was scaled down. */
+    | "stopped"
+    /** The mesh stops. */
+    | "shutdown"
+    /** Another node continues the agent. */
+    | "moved"
+    /** The agent continues, with a state that `restore` or `init` makes anew. */
+    | "rolled-back"
+    /** The agent continues, with a state that another version of its module has restored. */
+    | "reloaded";
+  /** With `failed`: what was thrown. */
+  readonly error?: unknown;
+}
+
 /**
  * What an actor is: the user's code, apart from its state. One behavior object serves every agent of a
  * shard, so it must keep nothing of its own; what an agent remembers lives in `State`
@@ -65,6 +88,16 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   ): void | Promise<void>;
   /** Runs when the agent is stopped in good order; bounded by the supervisor's shutdown time. */
   stopped?(state: State, ctx: ActorContext<Message, NoInfer<State>>): void | Promise<void>;
+  /**
+   * Releases what `init` or `restore` opened: intervals, sockets, files. Runs once for each state that they returned,
+   * whenever the incarnation ends (after `stopped`) or the state is replaced. A restart waits for it, at most 5 s. It
+   * cannot send messages from an incarnation that has ended, and does not run when the worker itself dies.
+   */
+  cleanup?(
+    state: State,
+    why: CleanupReason,
+    ctx: ActorContext<Message, NoInfer<State>>,
+  ): void | Promise<void>;
   /**
    * A value (copied by the mesh's `values` mode) from which {@link restore} makes the same state. With it, the state
    * survives the death of the worker, and each message has its effect on it exactly once.

@@ -42,7 +42,7 @@ export interface TellOptions extends SendOptions {
 export interface AskOptions extends SendOptions {
   /** The answer is TRANSIT when none came within this time, ms. Default 5,000. No work starts after it. */
   readonly timeoutMs?: number;
-  /** Rejects the ask with the signal's reason. */
+  /** Rejects the ask with the signal's reason. A waiting message is dropped; a running turn's `ctx.signal` aborts. */
   readonly signal?: AbortSignal;
 }
 
@@ -137,7 +137,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
   readonly impedanceClass: ImpedanceClass;
   /** The message of the current turn. */
   readonly envelope: Envelope;
-  /** Aborts at the message's deadline, and when the agent is stopped or killed. */
+  /** Aborts at the message's deadline, when the caller aborts the ask, and when the incarnation ends. */
   readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly random: Random;

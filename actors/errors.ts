@@ -43,10 +43,10 @@ export class PayloadTooLargeError extends MeshError {
   }
 }
 
-/** The handler of an ask threw; its supervisor has dealt with it. */
+/** The handler of an ask threw; its supervisor has dealt with it. `cause` is a copy of what it threw. */
 export class AgentFailedError extends MeshError {
-  constructor(address: string, reason: string) {
-    super("MESH_AGENT_FAILED", `${address} failed while handling the message: ${reason}`);
+  constructor(address: string, reason: string, options?: ErrorOptions) {
+    super("MESH_AGENT_FAILED", `${address} failed while handling the message: ${reason}`, options);
   }
 }
 

@@ -85,6 +85,25 @@ export class Mailboxes {
     return this.#heads[queue] === 0 ? EMPTY : this.#popQueue(agent, queue);
   }
 
+  /** Takes out the first of the agent's messages that `matches`, and returns its slot, or EMPTY. */
+  remove(agent: number, matches: (slot: number) => boolean): number {
+    for (let queue = agent * PRIORITIES; queue < (agent + 1) * PRIORITIES; queue++) {
+      let before = 0;
+      let node = this.#heads[queue];
+      for (; node !== 0 && !matches(this.#slots[node]); node = this.#nexts[node]) before = node;
+      if (node === 0) continue;
+      if (before !== 0) {
+        // Moved to the front, from where it is popped.
+        this.#nexts[before] = this.#nexts[node];
+        if (this.#tails[queue] === node) this.#tails[queue] = before;
+        this.#nexts[node] = this.#heads[queue];
+        this.#heads[queue] = node;
+      }
+      return this.#popQueue(agent, queue);
+    }
+    return EMPTY;
+  }
+
   #popQueue(agent: number, queue: number): number {
     const node = this.#heads[queue];
     const next = this.#nexts[node];

@@ -1,7 +1,8 @@
 // Agents that are not trusted: their code runs in a process of its own, and what stands here, on their worker, is all
 // of them that touches the mesh. Agents of one module on one thread share a process.
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
+import { type Behavior, type CleanupReason, defineAgent } from "../actors/behavior.ts";
 import type { ActorContext, AskOptions, SendOptions, TellOptions } from "../actors/context.ts";
+import { describeError, withoutInternals } from "../actors/error-details.ts";
 import { InvalidOptionError, MeshError } from "../actors/errors.ts";
 import type { ActorRef } from "../actors/ref.ts";
 import { isRefusal, RefusalError, type RefusalReason } from "../actors/refusal.ts";
@@ -78,12 +79,17 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
   const isCritical = read.flag("critical");
   const program = new IsolatedProcess(module, options.options, limits);
   const seedOf = (self: number): number => host.thread * 0x9e3779b1 + self;
-  const begin = (ctx: ActorContext, make: (turn: number, who: Who) => Order): Promise<Done> =>
+  const begin = (
+    ctx: ActorContext,
+    make: (turn: number, who: Who) => Order,
+    signal?: AbortSignal,
+  ): Promise<Done> =>
     new Promise((resolve, reject) => {
       const { self, address, impedanceClass, clock } = ctx;
       const who = { self, address, impedanceClass, nowMs: clock.nowMs(), seed: seedOf(self) };
-      const say = (saying: Saying): void => carryOut(saying, ctx, program, isCritical);
-      program.begin((turn) => make(turn, who), { resolve, reject, say });
+      const asks = new Map<number, AbortController>();
+      const say = (saying: Saying): void => carryOut(saying, ctx, program, isCritical, asks);
+      program.begin((turn) => make(turn, who), { resolve, reject, say, signal });
     });
 
   /** Its state is in the process that there is now, or the turn fails as that process did. */
@@ -111,7 +117,8 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     await home(state, ctx);
     const envelope = plainEnvelope(ctx);
     state.turned = true;
-    const done = await begin(ctx, (turn, who) => ({ kind, turn, who, message, envelope }));
+    const make = (turn: number, who: Who): Order => ({ kind, turn, who, message, envelope });
+    const done = await begin(ctx, make, ctx.signal);
     const isDropped = done.state === 0 && done.snapshot === undefined;
     if (!isDropped) state.snapshot = done.snapshot;
     // The next turn restores the state from before this one.
@@ -130,12 +137,22 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     },
     receive: (state, message, ctx) => run("receive", state, message, ctx),
     act: (state, message, ctx) => run("act", state, message, ctx),
+    cleanup(_, why, ctx) {
+      // What a process had opened has ended with it.
+      if (!program.cleansUp || !program.isRunning) return undefined;
+      return begin(ctx, (turn, who) => cleanupOrder(turn, who, why)).then(() => {});
+    },
     snapshot: ({ snapshot }) => snapshot,
     restore: (snapshot) => ({ generation: 0, snapshot: snapshot as Uint8Array, turned: false }),
   }) as Behavior;
 }
 
 type Done = Extract<Saying, { kind: "done" }>;
+
+function cleanupOrder(turn: number, who: Who, { reason, error }: CleanupReason): Order {
+  const details = error === undefined ? undefined : withoutInternals(describeError(error));
+  return { kind: "cleanup", turn, who, reason, error: details };
+}
 
 function resultOf({ state, value }: Done): Result | RefusalError {
   if (state === 1) return ready(value);
@@ -159,7 +176,9 @@ function carryOut(
   ctx: ActorContext,
   program: IsolatedProcess,
   isCritical: boolean,
+  asks: Map<number, AbortController>,
 ): void {
+  if (saying.kind === "abort") asks.get(saying.call)?.abort();
   if (saying.kind === "log") {
     ctx.log.info({}, saying.text);
     return;
@@ -176,16 +195,22 @@ function carryOut(
   }
   if (saying.kind !== "ask") return;
   const { call, to, message } = saying;
-  const options: AskOptions = picked(saying.options, ASK_OPTIONS, isCritical);
+  const controller = new AbortController();
+  asks.set(call, controller);
+  const { signal } = controller;
+  const options: AskOptions = { ...picked(saying.options, ASK_OPTIONS, isCritical), signal };
   const { generation } = program;
   const answer = (order: Order): void => {
-    if (program.generation === generation) program.send(order);
+    asks.delete(call);
+    if (program.generation === generation && !signal.aborted) program.send(order);
   };
   ctx.ask(to as ActorRef, message, options).then(
     (outcome) => answer({ kind: "answer", call, outcome }),
     (error: MeshError) => {
       const { code = "MESH_ASK", message: text } = error;
-      answer({ kind: "refusal", call, code, text, isByAgent: isRefusal(error) });
+      const cause =
+        error.cause === undefined ? undefined : withoutInternals(describeError(error.cause));
+      answer({ kind: "refusal", call, code, text, isByAgent: isRefusal(error), cause });
     },
   );
 }

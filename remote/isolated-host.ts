@@ -1,8 +1,9 @@
 // The program of a process for agents that are not trusted. It has one pipe to its worker, and what it says there is
 // checked there: what stands here is for the convenience of honest agents, and keeps nobody from anything.
 import { Socket } from "node:net";
-import type { Behavior } from "../actors/behavior.ts";
+import type { Behavior, CleanupReason } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
+import { describeError, reviveError } from "../actors/error-details.ts";
 import { MeshError } from "../actors/errors.ts";
 import { isRefusal, RefusalError, reasonOf } from "../actors/refusal.ts";
 import { asResult } from "../actors/result.ts";
@@ -10,7 +11,9 @@ import { UnsupportedValueError } from "../actors/unsupported-value.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import { seededRandom, systemClock } from "../runtime/machine/clock.ts";
+import { enableSourceMaps, loadErrorText } from "../runtime/machine/load-error.ts";
 import { exportsOf } from "../runtime/machine/module-exports.ts";
+import { catchStrayErrors, reportStrayError } from "../runtime/machine/stray-errors.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import type { Order, Saying } from "./isolated-messages.ts";
 
@@ -24,8 +27,8 @@ const say = (saying: Saying): void => writer.send(saying);
 let codec = new PayloadCodec();
 const states = new Map<number, unknown>();
 const calls = new Map<number, { resolve(value: never): void; reject(error: Error): void }>();
-/** Only in these does the worker listen. */
-const openTurns = new Set<number>();
+/** Only in these does the worker listen; each with what aborts its `ctx.signal`. */
+const openTurns = new Map<number, AbortController>();
 /** By agent, what it has logged since its last turn: said in the next. */
 const lateLines = new Map<number, string[]>();
 /** More of them, for an agent, are left out. */
@@ -58,7 +61,16 @@ function hear(
     const call = calls.get(order.call);
     calls.delete(order.call);
     if (order.kind === "answer") call?.resolve(order.outcome as never);
-    else call?.reject(new (order.isByAgent ? RefusalError : MeshError)(order.code, order.text));
+    else if (order.isByAgent) call?.reject(new RefusalError(order.code, order.text));
+    else {
+      const options = order.cause && { cause: reviveError(order.cause) };
+      call?.reject(new MeshError(order.code, order.text, options));
+    }
+    return;
+  }
+  if (order.kind === "abort") {
+    // Behind the order that opens the turn.
+    turns?.then(() => openTurns.get(order.turn)?.abort(reviveError(order.reason)));
     return;
   }
   turns?.then(() => turn(order));
@@ -72,30 +84,48 @@ interface IsolatedModule {
 }
 
 async function load(url: string, options: unknown): Promise<void> {
+  enableSourceMaps();
+  catchStrayErrors((error) => say({ kind: "stray", error: describeError(error) }));
   try {
     const module = exportsOf(await import(url)) as IsolatedModule;
     await module.configure?.(options);
     behavior = (module.createAgent?.(options) ?? module.default) as Behavior;
     if (typeof behavior?.init !== "function" || typeof behavior.receive !== "function")
       throw new TypeError("it exports no behavior by default (defineAgent({ init, receive }))");
-    say({ kind: "ready", snapshots: behavior.snapshot !== undefined });
+    say({
+      kind: "ready",
+      snapshots: behavior.snapshot !== undefined,
+      cleansUp: behavior.cleanup !== undefined,
+    });
   } catch (error) {
-    say({ kind: "unloadable", text: String((error as Error)?.message ?? error) });
+    say({ kind: "unloadable", text: loadErrorText(error) });
     // Whoever hears it ends this process.
     await new Promise(() => {});
   }
 }
 
-type TurnOrder = Exclude<Order, { kind: "answer" | "refusal" }>;
+type TurnOrder = Exclude<Order, { kind: "answer" | "refusal" | "abort" }>;
 
 async function turn(order: TurnOrder): Promise<void> {
   const { who } = order;
   const own = behavior as Behavior;
-  openTurns.add(order.turn);
+  openTurns.set(order.turn, new AbortController());
   for (const text of lateLines.get(who.self) ?? []) say({ kind: "log", turn: order.turn, text });
   lateLines.delete(who.self);
   try {
     const ctx = contextOf(order);
+    if (order.kind === "cleanup") {
+      await cleanUp(
+        who.self,
+        { reason: order.reason, ...(order.error && { error: reviveError(order.error) }) },
+        ctx,
+      );
+      say({ kind: "done", turn: order.turn, state: 1, value: undefined, snapshot: undefined });
+      return;
+    }
+    // After a refusal that was thrown, the state is restored over the one that the turn has changed.
+    if (order.kind === "restore" && states.has(who.self))
+      await cleanUp(who.self, { reason: "rolled-back" }, ctx).catch(reportStrayError);
     let value: unknown;
     let state: 1 | 0 | -1 = 1;
     if (order.kind === "init") states.set(who.self, await own.init(ctx));
@@ -117,7 +147,6 @@ async function turn(order: TurnOrder): Promise<void> {
     const snapshot = own.snapshot && encoded(own.snapshot(states.get(who.self)));
     say({ kind: "done", turn: order.turn, state, value, snapshot });
   } catch (error) {
-    const text = String((error as Error)?.message ?? error);
     if ((isRefusal(error) || error instanceof UnsupportedValueError) && "message" in order)
       say({
         kind: "done",
@@ -126,9 +155,29 @@ async function turn(order: TurnOrder): Promise<void> {
         value: reasonOf(error),
         snapshot: undefined,
       });
-    else say({ kind: "failed", turn: order.turn, text });
+    else say({ kind: "failed", turn: order.turn, error: describeError(error) });
+  } finally {
+    openTurns.delete(order.turn);
   }
-  openTurns.delete(order.turn);
+}
+
+async function cleanUp(agent: number, why: CleanupReason, ctx: ActorContext): Promise<void> {
+  if (!states.has(agent)) return;
+  const state = states.get(agent);
+  states.delete(agent);
+  await behavior?.cleanup?.(state, why, ctx);
+}
+
+function awaitAnswer(turn: number, call: number, signal?: AbortSignal): Promise<unknown> {
+  let abort = (): void => {};
+  return new Promise((resolve, reject) => {
+    calls.set(call, { resolve, reject });
+    abort = () => {
+      if (calls.delete(call) && openTurns.has(turn)) say({ kind: "abort", turn, call });
+      reject(signal?.reason);
+    };
+    signal?.addEventListener("abort", abort);
+  }).finally(() => signal?.removeEventListener("abort", abort));
 }
 
 function logLate(agent: number, text: string): void {
@@ -160,18 +209,19 @@ function contextOf(order: TurnOrder): ActorContext {
   const ask = (to: number | string, message: unknown, options?: object): Promise<unknown> =>
     new Promise((resolve, reject) => {
       checkOpen("ask");
-      const call = ++lastCall;
-      calls.set(call, { resolve, reject });
-      const { signal: _, ...plain } = (options ?? {}) as { readonly signal?: unknown };
+      const { signal, ...plain } = (options ?? {}) as { readonly signal?: AbortSignal };
+      signal?.throwIfAborted();
       codec.check(message, "message");
+      const call = ++lastCall;
       say({ kind: "ask", turn: number, call, to, message, options: plain });
+      awaitAnswer(number, call, signal).then(resolve, reject);
     });
   const context = {
     self: who.self,
     address: who.address,
     impedanceClass: who.impedanceClass,
     envelope: "envelope" in order ? order.envelope : undefined,
-    signal: new AbortController().signal,
+    signal: openTurns.get(number)?.signal,
     clock: systemClock,
     random: seededRandom(who.seed),
     log: { debug: log, info: log, warn: log, error: log },

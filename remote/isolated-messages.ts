@@ -1,5 +1,7 @@
 // What an agent's process and its worker say to each other. Nothing of what the process says is believed but its form:
 // who is speaking is whoever's turn it is.
+import type { CleanupReason } from "../actors/behavior.ts";
+import type { ErrorDetails } from "../actors/error-details.ts";
 
 /** What the worker says. */
 export type Order =
@@ -17,6 +19,15 @@ export type Order =
       readonly message: unknown;
       readonly envelope: Readonly<Record<string, unknown>>;
     }
+  | {
+      readonly kind: "cleanup";
+      readonly turn: number;
+      readonly who: Who;
+      readonly reason: CleanupReason["reason"];
+      readonly error: ErrorDetails | undefined;
+    }
+  /** The signal of an open turn has aborted. */
+  | { readonly kind: "abort"; readonly turn: number; readonly reason: ErrorDetails }
   | { readonly kind: "answer"; readonly call: number; readonly outcome: unknown }
   | {
       readonly kind: "refusal";
@@ -25,6 +36,8 @@ export type Order =
       readonly text: string;
       /** The asked agent called `refuse`. */
       readonly isByAgent: boolean;
+      /** What the asked agent threw, without its stack. */
+      readonly cause: ErrorDetails | undefined;
     };
 
 /** Whose turn it is. */
@@ -38,7 +51,9 @@ export interface Who {
 
 /** What the process says. */
 export type Saying =
-  | { readonly kind: "ready"; readonly snapshots: boolean }
+  | { readonly kind: "ready"; readonly snapshots: boolean; readonly cleansUp: boolean }
+  /** An unhandled rejection, or an exception outside any turn. */
+  | { readonly kind: "stray"; readonly error: ErrorDetails }
   | { readonly kind: "unloadable"; readonly text: string }
   | {
       readonly kind: "done";
@@ -49,7 +64,9 @@ export type Saying =
       /** Of its state, as bytes that are its own affair. Undefined after a refusal that was thrown. */
       readonly snapshot: Uint8Array | undefined;
     }
-  | { readonly kind: "failed"; readonly turn: number; readonly text: string }
+  | { readonly kind: "failed"; readonly turn: number; readonly error: ErrorDetails }
+  /** The signal of an ask has aborted. */
+  | { readonly kind: "abort"; readonly turn: number; readonly call: number }
   | {
       readonly kind: "tell";
       readonly turn: number;
@@ -75,7 +92,9 @@ export function readSaying(given: unknown): Saying | undefined {
   if (typeof given !== "object" || given === null) return undefined;
   const { kind, turn, call, to, message, options, text, state, value, snapshot, snapshots } =
     given as Readonly<Record<string, unknown>>;
-  if (kind === "ready") return { kind, snapshots: snapshots === true };
+  const { cleansUp, error } = given as Readonly<Record<string, unknown>>;
+  if (kind === "ready") return { kind, snapshots: snapshots === true, cleansUp: cleansUp === true };
+  if (kind === "stray") return isDetails(error) ? { kind, error } : undefined;
   if (kind === "unloadable") return { kind, text: String(text).slice(0, MAX_TEXT) };
   if (!isCount(turn)) return undefined;
   switch (kind) {
@@ -83,6 +102,9 @@ export function readSaying(given: unknown): Saying | undefined {
       if ((state !== 1 && state !== 0 && state !== -1) || !isSnapshot(snapshot)) return undefined;
       return { kind, turn, state, value, snapshot };
     case "failed":
+      return isDetails(error) ? { kind, turn, error } : undefined;
+    case "abort":
+      return isCount(call) ? { kind, turn, call } : undefined;
     case "log":
       return typeof text === "string" ? { kind, turn, text: text.slice(0, MAX_TEXT) } : undefined;
     case "tell":
@@ -97,6 +119,12 @@ export function readSaying(given: unknown): Saying | undefined {
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
+}
+
+/** Its other members are checked by `reviveError`. */
+function isDetails(value: unknown): value is ErrorDetails {
+  const { name, message } = (value ?? {}) as Partial<ErrorDetails>;
+  return typeof name === "string" && typeof message === "string";
 }
 
 function isSnapshot(value: unknown): value is Uint8Array | undefined {

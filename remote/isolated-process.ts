@@ -4,8 +4,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
+import { describeError, reviveError, withoutInternals } from "../actors/error-details.ts";
 import { MeshError } from "../actors/errors.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
+import { reportStrayError, STRAYS_A_WINDOW } from "../runtime/machine/stray-errors.ts";
 import { isolatedCommand, type Reach } from "./isolated-command.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import { type Order, readSaying, type Saying } from "./isolated-messages.ts";
@@ -30,6 +32,8 @@ export interface TurnEnd {
   readonly reject: (error: Error) => void;
   /** A `tell`, an `ask` or a line of log; what it throws ends the process. */
   readonly say: (saying: Saying) => void;
+  /** Its abort is passed on to the turn's `ctx.signal` in the process. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 interface OpenTurn extends TurnEnd {
@@ -41,6 +45,8 @@ interface OpenTurn extends TurnEnd {
 const BASE_MIB = 160;
 /** Sayings of one turn; one that goes on is a flood. */
 const SAYINGS_A_TURN = 10_000;
+/** Stray errors in a row. One more is allowed with each look at its memory, which is more than an honest host sends. */
+const STRAYS_AT_ONCE = 10 * STRAYS_A_WINDOW;
 /** How often its memory is looked at while it has turns, ms. */
 const LOOK_MS = 50;
 /** Time to load its module, ms. */
@@ -68,6 +74,10 @@ export class IsolatedProcess {
   /** Grows with each process: what an earlier one knew, this one does not. */
   generation = 0;
   snapshots = false;
+  /** Its behavior has a `cleanup` hook. */
+  cleansUp = false;
+  /** Stray errors that it may still report; more is a flood. */
+  #strays = 0;
 
   constructor(module: string, options: unknown, limits: IsolationLimits) {
     this.#module = module;
@@ -99,6 +109,19 @@ export class IsolatedProcess {
     const late = (): void => this.#kill(child, `a turn of more than ${this.#limits.turnMs} ms`);
     this.#turns.set(turn, { ...end, timer: setTimeout(late, this.#limits.turnMs), said: 0 });
     this.send(make(turn));
+    const { signal } = end;
+    const abort = (): void => {
+      const reason = withoutInternals(describeError(signal?.reason));
+      if (this.#turns.has(turn)) this.send({ kind: "abort", turn, reason });
+    };
+    // The signal is this turn's alone, and the listener goes with it.
+    if (signal?.aborted === true) abort();
+    else signal?.addEventListener("abort", abort, { once: true });
+  }
+
+  /** Whether there is a process. */
+  get isRunning(): boolean {
+    return this.#child !== undefined;
   }
 
   /** Says something to the process; to one that has died, nothing. */
@@ -112,6 +135,7 @@ export class IsolatedProcess {
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
     this.generation++;
+    this.#strays = STRAYS_AT_ONCE;
     const child = this.#spawn();
     const pipe = child.stdio[3] as Duplex;
     this.#child = child;
@@ -131,10 +155,14 @@ export class IsolatedProcess {
         if (saying === undefined) throw new RangeError("it said what there is not to say");
         if (saying.kind === "unloadable")
           throw new Error(`it cannot load its module: ${saying.text}`);
-        if (saying.kind !== "ready") this.#hear(saying);
+        if (saying.kind === "stray") {
+          if (--this.#strays < 0) throw new RangeError("a flood of stray errors");
+          reportStrayError(reviveError(saying.error));
+        } else if (saying.kind !== "ready") this.#hear(saying);
         else {
           clearTimeout(timer);
           this.snapshots = saying.snapshots;
+          this.cleansUp = saying.cleansUp;
           resolve();
         }
       };
@@ -165,7 +193,7 @@ export class IsolatedProcess {
     });
   }
 
-  #hear(saying: Exclude<Saying, { kind: "ready" | "unloadable" }>): void {
+  #hear(saying: Exclude<Saying, { kind: "ready" | "unloadable" | "stray" }>): void {
     const turn = this.#turns.get(saying.turn);
     // Nobody speaks but in an open turn, and so for nobody but its agent.
     if (turn === undefined) throw new RangeError("it spoke in a turn that is not open");
@@ -175,15 +203,18 @@ export class IsolatedProcess {
       turn.say(saying);
       return;
     }
+    // Before the turn is closed: should this throw, the turn fails with the process.
+    const error = saying.kind === "failed" ? reviveError(saying.error) : undefined;
     clearTimeout(turn.timer);
     this.#turns.delete(saying.turn);
     this.#deaths = 0;
     if (saying.kind === "done") turn.resolve(saying);
-    else turn.reject(new Error(saying.text));
+    else turn.reject(error as Error);
   }
 
   /** Where the system tells of it, memory outside of the heap counts too. */
   #weigh(child: ChildProcess): void {
+    this.#strays = Math.min(STRAYS_AT_ONCE, this.#strays + 1);
     const pid = child.pid as number;
     let pages: number;
     try {

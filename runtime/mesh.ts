@@ -73,6 +73,7 @@ import type { MeshPlan } from "./plan/memory.ts";
 import { planMesh } from "./plan/mesh-plan.ts";
 import type { Settings } from "./plan/options.ts";
 import { checkRestored, unrestoredStatus } from "./restore-check.ts";
+import { checkStarted } from "./start-check.ts";
 import { passOn, TrustDesk } from "./trust/trust-desk.ts";
 import { WhyReader } from "./why.ts";
 import { AgentDesks } from "./workers/agent-desks.ts";
@@ -326,6 +327,7 @@ export class ThreadedMesh implements Mesh {
     await checkRestored(this.#headquarters.dispatcher, this.#snapshotAgents.splice(0), (agent) =>
       this.#headquarters.incidents.of(addressOf(this.topology, agent)),
     );
+    await checkStarted(dispatcher, () => incidents.list(), this.#signal);
     onProgress?.({ ready: total, total });
     const { log } = this.#headquarters.dispatcher.ports;
     this.#ticks = setInterval(() => {

@@ -40,13 +40,15 @@ export default defineAgent({
       case "exitOnce":
         if (!ctx.envelope.redelivered) process.exit(3);
         return ready("survived");
+      case "exitLater":
+        setImmediate(() => process.exit(3));
+        return ready();
       case "throwLater":
         setImmediate(() => {
+          // Without the runtime's handler, an exception ends the thread as a fault of the runtime would.
+          process.removeAllListeners("uncaughtException");
           throw new Error("thrown outside of any turn");
         });
-        return ready();
-      case "rejectUnheard":
-        Promise.reject(new Error("nobody catches this"));
         return ready();
       case "hoard":
         return hoard();

@@ -27,8 +27,9 @@ function die(kind) {
       process.exit(7);
       break;
     case "throw":
-      // Outside of a turn, where nobody catches it.
+      // Outside of a turn and without the runtime's handler, so that nothing catches it.
       queueMicrotask(() => {
+        process.removeAllListeners("uncaughtException");
         throw new Error("thrown on purpose");
       });
       break;

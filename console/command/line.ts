@@ -6,6 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { didYouMean } from "../../coordination/nearest.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import { visibleTo } from "../operator/error-visibility.ts";
 import { operatorOf, RefusedError } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { toPlain } from "../terminal/plain.ts";
@@ -95,11 +96,12 @@ export async function runOnMesh(
 }
 
 function admitted(run: Run, watch: CommandWatch): Promise<unknown> {
-  return throughGate(run, watch, async () => {
+  const running = throughGate(run, watch, async () => {
     // Whoever was asked to sign for it may have left instead.
     run.signal.throwIfAborted();
     return performOnMesh(run);
   });
+  return visibleTo(watch.caller.role, running);
 }
 
 async function throughGate(

@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
+import { describeError, formatError } from "../../actors/error-details.ts";
 import type { MeshError } from "../../actors/errors.ts";
 import { hasAudit } from "../operator/audit-file.ts";
 import { Gate } from "../operator/gate.ts";
@@ -17,7 +18,7 @@ import {
 } from "../terminal/exit.ts";
 import { paintFor } from "../terminal/paint.ts";
 import { toPlain } from "../terminal/plain.ts";
-import { tame } from "../terminal/text-width.ts";
+import { tame, tameLines } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";
 import type { Invocation } from "./arguments.ts";
 import { type Command, checkArguments, type MeshCommand } from "./command.ts";
@@ -29,6 +30,9 @@ import type { MeshLine } from "./line.ts";
 /** Where no mesh runs a command waits so long for another one to end, and looks so often, ms. */
 const TURN_MS = 10_000;
 const LOOK_MS = 50;
+
+/** Errors whose cause is in the user's own code, and is printed with its stack. */
+const WITH_STACK: readonly string[] = ["MESH_AGENT_FAILED", "MESH_START_FAILED"];
 
 /**
  * How data is printed: as a page for people, or as JSON: as it is, as `{"command":…,"data":…}`, or with the
@@ -170,6 +174,8 @@ export function report(face: Face, error: unknown, length: "full" | "brief" = "f
   const problems = error instanceof ConfigError ? error.problems : [sentenceWithCode(error)];
   for (const problem of problems) say(face, `${red("error")}: ${problem}`);
   if (error instanceof UsageError && length === "full") say(face, usageHint(face, error));
+  const cause = WITH_STACK.includes(codeOf(error)) ? (error as Error).cause : undefined;
+  if (cause !== undefined) say(face, `  ${tameLines(formatError(describeError(cause)))}`);
   if (face.env.MESH_DEBUG === "1" && error instanceof Error) say(face, error.stack ?? "");
   return exitCodeOf(error);
 }

@@ -1,6 +1,8 @@
 /** The other end of the control socket: a line to a mesh in another process. */
+
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
+import { reviveError } from "../../actors/error-details.ts";
 import type { MeshLine, Size } from "../command/line.ts";
 import { pidPath, socketPath } from "../command/socket-path.ts";
 import type { Role } from "../operator/role.ts";
@@ -180,6 +182,7 @@ export class ControlClient implements MeshLine {
       onHello(fits ? undefined : new ConsoleError("CONSOLE_PROTOCOL", sentence));
     } else if ("error" in response) {
       const error = new RemoteError(response.error.code, response.error.message);
+      if (response.error.cause !== undefined) error.cause = reviveError(response.error.cause);
       const pending = response.id === null ? undefined : this.#pending.get(response.id);
       if (response.id !== null) this.#pending.delete(response.id);
       if (pending !== undefined) pending.onFailure(error);

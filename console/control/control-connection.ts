@@ -1,8 +1,11 @@
 /** One console at the control socket: what it asked, and what it has been told. */
+
 import type { Socket } from "node:net";
+import type { ErrorDetails } from "../../actors/error-details.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import type { Command } from "../command/command.ts";
 import { repeat, runOnMesh } from "../command/line.ts";
+import { agentCauseOf } from "../operator/error-visibility.ts";
 import type { Gate } from "../operator/gate.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
 import { codeOf, sentenceOf } from "../terminal/exit.ts";
@@ -113,7 +116,7 @@ export class ControlConnection {
       const data = await this.#run(request, abort.signal, request.progress ? tell : undefined);
       this.#send({ id, data });
     } catch (error) {
-      this.#fail(id, codeOf(error), sentenceOf(error));
+      this.#fail(id, codeOf(error), sentenceOf(error), agentCauseOf(error));
     } finally {
       this.#underWay.delete(id);
     }
@@ -161,8 +164,8 @@ export class ControlConnection {
     for (const id of [...this.#underWay.keys()]) this.#end(id);
   }
 
-  #fail(id: number | null, code: string, message: string): void {
-    this.#send({ id, error: { code, message } });
+  #fail(id: number | null, code: string, message: string, cause?: ErrorDetails): void {
+    this.#send({ id, error: { code, message, ...(cause && { cause }) } });
   }
 
   #refuse(why: string): void {

@@ -16,6 +16,7 @@
  * What cannot be read is answered with an error whose id is null; nothing that a client writes can do more
  * than the commands do.
  */
+import type { ErrorDetails } from "../../actors/error-details.ts";
 import type { Size } from "../command/line.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 
@@ -68,7 +69,11 @@ export type Response =
   | { readonly id: number; readonly progress: string }
   | {
       readonly id: number | null;
-      readonly error: { readonly code: string; readonly message: string };
+      readonly error: {
+        readonly code: string;
+        readonly message: string;
+        readonly cause?: ErrorDetails;
+      };
     };
 
 const MIN_EVERY_MS = 100;

@@ -22,6 +22,7 @@ const DECISIONS: Partial<Record<Incident["decision"], string>> = {
   stop: "failed and stopped",
   quarantine: "quarantined",
   escalate: "escalated",
+  continue: "unhandled error in agent code",
   retry: "not answering, retrying",
   "route-around": "routed around",
   isolate: "isolated",

@@ -1,6 +1,8 @@
 /** What goes back over HTTP: JSON, and errors as JSON with the field that is wrong. */
 import type { ServerResponse } from "node:http";
+import type { ErrorDetails } from "../../actors/error-details.ts";
 import { isRefusal } from "../../actors/refusal.ts";
+import { agentCauseOf } from "../operator/error-visibility.ts";
 import { RefusedError } from "../operator/role.ts";
 import { codeOf, sentenceOf, UNEXPECTED_CODE } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";
@@ -34,6 +36,8 @@ export interface ErrorDocument {
     readonly code: string;
     readonly message: string;
     readonly field?: string;
+    /** What the agent threw. */
+    readonly cause?: ErrorDetails;
     /** What an assertion is missing for. */
     readonly step?: { readonly command: string; readonly arguments: unknown };
   };
@@ -102,11 +106,13 @@ export function errorDocument(error: unknown, asked: Asked = {}): ErrorDocument 
   const message = sentenceOf(error);
   const field = fieldOf(error, message, asked);
   const step = error instanceof RefusedError ? error.step : undefined;
+  const cause = agentCauseOf(error);
   return {
     error: {
       code: codeOf(error),
       message,
       ...(field !== undefined && { field }),
+      ...(cause && { cause }),
       ...(step && { step: { command: step.command, arguments: step.args } }),
     },
   };

@@ -91,6 +91,18 @@ const ERROR: Json = {
         code: { type: "string", description: "Stable; match on it." },
         message: { type: "string" },
         field: { type: "string", description: "The argument or header that is wrong." },
+        cause: {
+          type: "object",
+          description:
+            "With MESH_AGENT_FAILED: what the agent threw. `stack` needs the role operate.",
+          required: ["name", "message"],
+          properties: {
+            name: { type: "string" },
+            message: { type: "string" },
+            stack: { type: "string" },
+            cause: { type: "object" },
+          },
+        },
         step: {
           type: "object",
           description: "With CONSOLE_STEP_UP: what an assertion is missing for.",

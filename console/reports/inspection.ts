@@ -1,5 +1,6 @@
 /** What `inspect` shows of one address. */
 
+import { formatError } from "../../actors/error-details.ts";
 import type { Incident } from "../../runtime/api/incident-api.ts";
 import type { Inspection } from "../../runtime/api/mesh-api.ts";
 import type { LeadReport } from "../../runtime/api/roles-api.ts";
@@ -28,8 +29,15 @@ export function renderInspection(found: Inspection, paint: Paint): string {
     ...summaryFacts(found),
     ["own state", ownState(found, paint)],
     ["incidents", incidentLines(found.incidents, paint)],
+    ...lastErrorFacts(found.incidents),
   ];
   return facts(pairs, paint);
+}
+
+/** The newest error that was thrown, with its stack and causes. */
+function lastErrorFacts(incidents: readonly Incident[]): [string, string][] {
+  const exception = incidents.find((incident) => incident.exception !== undefined)?.exception;
+  return exception === undefined ? [] : [["last error", tameLines(formatError(exception))]];
 }
 
 /** Failures and what was decided, newest first, one a line. */

@@ -1,3 +1,4 @@
+import type { ErrorDetails } from "../../actors/error-details.ts";
 import type { FailureClass } from "../../supervisors/failure-classes.ts";
 
 /** The `error` of an end that an operator wanted: it is no failure. */
@@ -9,6 +10,10 @@ export interface Incident {
   /** Address of the agent, or `worker-1`. */
   readonly subject: string;
   readonly error: string;
+  /** What was thrown, with its code, stack and causes, in at most 4 KiB; absent where nothing was. */
+  readonly exception?: ErrorDetails;
+  /** The agent failed before its first turn: its `init` threw. */
+  readonly isStartFailure?: true;
   readonly decision:
     | "restart"
     | "stop"
@@ -19,6 +24,8 @@ export interface Incident {
     | "rollback"
     /** The snapshot could not be restored: the agent is stopped, and the snapshot is kept. */
     | "keep-state"
+    /** An unhandled rejection, or an exception outside any turn, on the subject's thread: the worker continues. */
+    | "continue"
     /** It is asked again after a while. */
     | "retry"
     /** Nothing yet: several of these make the subject a rogue agent. */

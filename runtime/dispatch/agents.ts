@@ -1,4 +1,4 @@
-import type { Behavior } from "../../actors/behavior.ts";
+import type { Behavior, CleanupReason } from "../../actors/behavior.ts";
 import { MeshError } from "../../actors/errors.ts";
 import {
   ACTIVE,
@@ -62,6 +62,20 @@ const NONE: Range = { from: 0, to: 0 };
 /** Why an incarnation ends. */
 export type EndReason = "stopped" | "failed" | "killed" | "lost";
 
+/** What {@link Agents.end} says of an incarnation: "this incarnation was …". */
+type Ending = EndReason | "restarted" | "restarting" | "relieved of its task" | "quarantined";
+
+const CLEANUP_REASONS: Readonly<Record<Ending, CleanupReason["reason"]>> = {
+  stopped: "stopped",
+  failed: "failed",
+  killed: "killed",
+  lost: "stopped",
+  restarted: "restarted",
+  restarting: "restarted",
+  "relieved of its task": "restarted",
+  quarantined: "quarantined",
+};
+
 /** The agents of a thread: their incarnations from start to end. */
 export class Agents {
   readonly capabilities: CapabilityTable;
@@ -79,7 +93,11 @@ export class Agents {
   #range: Range = NONE;
   readonly #places: SpawnPlaces;
   #siblings = new Siblings(0, 0);
-  readonly #farewells: Farewells;
+  readonly farewells: Farewells;
+  /** Incarnations whose `init` or `restore` has not returned a state: there is nothing to clean up. */
+  readonly #stateless = new WeakSet<AgentCell>();
+  /** Why incarnations end, where more is known than {@link end} is told. */
+  readonly #endings = new WeakMap<AgentCell, CleanupReason>();
   #stopping = false;
 
   constructor(dispatcher: Dispatcher) {
@@ -90,7 +108,7 @@ export class Agents {
     this.watches = new Watches(dispatcher);
     this.contexts = new Contexts(dispatcher);
     this.swap = new BehaviorSwap(dispatcher);
-    this.#farewells = new Farewells(dispatcher);
+    this.farewells = new Farewells(dispatcher);
     this.#requests = new Requests(dispatcher);
     this.#places = new SpawnPlaces(dispatcher);
   }
@@ -241,6 +259,7 @@ export class Agents {
     bornIn = Number.NaN,
   ): Promise<void> | undefined {
     const { registry, routes } = this.#dispatcher.view;
+    const cleaning = this.farewells.pendingOf(this.cellOf(agent));
     const cell = new AgentCell(this.#dispatcher, agent, behavior);
     cell.parent = parent;
     if (parent >= 0) routes.setParent(agent, parent);
@@ -255,10 +274,14 @@ export class Agents {
     noteActs(registry, agent, behavior);
     if (behavior.capabilities !== undefined)
       setCapabilities(registry, agent, this.capabilities, behavior.capabilities);
+    return cleaning === undefined ? this.#initialise(cell) : this.#initialiseAfter(cell, cleaning);
+  }
+
+  #initialise(cell: AgentCell): Promise<void> | undefined {
     let state: unknown;
-    const named = this.#name(agent);
+    const named = this.#name(cell.self);
     try {
-      state = this.swap.isOwed(agent) ? this.swap.owed(cell) : this.#load(cell);
+      state = this.swap.isOwed(cell.self) ? this.swap.owed(cell) : this.#load(cell);
     } catch (error) {
       if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
       this.#failedToStart(cell, error);
@@ -267,8 +290,23 @@ export class Agents {
     if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
     if (state instanceof Promise) return this.#startLater(cell, state);
     cell.state = state;
+    this.swap.late(cell);
     this.#ready(cell);
     return undefined;
+  }
+
+  /** The last incarnation may still hold what this one opens, such as a port or a lock. */
+  async #initialiseAfter(cell: AgentCell, cleaning: Promise<void>): Promise<void> {
+    cell.busy = true;
+    this.#stateless.add(cell);
+    await cleaning;
+    await new Promise<void>((resolve) => this.#dispatcher.standstill.whenGoing(resolve));
+    if (!cell.alive) return;
+    cell.busy = false;
+    this.#stateless.delete(cell);
+    const starting = this.#initialise(cell);
+    this.#dispatcher.nudge();
+    await starting;
   }
 
   #load(cell: AgentCell): unknown {
@@ -297,6 +335,7 @@ export class Agents {
         if (this.cellOf(child)?.parent === cell.self) this.stopIndex(child, "stopped");
     };
     const named = this.#name(cell.self);
+    this.farewells.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
     try {
       const state = this.#load(cell);
       if (!(state instanceof Promise)) finish(state);
@@ -336,9 +375,15 @@ export class Agents {
   /** Keeps the agent from turns until its `init` or `restore` has settled. */
   #await(cell: AgentCell, state: Promise<unknown>, then: (value: unknown) => void): Promise<void> {
     cell.busy = true;
+    this.#stateless.add(cell);
     return state.then(
       (value) => {
-        if (!cell.alive) return;
+        if (!cell.alive) {
+          const why = this.#endings.get(cell) ?? { reason: "stopped" };
+          this.farewells.cleanUp(cell, cell.behavior, value, why);
+          return;
+        }
+        this.#stateless.delete(cell);
         cell.busy = false;
         then(value);
         this.#dispatcher.nudge();
@@ -368,6 +413,7 @@ export class Agents {
 
   /** A snapshot that cannot be restored is kept and its agent stopped; a child's failure is for its parent to handle. */
   #failedToLoad(cell: AgentCell, error: unknown): void {
+    this.#stateless.add(cell);
     if (cell.parent >= 0 || !this.#hasSnapshot(cell)) {
       this.failures.fail(cell, error);
       return;
@@ -479,7 +525,8 @@ export class Agents {
   halt(agent: number): void {
     const cell = this.cellOf(agent);
     if (cell?.alive !== true) return;
-    this.#farewells.bid(cell);
+    this.willEnd(cell, { reason: "moved" });
+    this.farewells.bid(cell);
     this.#dispatcher.turns.cutOff(cell, false);
     this.suspend(agent);
   }
@@ -489,8 +536,13 @@ export class Agents {
     return this.#siblings.youngestFirst(agent);
   }
 
+  /** Notes what `cleanup` is told of an incarnation that is about to end. */
+  willEnd(cell: AgentCell, why: CleanupReason): void {
+    if (cell.behavior.cleanup !== undefined) this.#endings.set(cell, why);
+  }
+
   /** Ends the current incarnation: its turn, timers, children and signal. The mailbox stays. */
-  end(cell: AgentCell, reason: string): void {
+  end(cell: AgentCell, reason: Ending): void {
     if (!cell.alive) return;
     const { turns, stashes } = this.#dispatcher;
     const { extras } = cell;
@@ -504,14 +556,21 @@ export class Agents {
     cell.busy = false;
     this.#dispatcher.view.registry.currentSinceMs[cell.self] = 0;
     for (const child of this.childrenOf(cell.self)) this.stopIndex(child, "stopped");
-    if (extras === undefined) return;
-    const error = new MeshError(
-      "MESH_INCARNATION_ENDED",
-      `this incarnation of ${cell.address} was ${reason}`,
-    );
-    controller?.abort(error);
-    extras.timers?.end(error);
-    stashes.empty(cell);
+    if (extras !== undefined) {
+      const error = new MeshError(
+        "MESH_INCARNATION_ENDED",
+        `this incarnation of ${cell.address} was ${reason}`,
+      );
+      controller?.abort(error);
+      extras.timers?.end(error);
+      stashes.empty(cell);
+    }
+    if (cell.behavior.cleanup === undefined) return;
+    const why = this.#endings.get(cell) ?? {
+      reason: this.#stopping ? "shutdown" : CLEANUP_REASONS[reason],
+    };
+    this.#endings.set(cell, why);
+    if (!this.#stateless.has(cell)) this.farewells.cleanUp(cell, cell.behavior, cell.state, why);
   }
 
   /** Stops for good: `stopped` runs, waiting messages become dead letters, watchers hear of it. */
@@ -519,7 +578,7 @@ export class Agents {
     // One that waits for its restart (offline) or restore has no incarnation to end, but a mailbox and watchers.
     const isOffline = this.#dispatcher.view.registry.state[cell.self] === OFFLINE;
     if (!cell.alive && !isOffline && !this.#isUnrestored(cell.self)) return;
-    if (cell.alive) this.#farewells.bid(cell);
+    if (cell.alive) this.farewells.bid(cell);
     if (this.#stopping) this.#dispatcher.turns.cutOff(cell, true);
     this.end(cell, reason);
     this.#close(cell, STOPPED, this.stoppedCode, reason);
@@ -604,7 +663,7 @@ export class Agents {
       if (cell !== undefined) this.stop(cell, "stopped");
     }
     this.#dispatcher.commit();
-    await this.#farewells.through();
+    await this.farewells.through();
   }
 
   watch(watcher: number, watched: number): void {

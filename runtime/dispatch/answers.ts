@@ -1,4 +1,4 @@
-import { AgentFailedError, PayloadTooLargeError, UndeliverableError } from "../../actors/errors.ts";
+import { PayloadTooLargeError, UndeliverableError } from "../../actors/errors.ts";
 import { RefusalError, type RefusalReason } from "../../actors/refusal.ts";
 import type { Answer, ConflictDetail, Result } from "../../actors/result.ts";
 import { addressOf } from "../../coordination/address.ts";
@@ -20,6 +20,7 @@ import { isTooLong } from "../../supervisors/silence.ts";
 import type { AskEnd } from "./asks.ts";
 import { extendedDeadline } from "./debugger-pauses.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { failureError } from "./failure-text.ts";
 import { isSilent } from "./silent-agents.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
@@ -205,8 +206,7 @@ export class Answers implements AskEnd {
   #refusal(agent: number, flag: number, reason: unknown): Error {
     const address = addressOf(this.#dispatcher.view.topology, agent);
     if ((flag & FrameFlag.FAILED) === 0) return new UndeliverableError(address, String(reason));
-    if (typeof reason !== "object" || reason === null)
-      return new AgentFailedError(address, String(reason));
+    if (typeof reason !== "object" || reason === null) return failureError(address, String(reason));
     const { code, message } = reason as RefusalReason;
     return new RefusalError(String(code), String(message), address);
   }

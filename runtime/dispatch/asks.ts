@@ -74,12 +74,12 @@ export class Asks implements TimerTarget {
     return this.#epochBase + this.#generation[slot] * SLOTS + slot;
   }
 
-  /** Rejects the ask with the signal's reason when it aborts; the signal is let go of when the ask is over. */
-  abortWith(id: number, signal: AbortSignal): void {
+  /** Rejects the ask with the signal's reason when it aborts, and calls `onAbort`, unless the ask is over by then. */
+  abortWith(id: number, signal: AbortSignal, onAbort?: () => void): void {
     const slot = this.#slotOf(id);
     if (slot < 0) return;
     const abort = (): void => {
-      this.reject(id, signal.reason);
+      if (this.reject(id, signal.reason)) onAbort?.();
     };
     signal.addEventListener("abort", abort, { once: true });
     this.#atEnd(slot, () => signal.removeEventListener("abort", abort));

@@ -52,12 +52,17 @@ export class BehaviorSwap {
       for (const { cell, behavior, state, timer } of this.#before.values()) {
         if (cell.extras !== undefined) delete cell.extras.nextBehavior;
         cell.extras?.timers?.endAfter(timer);
+        const dropped = { behavior: cell.behavior, state: cell.state };
         this.#set(cell, behavior, state);
+        this.#cleanUp(cell, dropped);
       }
       this.#before.clear();
       throw error;
     }
-    for (const { cell, timer } of this.#before.values()) cell.extras?.timers?.replace(timer);
+    for (const before of this.#before.values()) {
+      before.cell.extras?.timers?.replace(before.timer);
+      this.#cleanUp(before.cell, before);
+    }
     return this.#before.size;
   }
 
@@ -112,6 +117,7 @@ export class BehaviorSwap {
     const before = this.#owed.get(cell.self);
     this.#owed.delete(cell.self);
     const timer = cell.extras.timers?.last ?? 0;
+    const { behavior, state } = cell;
     try {
       if (before !== undefined) this.#return(cell, next, before);
       else if (this.#before.has(cell.self)) this.#turnOver(cell.self, next);
@@ -125,6 +131,13 @@ export class BehaviorSwap {
         }),
       );
     }
+    this.#cleanUp(cell, { behavior, state });
+  }
+
+  /** Calls `cleanup` for the state that an agent had, if `restore` has made another in its place. */
+  #cleanUp(cell: AgentCell, { behavior, state }: Pick<Before, "behavior" | "state">): void {
+    if (Object.is(cell.state, state)) return;
+    this.#dispatcher.agents.farewells.cleanUp(cell, behavior, state, { reason: "reloaded" });
   }
 
   #turnOver(agent: number, next: Behavior): void {
@@ -154,7 +167,9 @@ export class BehaviorSwap {
     }
     if (cell.behavior === (before?.behavior ?? old)) return;
     if (!cell.busy) {
+      const { behavior, state } = cell;
       this.#return(cell, old, before);
+      this.#cleanUp(cell, { behavior, state });
       return;
     }
     cell.more.nextBehavior = old;

@@ -402,7 +402,6 @@ export function openAsk(
     const waiting = cell === undefined ? -1 : asker;
     const id = asks.open(waiting, edge, nowMs, deadlineMs, resolveAnswer, rejectAnswer, target);
     onOpen?.(id);
-    if (signal !== undefined) asks.abortWith(id, signal);
     try {
       const priority = options?.priority ?? 1;
       const sequence = outbox.ask(
@@ -416,6 +415,8 @@ export function openAsk(
         edge,
         tag,
       );
+      if (signal !== undefined)
+        asks.abortWith(id, signal, () => dispatcher.aborts.send(asker, target, sequence, nowMs));
       if (messageDeadlineMs !== deadlineMs)
         asks.expireAt(id, messageDeadlineMs, () => isAtMessage(dispatcher, target, sequence));
     } catch (error) {

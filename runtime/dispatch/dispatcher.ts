@@ -20,6 +20,7 @@ import type { MeshPlan, ThreadView } from "../plan/memory.ts";
 import type { GuardedReader } from "../trust/lane-guard.ts";
 import { ThreadTrust } from "../trust/thread-trust.ts";
 import type { Refusal, Session } from "../trust/trust-plan.ts";
+import { Aborts } from "./aborts.ts";
 import { Admittance } from "./admittance.ts";
 import { Agents } from "./agents.ts";
 import { Answers } from "./answers.ts";
@@ -106,6 +107,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
   readonly ledger: Ledger;
   readonly mailboxes: Mailboxes;
   readonly asks: Asks;
+  readonly aborts: Aborts;
   readonly outbox: Outbox;
   readonly answers: Answers;
   readonly burials: Burials;
@@ -175,6 +177,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.answers = new Answers(this);
     this.burials = new Burials(this);
     this.asks = new Asks(this.wheel, this.epoch, this.answers);
+    this.aborts = new Aborts(this);
     this.inbox = new Inbox(this);
     this.operations = new Operations(this);
     this.payloads = new SharedPayloads(this);

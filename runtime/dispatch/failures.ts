@@ -1,4 +1,5 @@
-import { isOver, OFFLINE } from "../../coordination/agent-state.ts";
+import { describeError, type ErrorDetails, summaryOf } from "../../actors/error-details.ts";
+import { isOver, OFFLINE, STARTING } from "../../coordination/agent-state.ts";
 import { clusterOf, leadOf } from "../../coordination/topology.ts";
 import type { FailureClass } from "../../supervisors/failure-classes.ts";
 import type { ExitReason, Supervision } from "../../supervisors/restart.ts";
@@ -11,7 +12,7 @@ import type { Dispatcher } from "./dispatcher.ts";
 
 /** An incident as a shard tells it: main makes the address of its subject, off the path of a restart. */
 export interface ShardIncident extends Omit<Incident, "subject"> {
-  /** Index of an agent, or of a lead for its cluster. */
+  /** Index of an agent, or of a lead for its cluster; with the decision `continue`, of the thread. */
   readonly subject: number;
   /** Turns that the subject had ended by then: one more shows that it has recovered. */
   readonly handled?: number;
@@ -21,8 +22,15 @@ export interface ShardIncident extends Omit<Incident, "subject"> {
 const LOGGED_RESTORES = 10;
 /** First lines of a failure that are kept. */
 const MAX_ERROR_TEXT = 500;
-/** Encoded bytes of an incident at most: every character of the text may take three. */
-const MAX_INCIDENT_BYTES = MAX_ERROR_TEXT * 3 + 300;
+/** Of an incident's exception, bytes. */
+const MAX_EXCEPTION_BYTES = 4096;
+/** Encoded bytes of an incident at most, without its text and exception. */
+const INCIDENT_BYTES = 300;
+/** Incidents that may wait for main before stray errors are no longer added: a frozen thread reports nothing. */
+const MAX_WAITING_STRAYS = 1_000;
+
+/** What an incident says of an error, besides its text. */
+type Thrown = Pick<Incident, "exception" | "isStartFailure">;
 
 /**
  * What happens when an agent fails: its supervisor decides, this carries it out and tells main. A cluster
@@ -53,25 +61,52 @@ export class Failures {
 
   /** The agent's behavior threw. */
   fail(cell: AgentCell, error: unknown): void {
-    this.#end(cell, "failed", describe(error), error);
+    if (!cell.alive) return;
+    const exception = this.#describe(error);
+    const isStarting = this.#dispatcher.view.registry.state[cell.self] === STARTING;
+    const thrown: Thrown = {
+      exception,
+      ...(isStarting && cell.parent < 0 && { isStartFailure: true }),
+    };
+    this.#end(cell, "failed", summaryOf(exception).slice(0, MAX_ERROR_TEXT), error, thrown);
+  }
+
+  /** Reports an error outside any turn, which is no agent's failure; `skipped` more were not reported. */
+  stray(error: unknown, skipped: number): void {
+    if (this.#unreported.length >= MAX_WAITING_STRAYS) return;
+    const { view, ports } = this.#dispatcher;
+    const exception = this.#describe(error);
+    const more = skipped === 0 ? "" : ` (${skipped} more were not listed)`;
+    const text = `${summaryOf(exception).slice(0, MAX_ERROR_TEXT - more.length)}${more}`;
+    this.#dispatcher.nowMs = ports.clock.nowMs();
+    this.#report(view.thread, text, "continue", 0, { exception });
+    this.#dispatcher.nudge();
+  }
+
+  /** The exception and the text of an incident each get half of the room that a frame has. */
+  #describe(error: unknown): ErrorDetails {
+    const room = (this.#dispatcher.plan.maxPayloadBytes - INCIDENT_BYTES) / 2;
+    return describeError(error, Math.min(MAX_EXCEPTION_BYTES, room));
   }
 
   /** Reports an agent that was stopped because its snapshot could not be restored. */
   restoreFailed(cell: AgentCell, error: unknown): void {
-    const text = `its snapshot could not be restored: ${describe(error)}`;
+    const exception = this.#describe(error);
+    const summary = summaryOf(exception).slice(0, MAX_ERROR_TEXT);
+    const text = `its snapshot could not be restored: ${summary}`;
     if (++this.#failedRestores <= LOGGED_RESTORES) {
-      const stack = error instanceof Error ? error.stack : undefined;
       this.#dispatcher.ports.log.error(
-        { actor: cell.address, error: describe(error), stack },
+        { actor: cell.address, error: summary, stack: exception.stack },
         "restore failed: the agent is stopped and its snapshot is kept",
       );
     }
-    this.#report(cell.self, text, "keep-state", 0);
+    this.#report(cell.self, text, "keep-state", 0, { exception });
   }
 
   /** Reports a turn that was rolled back because its snapshot could not be saved. */
   rolledBack(agent: number, error: Error): void {
-    this.#report(agent, error.message.slice(0, MAX_ERROR_TEXT), "rollback", 0);
+    const exception = this.#describe(error);
+    this.#report(agent, error.message.slice(0, MAX_ERROR_TEXT), "rollback", 0, { exception });
   }
 
   /** The operator ends the incarnation; whether another follows is the supervisor's decision. */
@@ -154,29 +189,37 @@ export class Failures {
   }
 
   /** `reason` is what watchers hear if no restart follows; of the supervisor a kill is a failure. */
-  #end(cell: AgentCell, reason: EndReason, text: string, error: unknown): void {
+  #end(cell: AgentCell, reason: EndReason, text: string, error: unknown, thrown?: Thrown): void {
     if (!cell.alive) return;
     const { nowMs, view, agents } = this.#dispatcher;
     const agent = cell.self;
     view.registry.stoppedItself[agent] = reason === "stopped" ? 1 : 0;
+    if (reason === "failed") agents.willEnd(cell, { reason, error });
+    else agents.willEnd(cell, { reason: reason === "killed" ? reason : "stopped" });
     // Now, not at the restart: a back-off, a quarantine or the death of the worker may come between.
     if (reason !== "stopped" && !agents.checkpoints.survivesFailure(cell.behavior))
       agents.checkpoints.forget(agent);
     const cluster = clusterOf(view.topology, agent);
     if (cluster < 0) {
-      this.#endChild(cell, reason, text, error);
+      this.#endChild(cell, reason, text, error, thrown);
       return;
     }
     const first = cluster * view.topology.agentsPerCluster;
     const lead = this.#lead(cluster);
     const decision = lead.decide(agent - first, exitOf(reason), nowMs);
-    if (reason !== "stopped") this.#tell(agent, text, decision);
+    if (reason !== "stopped") this.#tell(agent, text, decision, thrown);
     if (decision.action === "escalate") this.#escalate(cluster, text, agent, reason);
     else this.#carryOut(decision, first, agent, reason, () => this.#leads.get(cluster) === lead);
   }
 
   /** A spawned child: its parent is its supervisor, and hears of it. */
-  #endChild(cell: AgentCell, reason: EndReason, text: string, error: unknown): void {
+  #endChild(
+    cell: AgentCell,
+    reason: EndReason,
+    text: string,
+    error: unknown,
+    thrown?: Thrown,
+  ): void {
     const { nowMs, agents, plan, ports, outbox } = this.#dispatcher;
     const child = cell.self;
     let supervisor = this.#parents.get(child);
@@ -192,7 +235,7 @@ export class Failures {
     const decision = supervisor.decide(0, exitOf(reason), nowMs);
     const { parent } = cell;
     if (reason !== "stopped") {
-      this.#tell(child, text, decision);
+      this.#tell(child, text, decision, thrown);
       if (parent >= 0) {
         const { action } = decision;
         outbox.signal(child, parent, {
@@ -348,16 +391,25 @@ export class Failures {
     return supervisor;
   }
 
-  #tell(subject: number, error: string, decision: RestartDecision): void {
-    this.#report(subject, error, decision.action, decision.delayMs);
+  #tell(subject: number, error: string, decision: RestartDecision, thrown?: Thrown): void {
+    this.#report(subject, error, decision.action, decision.delayMs, thrown);
   }
 
-  #report(subject: number, error: string, decision: Incident["decision"], delayMs: number): void {
+  #report(
+    subject: number,
+    error: string,
+    decision: Incident["decision"],
+    delayMs: number,
+    thrown?: Thrown,
+  ): void {
+    // A character takes up to three bytes.
+    const room = (this.#dispatcher.plan.maxPayloadBytes - INCIDENT_BYTES) / (thrown ? 6 : 3);
     this.#unreported.push({
       atMs: this.#dispatcher.nowMs,
       subject,
       handled: this.#dispatcher.view.registry.handled[subject],
-      error: error.slice(0, Math.floor((this.#dispatcher.plan.maxPayloadBytes - 300) / 3)),
+      error: error.slice(0, Math.floor(room)),
+      ...thrown,
       decision,
       delayMs,
     });
@@ -372,10 +424,20 @@ export class Failures {
   /** Tells main of the incidents since the last report, many in one frame. */
   report(): void {
     const { outbox, plan } = this.#dispatcher;
-    const atOnce = Math.min(64, Math.max(1, Math.floor(plan.maxPayloadBytes / MAX_INCIDENT_BYTES)));
-    for (let at = 0; at < this.#unreported.length; at += atOnce) {
-      outbox.incidents(this.#unreported.slice(at, at + atOnce));
+    let batch: ShardIncident[] = [];
+    let bytes = 0;
+    for (const incident of this.#unreported) {
+      const size =
+        INCIDENT_BYTES + Buffer.byteLength(JSON.stringify([incident.error, incident.exception]));
+      if (batch.length === 64 || (batch.length > 0 && bytes + size > plan.maxPayloadBytes)) {
+        outbox.incidents(batch);
+        batch = [];
+        bytes = 0;
+      }
+      batch.push(incident);
+      bytes += size;
     }
+    if (batch.length > 0) outbox.incidents(batch);
     this.#unreported = [];
   }
 }
@@ -384,9 +446,4 @@ const always = (): boolean => true;
 
 function exitOf(reason: EndReason): ExitReason {
   return reason === "stopped" ? "normal" : "failed";
-}
-
-function describe(error: unknown): string {
-  const text = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-  return text.slice(0, MAX_ERROR_TEXT);
 }

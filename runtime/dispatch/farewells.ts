@@ -1,30 +1,46 @@
+import type { Behavior, CleanupReason } from "../../actors/behavior.ts";
+import { describeError, summaryOf } from "../../actors/error-details.ts";
 import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { isThenable } from "./suspensions.ts";
 
-/** The `stopped` of agents that end: called, and waited for only where the mesh stops. */
+/** How long an asynchronous `stopped` or `cleanup` holds up what follows it, ms. */
+const HOOK_MS = 5_000;
+
+/** Calls the hooks of agents that end, `stopped` and `cleanup`. What they throw is logged, and is not a failure. */
 export class Farewells {
   readonly #dispatcher: Dispatcher;
   /** What those that are asynchronous still do. */
   readonly #open = new Set<Promise<void>>();
+  /** By incarnation: its last hook that is not through. */
+  readonly #pending = new WeakMap<AgentCell, Promise<void>>();
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
   }
 
-  /** Calls `stopped` of an agent that lives; what it throws is nobody's failure. */
+  /** Calls `stopped` of an agent that lives. */
   bid(cell: AgentCell): void {
-    if (cell.behavior.stopped === undefined) return;
-    const complain = (error: unknown): void =>
-      this.#dispatcher.ports.log.warn(
-        { actor: cell.address, error: String(error) },
-        "stopped() threw",
-      );
-    try {
-      const ending = cell.behavior.stopped(cell.state, cell.context);
-      if (ending instanceof Promise) this.#keep(ending.catch(complain));
-    } catch (error) {
-      complain(error);
-    }
+    const { behavior, state, context } = cell;
+    if (behavior.stopped === undefined) return;
+    this.#keep(
+      cell,
+      this.#call(cell, "stopped", () => behavior.stopped?.(state, context)),
+    );
+  }
+
+  /** Calls `cleanup` for a state that the agent no longer uses, after an earlier hook of the same incarnation. */
+  cleanUp(cell: AgentCell, behavior: Behavior, state: unknown, why: CleanupReason): void {
+    if (behavior.cleanup === undefined) return;
+    const call = (): Promise<void> | undefined =>
+      this.#call(cell, "cleanup", () => behavior.cleanup?.(state, why, cell.context));
+    const before = this.#pending.get(cell);
+    this.#keep(cell, before === undefined ? call() : before.then(call));
+  }
+
+  /** Resolves when the hooks of an incarnation are through or have had their time; undefined when none runs. */
+  pendingOf(cell: AgentCell | undefined): Promise<void> | undefined {
+    return cell === undefined || this.#open.size === 0 ? undefined : this.#pending.get(cell);
   }
 
   /** Resolves when all are through. */
@@ -32,8 +48,42 @@ export class Farewells {
     await Promise.all(this.#open);
   }
 
-  #keep(ending: Promise<void>): void {
+  #call(cell: AgentCell, hook: string, call: () => unknown): Promise<void> | undefined {
+    const { wheel, ports } = this.#dispatcher;
+    const complain = (error: unknown): void => {
+      const exception = describeError(error);
+      const fields = { actor: cell.address, error: summaryOf(exception), exception };
+      ports.log.warn(fields, `${hook}() threw`);
+    };
+    let returned: unknown;
+    try {
+      returned = call();
+    } catch (error) {
+      complain(error);
+    }
+    if (!isThenable(returned)) return undefined;
+    const ending = Promise.resolve(returned).catch(complain);
+    return new Promise((resolve) => {
+      const onTimer = (): void => {
+        ports.log.warn({ actor: cell.address }, `${hook}() has not finished after ${HOOK_MS} ms`);
+        resolve();
+      };
+      const timer = wheel.schedule(ports.clock.nowMs() + HOOK_MS, { onTimer }, 0);
+      this.#dispatcher.nudge();
+      ending.then(() => {
+        wheel.cancel(timer);
+        resolve();
+      });
+    });
+  }
+
+  #keep(cell: AgentCell, ending: Promise<void> | undefined): void {
+    if (ending === undefined) return;
     this.#open.add(ending);
-    ending.then(() => this.#open.delete(ending));
+    this.#pending.set(cell, ending);
+    ending.then(() => {
+      this.#open.delete(ending);
+      if (this.#pending.get(cell) === ending) this.#pending.delete(cell);
+    });
   }
 }

@@ -135,7 +135,7 @@ export class Inbox {
 
   /** Puts a message in custody into its agent's mailbox, or wherever the agent's state and bounds send it. */
   deliver(slot: number): void {
-    const { view, mailboxes, runQueue, plan, burials, agents } = this.#dispatcher;
+    const { view, mailboxes, runQueue, plan, burials, agents, aborts } = this.#dispatcher;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
     const agent = words[at + FRAME_TARGET];
@@ -148,7 +148,10 @@ export class Inbox {
       return;
     }
     const state = view.registry.state[agent];
-    if (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(view, slot))) {
+    if (
+      (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(view, slot))) ||
+      (aborts.isExpecting && aborts.drops(slot))
+    ) {
       burials.bury(slot, DeadLetterCode.EXPIRED);
       return;
     }

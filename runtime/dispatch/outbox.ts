@@ -58,6 +58,8 @@ export class Outbox implements TimerTarget {
   readonly #frames: FramePlacer;
   readonly #staged: StagedSends;
   readonly #heldTurns: HeldTurns;
+  /** The asks in the backlog, by the number of their message. */
+  readonly #waitingAsks = new Map<number, WaitingSend>();
   readonly #header: Header = emptyHeader();
   /** Unique on this thread over all its incarnations. */
   #sequence: number;
@@ -152,6 +154,13 @@ export class Outbox implements TimerTarget {
     } finally {
       this.#flags = 0;
     }
+  }
+
+  /** Has an ask expire instead of being sent, if it still waits here for room; false when it has gone. */
+  expireAsk(sequence: number): boolean {
+    const entry = this.#waitingAsks.get(sequence);
+    if (entry !== undefined) entry.barred = DeadLetterCode.EXPIRED;
+    return entry !== undefined;
   }
 
   #refuseAsk(id: number, source: number, target: number): void {
@@ -303,6 +312,7 @@ export class Outbox implements TimerTarget {
     const { codec } = this.#dispatcher;
     const entry = this.#backlog.add(this.#header, codec.bytes, length, receipt, held, cell);
     this.#marks.waits(entry);
+    if (entry.header.kind === FrameKind.ASK) this.#waitingAsks.set(entry.header.sequence, entry);
     if (barred !== undefined) entry.barred = barred;
     else if (isDurable(entry.header) && this.#writeAhead?.add(entry) === true)
       this.#handOver(entry);
@@ -422,6 +432,7 @@ export class Outbox implements TimerTarget {
   }
 
   #release(entry: WaitingSend): void {
+    if (entry.header.kind === FrameKind.ASK) this.#waitingAsks.delete(entry.header.sequence);
     if (entry.ahead !== undefined) this.#writeAhead?.release(entry);
     this.#staged.release(entry);
   }

@@ -10,6 +10,7 @@ import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { FailureClass } from "../../supervisors/failure-classes.ts";
 import { BY_OPERATOR } from "../api/incident-api.ts";
+import type { AbortRequest } from "./aborts.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { outsideAsk } from "./inbox.ts";
 import { OperatorRestarts, type RestartRequest } from "./operator-restarts.ts";
@@ -46,6 +47,7 @@ export type Request =
   | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
   | { readonly verb: "inspect" }
   | RestartRequest
+  | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
   | MoveRequest
   | StatesRequest
@@ -84,8 +86,9 @@ const MAX_MESSAGE_TEXT = 1024;
 /** Longest text of a state that is shown. */
 const MAX_STATE_TEXT = 8192;
 
-/** Agents may only ask to be told of an end; all else main orders. */
-function isOwnWatch(request: Request, asker: number, topology: Topology): boolean {
+/** Agents may only ask to be told of an end, and abort their own asks; all else main orders. */
+function isOwnBusiness(request: Request, asker: number, topology: Topology): boolean {
+  if (request.verb === "abort") return true;
   if (request.verb !== "watch" && request.verb !== "unwatch") return false;
   return rowOfRef(topology, request.watcher) === asker;
 }
@@ -111,10 +114,10 @@ export class Requests {
       const request = inbox.decodeAt(ring.words, ring.bytes, word) as Request;
       if (
         asker !== view.topology.orchestrator &&
-        !isOwnWatch(request, asker, this.#dispatcher.view.topology)
+        !isOwnBusiness(request, asker, this.#dispatcher.view.topology)
       )
         throw new Error(`the agent at ${asker} may not order ${request.verb}`);
-      const answer = this.#carryOut(target, request);
+      const answer = this.#carryOut(target, request, asker);
       if (id === 0) return;
       if (answer instanceof Promise) {
         answer
@@ -132,7 +135,7 @@ export class Requests {
     }
   }
 
-  #carryOut(target: number, request: Request): unknown {
+  #carryOut(target: number, request: Request, asker: number): unknown {
     const { agents, turns } = this.#dispatcher;
     switch (request.verb) {
       case "watch":
@@ -140,6 +143,9 @@ export class Requests {
         return undefined;
       case "unwatch":
         agents.watches.unwatch(request.watcher, request.watched);
+        return undefined;
+      case "abort":
+        this.#dispatcher.aborts.receive(asker, target, request);
         return undefined;
       case "renew":
         agents.watches.renew(request.thread);

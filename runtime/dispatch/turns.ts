@@ -1,3 +1,4 @@
+import { thrownMessage } from "../../actors/error-details.ts";
 import { isRefusal, type RefusalError, reasonOf, refuse } from "../../actors/refusal.ts";
 import { asResult, type Result, ready } from "../../actors/result.ts";
 import type { Signal } from "../../actors/signal.ts";
@@ -30,6 +31,7 @@ import { SnapshotError } from "./checkpoints.ts";
 import { turnsMsACommit } from "./commit-size.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
+import { failureText, MAX_REASON } from "./failure-text.ts";
 import { rollBackTurn } from "./rollback.ts";
 import { isTraced } from "./spans.ts";
 import { unstashRunning } from "./stashes.ts";
@@ -433,7 +435,7 @@ export class Turns {
     if (error instanceof SnapshotError) {
       agents.failures.rolledBack(cell.self, error);
       const reason = `${error.message}; its previous state is kept`;
-      rollBackTurn(this.#dispatcher, cell, () => this.spend(cell, reason));
+      rollBackTurn(this.#dispatcher, cell, () => this.spend(cell, reason, error));
       return;
     }
     const isAborted = cell.extras?.controller?.signal.aborted === true;
@@ -444,7 +446,7 @@ export class Turns {
     }
     // It does not change over any more: whoever follows it begins with the version that holds, and with what is owed.
     if (cell.extras?.nextBehavior !== undefined) delete cell.extras.nextBehavior;
-    this.spend(cell, String((error as Error)?.message ?? error));
+    this.spend(cell, thrownMessage(error, MAX_REASON), error);
     // An `init` that this brings about and that does not return is this message's doing.
     const { control } = view;
     control[CONTROL_CURRENT_SLOT] = slot;
@@ -483,7 +485,7 @@ export class Turns {
     this.#endTurn(cell);
   }
 
-  /** The handler gave up because its message's deadline passed: no failure of the agent. */
+  /** The handler gave up because its message's deadline passed or its caller aborted: no failure of the agent. */
   #expireRunning(cell: AgentCell): void {
     const { view, answers, operations, burials } = this.#dispatcher;
     const slot = cell.slot;
@@ -500,17 +502,16 @@ export class Turns {
     burials.bury(slot, DeadLetterCode.EXPIRED);
   }
 
-  /** Ends the message of a turn that will not complete, telling whoever asked why. */
-  spend(cell: AgentCell, reason: string): void {
-    const { view, answers, operations, ledger } = this.#dispatcher;
+  /** Ends the message of a turn that will not complete, telling whoever asked why, and what was `thrown`. */
+  spend(cell: AgentCell, reason: string, thrown?: unknown): void {
+    const { view, answers, operations, ledger, plan } = this.#dispatcher;
     const slot = cell.slot;
     if (slot === 0) return;
     unstashRunning(cell);
     const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
     observeOutcome(view.registry, cell.self, false);
-    // A character takes up to three bytes.
-    const maxReason = Math.min(1000, Math.floor(this.#dispatcher.plan.maxPayloadBytes / 3) - 8);
-    if (kind === FrameKind.ASK) answers.refuse(slot, FrameFlag.FAILED, reason.slice(0, maxReason));
+    if (kind === FrameKind.ASK)
+      answers.refuse(slot, FrameFlag.FAILED, failureText(reason, thrown, plan.maxPayloadBytes));
     if (kind === FrameKind.OPERATION) {
       operations.note(slot, cell.self, 0);
     } else {

@@ -66,7 +66,10 @@ export class Incidents {
       this.#lines = 0;
     }
     if (++this.#lines > LINES_A_SECOND) return;
-    const { subject, error, decision, delayMs } = incident;
-    this.#log.warn({ subject, decision, delayMs, error }, `${subject}: ${decision}`);
+    const { subject, error, decision, delayMs, exception } = incident;
+    const fields = { subject, decision, delayMs, error, ...(exception && { exception }) };
+    if (decision === "continue")
+      this.#log.error(fields, `${subject}: unhandled error in agent code`);
+    else this.#log.warn(fields, `${subject}: ${decision}`);
   }
 }

@@ -1,6 +1,7 @@
 /** The log of a thread: NDJSON for machines, and lines that people read where a person sees them at once. */
 import { createRequire } from "node:module";
 import { isatty } from "node:tty";
+import { describeError, type ErrorDetails, formatError } from "../../actors/error-details.ts";
 import type { Log } from "../../actors/ports.ts";
 import { harmlessJson } from "./harmless-json.ts";
 import { LogDestination } from "./log-destination.ts";
@@ -62,6 +63,8 @@ export function createLog({ level, file, thread, dropped, recent }: LogOptions):
     {
       level,
       base: { thread },
+      // pino knows only `err`, and would write an Error under this name as `{}`.
+      serializers: { error: (value) => (value instanceof Error ? describeError(value) : value) },
       hooks: {
         logMethod(given, method) {
           given[0] = withoutOwnKeys(given[0], given.length > 1) as never;
@@ -103,10 +106,25 @@ function withoutOwnKeys(fields: unknown, hasMessage: boolean): unknown {
 export function readableLine(line: string): string {
   const { time, level, thread, msg = "", ...fields } = JSON.parse(line) as Line;
   const at = new Date(time).toISOString().slice("2026-11-24T".length);
+  const trace = traceOf(fields);
   const facts = Object.entries(fields).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
   const more = facts.length === 0 ? "" : ` (${facts.join(", ")})`;
   const name = loadPino().levels.labels[level].toUpperCase();
-  return `${shown(`${at} ${name} ${thread}: ${msg}${more}`)}\n`;
+  return `${shown(`${at} ${name} ${thread}: ${msg}${more}`)}\n${trace}`;
+}
+
+/** Takes the field `exception` out, and returns it as lines: indented, so that none passes for an entry of the log. */
+function traceOf(fields: { exception?: unknown }): string {
+  try {
+    const details = fields.exception as ErrorDetails | undefined;
+    if (typeof details?.stack !== "string") return "";
+    const lines = formatError(details).split("\n");
+    delete fields.exception;
+    return lines.map((line) => `    ${shown(line)}\n`).join("");
+  } catch {
+    // An agent's own field of that name.
+    return "";
+  }
 }
 
 interface Line {

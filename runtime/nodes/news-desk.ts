@@ -62,6 +62,8 @@ interface Heard {
 
 /** Told at once of each, at most; the rest follows a second later. */
 const INCIDENTS = 100;
+/** Of the incidents' exceptions, bytes: news must fit into one frame. */
+const EXCEPTION_BYTES = 128 * 1024;
 const LETTERS = 25;
 const SPANS = 8;
 /** Longest message of a dead letter that is told with it, bytes, and longest error of an incident, characters. */
@@ -100,7 +102,7 @@ export class NewsDesk {
   #write(node: string, counts: NodeCounts): Uint8Array {
     const { incidents, letters, kpis, name, origin, events } = this.#sources;
     const told = this.#told.get(node);
-    const noted = incidents.since(told?.incidents ?? incidents.count - KEPT, INCIDENTS);
+    const noted = this.#incidentsSince(told?.incidents ?? incidents.count - KEPT);
     const dead = letters.after(told?.letter ?? letters.lastId - KEPT, LETTERS);
     const changes = kpis(told?.kpis ?? 0, SPANS);
     const letter = dead.at(-1)?.id ?? told?.letter ?? 0;
@@ -122,6 +124,17 @@ export class NewsDesk {
     };
     const length = this.#codec.encode(news);
     return this.#codec.bytes.slice(0, length);
+  }
+
+  #incidentsSince(count: number): ReturnType<Incidents["since"]> {
+    const { incidents } = this.#sources;
+    const all = incidents.since(count, INCIDENTS);
+    let bytes = 0;
+    const fitting = all.incidents.findIndex(({ exception }) => {
+      bytes += exception === undefined ? 0 : this.#codec.encode(exception);
+      return bytes > EXCEPTION_BYTES;
+    });
+    return fitting < 0 ? all : incidents.since(count, fitting);
   }
 
   #short(letter: DeadLetter): DeadLetter {

@@ -367,13 +367,14 @@ export class Delegations {
     race: AbortSignal,
     at?: Attempt,
   ): Promise<Won<V>> {
-    const signal = options.signal === undefined ? race : AbortSignal.any([options.signal, race]);
+    // Its own, so that many delegations can share one signal without a warning about listeners.
+    const signal = options.signal && AbortSignal.any([options.signal]);
     const { priority, ttlMs, requiresCapabilities } = options;
     const { dispatcher } = this.#ports;
     const { orchestrator } = dispatcher.view.topology;
     const asked: AskOptions = {
       timeoutMs,
-      signal,
+      ...(signal !== undefined && { signal }),
       ...(priority !== undefined && { priority }),
       ...(ttlMs !== undefined && { ttlMs }),
       // Who was chosen for them looks again: what it can do may have changed on the way.
@@ -381,6 +382,8 @@ export class Delegations {
     };
     const onOpen = (ask: number): void => {
       if (at !== undefined) at.ask = ask;
+      // Only the caller's abort reaches the agent: how long the loser of a race takes is still to be learned.
+      dispatcher.asks.abortWith(ask, race);
     };
     this.#out[agent]++;
     try {

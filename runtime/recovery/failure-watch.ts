@@ -80,6 +80,7 @@ export class FailureWatch implements FailureReport {
   take({ handled, ...incident }: ShardIncident): Incident {
     const { topology } = this.#ports.dispatcher.view;
     const { subject, atMs, error, decision } = incident;
+    if (decision === "continue") return { ...incident, subject: `worker-${subject}` };
     const whole = { ...incident, subject: addressOf(topology, subject) };
     if (error === BY_OPERATOR || decision === "watch") return whole;
     // A snapshot that cannot be saved or restored says nothing about the agent's neighbours.

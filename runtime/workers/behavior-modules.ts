@@ -1,9 +1,11 @@
+import { isMainThread } from "node:worker_threads";
 import { type Behavior, checkOnFailure } from "../../actors/behavior.ts";
 import { MeshError } from "../../actors/errors.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import type { AgentHost, AgentModule } from "../api/agent-api.ts";
 import { type Breeds, breedKey, type Origin } from "../dispatch/belongings.ts";
 import { systemClock } from "../machine/clock.ts";
+import { enableSourceMaps, loadErrorText } from "../machine/load-error.ts";
 import { createLog } from "../machine/log.ts";
 import { exportsOf } from "../machine/module-exports.ts";
 import { loadTypeScript } from "../machine/source-loader.ts";
@@ -55,7 +57,7 @@ export async function loadBehavior(
     await module.configure?.(options);
   } catch (cause) {
     if (cause instanceof MeshError) throw cause;
-    const reason = String((cause as Error)?.message ?? cause);
+    const reason = loadErrorText(cause);
     throw new MeshError("MESH_AGENT_MODULE", `agent: configure of ${url} threw: ${reason}`, {
       cause,
     });
@@ -84,13 +86,15 @@ export async function importAhead(urls: readonly string[]): Promise<void> {
 }
 
 async function importModule(url: string): Promise<AgentModule> {
+  // Not on main: how the program's own stacks read is the program's choice.
+  if (!isMainThread) enableSourceMaps();
   try {
     if (/\.[mc]?ts$/.test(new URL(url).pathname)) await loadTypeScript();
     return exportsOf(await import(url)) as AgentModule;
   } catch (cause) {
     throw new MeshError(
       "MESH_AGENT_MODULE",
-      `agent: cannot import ${url}: ${(cause as Error).message}${cureOf(cause)}`,
+      `agent: cannot import ${url}: ${loadErrorText(cause)}${cureOf(cause)}`,
       { cause },
     );
   }

@@ -174,7 +174,7 @@ export class Reloads {
       sources[place] = old;
       for (const [thread, of] of unreadable) states.set(thread, of);
     };
-    const watch = new VersionWatch(place, plan, this.#topology, failures, goBack);
+    const watch = new VersionWatch(place, next, plan, this.#topology, failures, goBack);
     // Before the order: a worker that begins meanwhile begins with it.
     sources[place] = next;
     const forward = (): VersionOrder => ({ step: "forward", module: place, url: next });

@@ -1,5 +1,6 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { Piscina } from "piscina";
+import { reviveError } from "../../actors/error-details.ts";
 import { MeshError } from "../../actors/errors.ts";
 import type { Clock, Log } from "../../actors/ports.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
@@ -358,7 +359,9 @@ export class ShardPool {
     try {
       const how = { transferList: [port2], signal: shard.abort.signal };
       const { unloadable } = (await this.#pool.run(task, how)) as ShardEnd;
-      return unloadable && new MeshError(unloadable.code, unloadable.sentence);
+      if (unloadable === undefined) return undefined;
+      const { code, sentence, cause } = unloadable;
+      return new MeshError(code, sentence, cause && { cause: reviveError(cause) });
     } catch (error) {
       if (Atomics.load(shard.control, CONTROL_STATE) === ThreadState.STARTING) shard.failures++;
       else {

@@ -1,5 +1,6 @@
 import { type MessagePort, threadId } from "node:worker_threads";
 import type { Behavior } from "../../actors/behavior.ts";
+import { describeError, type ErrorDetails } from "../../actors/error-details.ts";
 import { MeshError } from "../../actors/errors.ts";
 import type { Clock } from "../../actors/ports.ts";
 import {
@@ -16,6 +17,7 @@ import type { SavedState } from "../dispatch/requests.ts";
 import type { Death } from "../dispatch/succession.ts";
 import { seededRandom, systemClock } from "../machine/clock.ts";
 import { createLog, type LogOptions } from "../machine/log.ts";
+import { catchStrayErrors, crashThread } from "../machine/stray-errors.ts";
 import { openTelemetry } from "../machine/telemetry.ts";
 import { type MeshPlan, viewMemory } from "../plan/memory.ts";
 import type { Session } from "../trust/trust-plan.ts";
@@ -58,7 +60,11 @@ export interface ShardTask {
 export interface ShardEnd {
   readonly epoch: number;
   /** It has not even begun: its modules could not be loaded, which trying again does not heal. */
-  readonly unloadable?: { readonly code: string; readonly sentence: string };
+  readonly unloadable?: {
+    readonly code: string;
+    readonly sentence: string;
+    readonly cause: ErrorDetails | undefined;
+  };
 }
 
 /** A task that is none: when it is done its thread has loaded all that it takes, and waits to be needed. */
@@ -82,6 +88,8 @@ let isPractised = false;
  */
 export default async function runShard(task: ShardTask | SpareTask): Promise<ShardEnd | undefined> {
   if ("spare" in task) {
+    // The workers that serve have loaded the same modules, and report the same errors.
+    if (!isNeeded) catchStrayErrors(() => {});
     await importAhead(task.sources);
     if (task.practises) practise(task.plan);
     return undefined;
@@ -103,9 +111,7 @@ function practise(plan: MeshPlan): void {
  * to memory which is the successor's by then. So the thread goes down with it.
  */
 function endThread(error: unknown): Promise<never> {
-  setImmediate(() => {
-    throw error;
-  });
+  crashThread(error);
   return new Promise(() => {});
 }
 
@@ -136,6 +142,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     overhear: isLoud ? overhear : undefined,
   };
   const dispatcher = new Dispatcher(plan, view, ports);
+  catchStrayErrors((error, skipped) => dispatcher.agents.failures.stray(error, skipped));
   lifeline.on("message", (said: { readonly kind: string; readonly session: Session }) => {
     if (said.kind === "session") dispatcher.trust?.renew(said.session);
   });
@@ -159,7 +166,8 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     if (!task.first || !(error instanceof MeshError)) throw error;
     task.lifeline.close();
     // As a value, because a thrown error loses its class, and here its code is wanted, on the way to main.
-    return { epoch, unloadable: { code: error.code, sentence: error.message } };
+    const cause = error.cause === undefined ? undefined : describeError(error.cause);
+    return { epoch, unloadable: { code: error.code, sentence: error.message, cause } };
   }
   await bootShard(dispatcher, behaviors, task.death, task.states);
   const sources = [...task.sources];

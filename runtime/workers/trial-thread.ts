@@ -1,6 +1,7 @@
 /** The thread on which a module is loaded first: whatever it does there affects no other thread. */
 import { parentPort, workerData } from "node:worker_threads";
 import type { Behavior } from "../../actors/behavior.ts";
+import { describeError } from "../../actors/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../actors/errors.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { turnOfEventLoop } from "../machine/later.ts";
@@ -26,10 +27,9 @@ async function load({ modules, topology: shape, threads }: Trial): Promise<Trial
     }));
     return { outlines };
   } catch (thrown) {
-    const error = thrown instanceof Error ? thrown : new Error(String(thrown));
-    if (!isCloneable(error.cause)) delete error.cause;
-    const code = error instanceof MeshError ? error.code : undefined;
-    return { error, code, field: error instanceof InvalidOptionError ? error.field : undefined };
+    const field = thrown instanceof InvalidOptionError ? thrown.field : undefined;
+    const message = thrown instanceof MeshError ? thrown.message : undefined;
+    return { error: describeError(thrown), message, field };
   }
 }
 

@@ -1,5 +1,7 @@
 import { Worker } from "node:worker_threads";
+import { type ErrorDetails, reviveError } from "../../actors/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../actors/errors.ts";
+import { loadErrorText } from "../machine/load-error.ts";
 import { agentThreadFlags } from "../machine/worker-flags.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 
@@ -27,12 +29,13 @@ export interface ModuleOutline {
   readonly registersTelemetry: boolean;
 }
 
-/** What the trial thread answers. An error loses its class between threads, so its code travels beside it. */
+/** What the trial thread answers. An error loses its class between threads, so what rebuilds it travels beside it. */
 export type TrialAnswer =
   | { readonly outlines: readonly ModuleOutline[] }
   | {
-      readonly error: Error;
-      readonly code: string | undefined;
+      readonly error: ErrorDetails;
+      /** The whole message of a MeshError; undefined for any other error. */
+      readonly message: string | undefined;
       readonly field: string | undefined;
     };
 
@@ -68,10 +71,10 @@ export async function tryModules(
         const end = answer?.meshTrial;
         if (end === undefined) return;
         if ("outlines" in end) resolve(end.outlines);
-        else reject(errorOf(end.error, end.code, end.field));
+        else reject(errorOf(reviveError(end.error), end.message, end.field));
       });
       worker.on("error", (error) =>
-        reject(failure(`failed when it was loaded: ${error?.message ?? error}`, error)),
+        reject(failure(`failed when it was loaded: ${loadErrorText(error)}`, error)),
       );
       worker.on("exit", (code) => reject(failure(`ends its process, with code ${code}`)));
     });
@@ -81,13 +84,14 @@ export async function tryModules(
   }
 }
 
-function errorOf(sent: Error, code: string | undefined, field: string | undefined): Error {
-  if (code === undefined) return sent;
+function errorOf(sent: Error, message: string | undefined, field: string | undefined): Error {
+  if (message === undefined) return sent;
+  const { code } = sent as MeshError;
   const error =
     field === undefined
       ? new MeshError(code, "", { cause: sent.cause })
       : new InvalidOptionError(field, undefined, "");
-  return Object.assign(error, { message: sent.message, stack: sent.stack ?? sent.message });
+  return Object.assign(error, { message, stack: sent.stack ?? message });
 }
 
 /** Tries a new version of a module for at most `timeoutMs`. */

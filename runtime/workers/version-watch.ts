@@ -1,3 +1,5 @@
+import { fileURLToPath } from "node:url";
+import { formatError } from "../../actors/error-details.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import type { Topology } from "../../coordination/topology.ts";
@@ -24,6 +26,7 @@ export class VersionWatch {
   /** `onFailure` is called at once, before a worker that was lost has a successor. */
   constructor(
     place: number,
+    url: string,
     plan: MeshPlan,
     topology: Topology,
     { onIncident, onLost }: Failures,
@@ -41,7 +44,8 @@ export class VersionWatch {
     });
     this.#ends = [
       onIncident((incident) => {
-        if (this.#isOfIts(incident)) fail(`${incident.subject}: ${incident.error}`);
+        if (this.#isOfIts(incident) || isStrayIn(url, incident))
+          fail(`${incident.subject}: ${incident.error}`);
       }),
       onLost((thread, reason) => {
         if (!this.#runsAt(thread)) return;
@@ -89,4 +93,11 @@ export class VersionWatch {
     const { from, to } = sectorsOfShard(sectors, threads - 1, thread);
     return moduleOf.subarray(from * agentsPerSector, to * agentsPerSector).includes(this.#place);
   }
+}
+
+/** Whether the incident is an unhandled error whose stack names this version's file. */
+function isStrayIn(url: string, { decision, exception }: Incident): boolean {
+  if (decision !== "continue" || exception === undefined) return false;
+  const trace = formatError(exception);
+  return trace.includes(url) || trace.includes(fileURLToPath(url));
 }

@@ -114,18 +114,22 @@ describe("a module whose file has changed", () => {
     assert.equal(await call(mesh, ONE, {}), `v1 ${before}`);
   });
 
-  test("is taken back when a worker is lost with it", async () => {
+  test.each([
+    ["a worker is lost with it", "setImmediate(() => process.exit(3));", /^worker-1 was lost: /],
+    [
+      "it leaves a rejection unhandled",
+      'Promise.reject(new Error("nobody waits"));',
+      /^worker-1: Error: nobody waits$/,
+    ],
+  ])("is taken back when %s", async (_, fault, why) => {
     const before = [await total(ONE), await total(LAST)];
-    const forgotten = 'if (message.add === 13) Promise.reject(new Error("nobody waits"));';
-    writeFileSync(file, counter("v2", forgotten));
+    writeFileSync(file, counter("v2", `if (message.add === 13) ${fault}`));
     const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
     await until("the new version", async () => String(await call(mesh, ONE, {})).startsWith("v2"));
     mesh.tell(ONE, { add: 13 });
     const [result] = await reloading;
-    assert.deepInclude(result, {
-      outcome: "reverted",
-      why: "worker-1 was lost: nobody waits",
-    });
+    assert.equal(result.outcome, "reverted");
+    assert.match(String(result.why), why);
     assert.match(String(await call(mesh, ONE, {})), /^v1 /);
     assert.isAtLeast(await total(ONE), before[0]);
     assert.equal(await call(mesh, LAST, {}), `v1 ${before[1]}`);
@@ -202,7 +206,7 @@ describe("a module whose file has changed", () => {
 
   test.each([
     ["an agent", 'throw new Error("unlucky");', false],
-    ["a worker", 'Promise.reject(new Error("unlucky"));', false],
+    ["a worker", "setImmediate(() => process.exit(3));", false],
     ["an agent, on workers that have begun with it,", 'throw new Error("unlucky");', true],
   ])(
     "is taken back for %s with the states of before when the old one cannot read its snapshots",

@@ -457,7 +457,12 @@ describe("init", () => {
 
 describe("a module that refuses", () => {
   test.each([
-    ["an error", { why: "no database" }, "MESH_AGENT_MODULE", /configure of file:.*: no database$/],
+    [
+      "an error",
+      { why: "no database" },
+      "MESH_AGENT_MODULE",
+      /configure of file:.*: no database \(at .*fragile-agent\.mjs:\d+:\d+\)$/,
+    ],
     ["one of its own", { why: "no licence", code: "MESH_LICENCE" }, "MESH_LICENCE", /^no licence$/],
   ])(
     "with %s: createMesh rejects with it, and does not try again",

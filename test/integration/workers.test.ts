@@ -39,8 +39,8 @@ function expectNothingLost(mesh: Mesh): void {
 describe("a worker that dies", () => {
   test.each([
     ["process.exit in a turn", "exitOnce", 0],
-    ["an exception outside of any turn", "throwLater", 1],
-    ["a rejection that nobody catches", "rejectUnheard", 1],
+    ["an exception that no handler catches", "throwLater", 1],
+    ["process.exit outside of any turn", "exitLater", 1],
   ])("%s: the worker is replaced, states and messages come back", async (_name, verb) => {
     await using mesh = await start();
     const lost: unknown[] = [];

@@ -1,0 +1,71 @@
+/**
+ * Unhandled rejections and exceptions of timers and callbacks. In ordinary Node they end the process; here thousands of
+ * agents share the thread, so they are reported and the thread continues.
+ */
+import { describeError } from "../../actors/error-details.ts";
+import { MeshError } from "../../actors/errors.ts";
+import { systemClock } from "./clock.ts";
+import { framesOf, isOwnFrame } from "./load-error.ts";
+
+/** Hears of a stray error; `skipped` of them were not reported since the last report. */
+export type StrayListener = (thrown: unknown, skipped: number) => void;
+
+/** Within this time the same error is reported once, and at most so many different ones are, ms. */
+export const STRAY_WINDOW_MS = 10_000;
+/** See {@link STRAY_WINDOW_MS}. */
+export const STRAYS_A_WINDOW = 50;
+
+/** Files behind `ctx`: what they throw is about the call that an agent made. */
+const CONTEXT = /dispatch[\\/](?:cell|cell-timers|child-context)\.|isolated-host\./;
+
+let listener: StrayListener | undefined;
+const reported = new Set<string>();
+let windowEndMs = 0;
+let skipped = 0;
+
+/** From now on stray errors of this thread go to `hear`, instead of ending the thread. */
+export function catchStrayErrors(hear: StrayListener): void {
+  if (listener === undefined)
+    process.on("uncaughtException", onStray).on("unhandledRejection", onStray);
+  listener = hear;
+  reported.clear();
+  skipped = 0;
+}
+
+/** Reports a stray error to this thread's listener, within the rate limit. */
+export function reportStrayError(thrown: unknown): void {
+  const nowMs = systemClock.nowMs();
+  if (nowMs >= windowEndMs) {
+    reported.clear();
+    windowEndMs = nowMs + STRAY_WINDOW_MS;
+  }
+  const error = reported.size < STRAYS_A_WINDOW ? describeError(thrown) : undefined;
+  const key = `${error?.message}\n${error?.stack}`;
+  if (error === undefined || reported.has(key)) {
+    skipped++;
+    return;
+  }
+  reported.add(key);
+  listener?.(thrown, skipped);
+  skipped = 0;
+}
+
+/** Ends this thread with `error`, whatever handlers agent modules have installed. */
+export function crashThread(error: unknown): void {
+  setImmediate(() => {
+    process.removeAllListeners("uncaughtException");
+    throw error;
+  });
+}
+
+function onStray(thrown: unknown): void {
+  if (isRuntimeFault(thrown)) crashThread(thrown);
+  else reportStrayError(thrown);
+}
+
+/** A bug in the runtime may have left a cycle half done, which only a successor can recover from. */
+function isRuntimeFault(thrown: unknown): boolean {
+  const frames = framesOf(thrown);
+  if (frames.length === 0 || thrown instanceof MeshError) return false;
+  return frames.every((frame) => isOwnFrame(frame) && !CONTEXT.test(frame));
+}
