@@ -62,7 +62,7 @@ interface Shard {
   readonly control: Int32Array;
   abort: AbortController;
   restarts: number;
-  /** Ended for good. */
+  /** Ended, and not retried. */
   ended: boolean;
   /** Ends the wait before the next attempt to start; undefined unless it waits. */
   retryNow: (() => void) | undefined;
@@ -268,7 +268,7 @@ export class ShardPool {
     this.#versions.copies.close();
   }
 
-  /** Runs a shard and its successors until it ends in good order, or its modules fail to load when the mesh starts. */
+  /** Runs a shard and its successors until it stops cleanly, or its modules fail to load when the mesh starts. */
   async #host(shard: Shard): Promise<void> {
     for (;;) {
       const lostMs = shard.restarts === 0 ? 0 : this.#clock.nowMs();
