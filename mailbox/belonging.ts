@@ -13,30 +13,30 @@ import {
 import { SLOT_FRAME, SlotState } from "./layout.ts";
 import { FULL } from "./ring.ts";
 
-/** A timer of an agent that waits. */
+/** An agent's pending timer. */
 export interface TimerBelonging {
   readonly kind: "timer";
   readonly agent: number;
-  /** Until it fires, ms; negative when it was due. */
+  /** Time until it fires, ms; negative if overdue. */
   readonly leftMs: number;
-  /** 0 when it fires once. */
+  /** Period in ms; 0 for a one-shot timer. */
   readonly periodMs: number;
   /** The message, encoded. */
   readonly bytes: Uint8Array;
 }
 
-/** A child that an agent has spawned, and where its behavior is to be had. */
+/** A child that an agent has spawned, and where to load its behavior from. */
 export interface ChildBelonging {
   readonly kind: "child";
   readonly child: number;
   readonly parent: number;
   /** Index of the agent module that exports the behavior. */
   readonly module: number;
-  /** Under this name. */
+  /** Export name of the behavior. */
   readonly name: string;
 }
 
-/** An agent watches another one's end. */
+/** A death watch: `watcher` is signalled when `watched` ends. */
 export interface WatchBelonging {
   readonly kind: "watch";
   readonly watcher: number;
@@ -44,30 +44,30 @@ export interface WatchBelonging {
 }
 
 /**
- * A durable message that an open turn has sent, and that was committed before the turn was: when the turn is repeated,
- * this is not. Of a message the turn is named by its sequence and when it was created; of an operation by the number of
- * its first attempt, negative for `act`, and 0.
+ * A durable message that an unfinished turn sent and that was committed before the turn. If the turn is repeated, this
+ * message is not sent again. A message's turn is identified by the message's `sequence` and `createdMs`. For an
+ * operation's turn, `sequence` is the number of the first attempt (negative for `act`) and `createdMs` is 0.
  */
 export interface SentBelonging {
   readonly kind: "sent";
   readonly agent: number;
-  /** How many the turn had sent before. */
+  /** Number of earlier sends in the turn. */
   readonly place: number;
   readonly sequence: number;
   readonly createdMs: number;
-  /** Of its target, priority and content: 48 bits. */
+  /** 48-bit digest of the target, priority and content. */
   readonly digest: number;
 }
 
 /**
- * What agents have besides states and messages. While its mesh stands still a thread keeps a copy in custody, a slot
- * each, where main finds it for a cut and a successor for itself; what an open turn has sent stands there until the
- * turn ends. In a slot's frame stand kind (type), whose it is (target), with whom (source) and, of a timer, the time
- * left (release) and the period (deadline).
+ * An agent's resource other than state and messages: a timer, child, watch or open send. While the mesh is frozen, each
+ * thread keeps a copy in custody, one slot each, where main reads it for a cut and a successor for recovery. An open
+ * send stays there until its turn ends. The slot's frame holds the kind (`type`), the owner (`target`), the other party
+ * (`source`) and, for a timer, the time left (`release`) and the period (`deadline`).
  */
 export type Belonging = TimerBelonging | ChildBelonging | WatchBelonging | SentBelonging;
 
-/** A belonging as numbers and bytes, the same for all kinds. */
+/** A resource flattened to numbers and bytes, with the same fields for every kind. */
 export interface BelongingRow {
   readonly kind: number;
   readonly whose: number;
@@ -108,7 +108,7 @@ export function rowOf(belonging: Belonging): BelongingRow {
   }
 }
 
-/** The inverse of {@link rowOf}; undefined when there is no such kind. */
+/** The inverse of {@link rowOf}; undefined for an unknown kind or malformed bytes. */
 export function belongingOf(row: BelongingRow): Belonging | undefined {
   const { whose, withWhom, module, leftMs, periodMs, bytes } = row;
   switch (row.kind) {
@@ -131,7 +131,7 @@ export function belongingOf(row: BelongingRow): Belonging | undefined {
   }
 }
 
-/** Puts a belonging into custody as of `cycle` (0: at once); its slot, or FULL when there is no room. */
+/** Stores a resource in custody as of `cycle` (0: immediately). Returns its slot, or FULL. */
 export function keepBelonging(custody: Custody, belonging: Belonging, cycle: number): number {
   const { kind, whose, withWhom, module, leftMs, periodMs, bytes } = rowOf(belonging);
   const slot = custody.allocate(FRAME_BYTES + bytes.length, true);
@@ -151,7 +151,7 @@ export function keepBelonging(custody: Custody, belonging: Belonging, cycle: num
   return slot;
 }
 
-/** What {@link keepBelonging} has put into a slot. */
+/** Reads the resource that {@link keepBelonging} stored in a slot. Throws if the slot holds none. */
 export function belongingIn({ words, doubles, bytes }: Custody, slot: number): Belonging {
   const at = slot + SLOT_FRAME;
   const from = (at + FRAME_DATA) * 4;

@@ -1,6 +1,7 @@
 /**
- * What a message's turn had sent durably before another node took it over: a digest of each (`turn-sends.ts`), between
- * the payload and the first name (`first-name.ts`), so that whoever repeats the turn does not send it again.
+ * Digests (`turn-sends.ts`) of the durable messages that a turn had sent before another node took its message over.
+ * They are stored in the frame between the payload and the origin id (`first-name.ts`), so that the repeated turn does
+ * not send those messages again.
  */
 import type { SentBelonging } from "./belonging.ts";
 import { FIRST_NAME_BYTES } from "./first-name.ts";
@@ -17,19 +18,19 @@ import {
 } from "./frame.ts";
 import type { FrameMemory } from "./ring.ts";
 
-/** So many sends of a turn are known to the next node, and fewer behind a long payload, but never less than these. */
+/** Most sends of one turn that are passed to the next node. A long payload lowers this, down to `LEAST_SENDS`. */
 export const MOST_SENDS = 1_000;
 const LEAST_SENDS = 100;
 
 const NONE: readonly number[] = [];
 
-/** As they stand in a frame, of which the payload leaves `room` bytes to the longest that there may be. */
+/** Encodes the digests for a frame. `room` is the maximum payload size minus this payload's size, in bytes. */
 export function bytesOfSends(sends: readonly number[], room: number): Uint8Array {
   const most = Math.min(MOST_SENDS, LEAST_SENDS + Math.floor(room / 8));
   return new Uint8Array(Float64Array.from(sends.slice(0, most)).buffer);
 }
 
-/** The inverse, for the message in the frame at `word`. */
+/** Reads the digests of the message in the frame at `word`. */
 export function broughtSendsAt({ words, bytes }: FrameMemory, word: number): readonly number[] {
   if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.NAMED) === 0) return NONE;
   const from = (word + FRAME_DATA) * 4 + words[word + FRAME_PAYLOAD];
@@ -37,7 +38,7 @@ export function broughtSendsAt({ words, bytes }: FrameMemory, word: number): rea
   return from === end ? NONE : [...new Float64Array(bytes.slice(from, end).buffer)];
 }
 
-/** The same as the notes that a thread makes of what its own turns send. */
+/** Reads the digests as the records that a thread keeps of its own turns' sends. */
 export function broughtNotesAt(memory: FrameMemory, word: number): SentBelonging[] {
   const { words, doubles } = memory;
   const agent = words[word + FRAME_TARGET];

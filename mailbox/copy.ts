@@ -3,10 +3,10 @@ import type { FrameMemory } from "./ring.ts";
 /** Two views of the same memory. */
 export type WordMemory = Pick<FrameMemory, "words" | "bytes">;
 
-/** Up to here a loop is faster than a view of what is copied, which has to be made; bytes. */
+/** Up to this many bytes, a loop is faster than allocating a view of the source. */
 const BY_WORDS = 1_024;
 
-/** Copies `length` bytes from one word to another; what follows them, up to a whole word, may be anything. */
+/** Copies `length` bytes between word offsets. May also overwrite the remaining bytes of the last word. */
 export function copyBytes(
   from: WordMemory,
   word: number,
@@ -19,8 +19,8 @@ export function copyBytes(
 }
 
 /**
- * Copies `count` of `source` into `words`, without overlap. Eight in a turn of the loop: in each turn V8 looks at both
- * arrays anew and at its interrupts, which costs more than a word does.
+ * Copies `count` words from `source` to `words`; the ranges must not overlap. Unrolled by eight because V8 rechecks
+ * both arrays and polls for interrupts in each iteration, which costs more than copying a word.
  */
 export function copyWords(
   source: Int32Array,

@@ -22,14 +22,14 @@ export function custodyBytes(capacityBytes: number): number {
 }
 
 /**
- * Shared memory for messages between acceptance and completion. Only its thread writes it; a successor of
- * that thread reads it.
+ * Custody: the shared-memory store of messages between acceptance and completion. Only the owning thread writes it. A
+ * successor of that thread reads it after a crash.
  *
- * **A duty cycle is a transaction.** Whatever a cycle does (ends turns, sends to agents of its own thread,
- * takes checkpoints) it stamps with its number, and one store of that number into the control block commits
- * it all. {@link recover} puts back what a dead thread did in a cycle it did not commit: done messages wait
- * again, messages it sent never were, older checkpoints count. So a turn has its effects once, wherever in
- * it the thread dies. What a cycle frees is reused only after its commit.
+ * **A duty cycle is a transaction.** A cycle stamps everything it does (finished turns, sends to agents on the same
+ * thread, checkpoints) with its number, and one store of that number into the control block commits it all. {@link
+ * recover} rolls back a dead thread's uncommitted cycle: finished messages are queued again, sent messages are
+ * discarded, and the older checkpoints apply. A turn therefore takes effect once, wherever the thread dies. Slots that
+ * a cycle frees are reused only after its commit.
  */
 export class Custody {
   readonly words: Int32Array;
@@ -46,8 +46,9 @@ export class Custody {
   }
 
   /**
-   * A free slot for a frame of `frameBytes`: its word, or FULL. Its stamp is still FREE: the caller writes
-   * the frame and then stamps it. `urgent` may use the reserve.
+   * Allocates a slot for a frame of `frameBytes` and returns its word offset, or FULL. The stamp is still FREE: the
+   * caller writes the frame and then stamps the slot. `urgent` may use the reserve. Throws RangeError for a frame
+   * longer than {@link MAX_CUSTODY_FRAME_BYTES}.
    */
   allocate(frameBytes: number, urgent: boolean): number {
     if (frameBytes > MAX_CUSTODY_FRAME_BYTES) {
@@ -58,41 +59,41 @@ export class Custody {
     return this.#slabs.take(frameBytes + SLOT_HEADER_BYTES, urgent);
   }
 
-  /** Gives a slot back. Only after the cycle that ended its use was committed. */
+  /** Frees a slot. Call only after the cycle that finished with it is committed. */
   free(slot: number): void {
     this.doubles[(slot >>> 1) + SLOT_STAMP_F64] = SlotState.FREE;
     this.#slabs.free(slot);
   }
 
-  /** How much of the memory a slot takes. */
+  /** Size of a slot in words. */
   wordsOf(slot: number): number {
     return this.#slabs.wordsOf(slot);
   }
 
-  /** Whether messages, with `more` to come, take less than this share of what agents' `states` leave; in words. */
+  /** Whether messages, plus `more`, use less than `share` of the memory not taken by `states`. Sizes are words. */
   hasShareLeft(share: number, states: number, more: number): boolean {
     const { usedWords, chunks } = this.#slabs;
     return usedWords - states + more < share * (chunks * CHUNK_WORDS - states);
   }
 
-  /** One store: the slot has `state` as soon as `cycle` is committed; at once when `cycle` is 0. */
+  /** Sets the slot's state with one store. It takes effect when `cycle` is committed, or at once if `cycle` is 0. */
   stamp(slot: number, state: number, cycle: number): void {
     const at = (slot >>> 1) + SLOT_STAMP_F64;
     const sentInThisCycle =
       state === SlotState.DONE && this.doubles[at] === cycle * 8 + SlotState.QUEUED;
-    // Sent and done in one cycle: committed or not, a successor must not see it. Were it to wait again,
-    // it would be there twice, for its sender's turn is run again too.
+    // A successor must never see a message that was sent and finished in the same cycle, committed or not. The sender's
+    // turn is repeated after a rollback, so requeuing the message would duplicate it.
     this.doubles[at] = sentInThisCycle ? SlotState.DONE : cycle * 8 + state;
   }
 
-  /** In `cycle` an outgoing message went, or was given up; of one that was put here in it a successor sees nothing. */
+  /** Marks an outgoing message as sent or abandoned in `cycle`. If `cycle` also stored it, no successor sees it. */
   endOutgoing(slot: number, cycle: number): void {
     const at = (slot >>> 1) + SLOT_STAMP_F64;
     const isNew = this.doubles[at] === cycle * 8 + SlotState.OUTGOING;
     this.doubles[at] = (isNew ? 0 : cycle * 8) + SlotState.GONE;
   }
 
-  /** Fills in the header of a new message or checkpoint: where it came from and its rank. */
+  /** Initializes the slot header of a new message or checkpoint: its owner, origin and rank. */
   describe(slot: number, owner: number, lane: number, position: number): void {
     const words = this.words;
     words[slot + SLOT_DEATHS] = 0;
@@ -108,7 +109,7 @@ export class Custody {
     return this.#rank;
   }
 
-  /** Continues the ranks of a predecessor. */
+  /** Continues from a predecessor's ranks; never lowers the rank. */
   set nextRank(rank: number) {
     this.#rank = Math.max(this.#rank, rank);
   }
@@ -123,8 +124,8 @@ export class Custody {
   }
 
   /**
-   * Takes over from a dead thread whose last committed cycle is given: frees what is not in use and reports
-   * what survives, messages in their order of acceptance.
+   * Recovers a dead thread's custody as of its last committed cycle. Frees the unused slots and returns the surviving
+   * ones, with messages in order of acceptance.
    */
   recover(committedCycle: number): RecoveredSlots {
     const found = nothingFound();
@@ -139,8 +140,8 @@ export class Custody {
   }
 
   /**
-   * What {@link recover} would report, with nothing changed: for another thread, while the owner stands still
-   * between two cycles. Of a payload that somebody still refers to too.
+   * Read-only version of {@link recover}, for another thread while the owner is paused between two cycles. Includes
+   * payloads that are still referenced.
    */
   survey(committedCycle: number): RecoveredSlots {
     const found = nothingFound();
@@ -190,7 +191,7 @@ export class Custody {
     }
   }
 
-  /** What a slot is as of the last committed cycle; FREE when it is nothing. */
+  /** A slot's state as of the last committed cycle; FREE if it does not survive. */
   #survivesAs(slot: number, committed: number): number {
     const stamp = this.doubles[(slot >>> 1) + SLOT_STAMP_F64];
     const state = stamp % 8;
@@ -203,7 +204,7 @@ export class Custody {
     return state;
   }
 
-  /** Notes a checkpoint, or the one that stands for its owner: returns which of the two no longer counts. */
+  /** Keeps the newer of this checkpoint and its owner's current one. Returns the superseded slot, if any. */
   #keepNewest(slot: number, checkpoints: Map<number, number>): number | undefined {
     const owner = this.words[slot + SLOT_OWNER];
     const rival = checkpoints.get(owner);
@@ -212,7 +213,7 @@ export class Custody {
     return rival;
   }
 
-  /** Of two of one cycle, the one described last. */
+  /** Within one cycle, the slot described last is newer. */
   #isNewer(slot: number, other: number): boolean {
     const stamp = this.doubles[(slot >>> 1) + SLOT_STAMP_F64];
     const otherStamp = this.doubles[(other >>> 1) + SLOT_STAMP_F64];
@@ -225,17 +226,17 @@ export class Custody {
   }
 }
 
-/** What a successor finds. */
+/** The slots that survive recovery. */
 export interface RecoveredSlots {
-  /** Messages to be delivered again, oldest first. */
+  /** Messages to redeliver, oldest first. */
   readonly messages: readonly number[];
-  /** Payloads that others still refer to. */
+  /** Payloads that are still referenced. */
   readonly payloads: readonly number[];
   /** The newest committed checkpoint by agent. */
   readonly checkpoints: ReadonlyMap<number, number>;
-  /** What agents had besides when their mesh stood still, in the order in which it was kept. */
+  /** Agents' resources (`belonging.ts`), in the order in which they were stored. */
   readonly belongings: readonly number[];
-  /** Messages that wait for room on their way out, oldest first. */
+  /** Outgoing messages that wait for capacity, oldest first. */
   readonly outgoing: readonly number[];
 }
 

@@ -8,45 +8,45 @@ import {
 import type { Shape } from "./shapes.ts";
 
 /**
- * A message that brings the keys of its shapes with it, ahead of all values: anyone can read it, and whoever has read
- * one like it before does so as fast as with a table of shapes that both ends share.
+ * Marker byte of a self-describing message, which lists the keys of its shapes before its values. Any codec can decode
+ * it. After the first message of a kind, decoding is as fast as with a shared shape table.
  *
  *   byte 0      1       2       3                               4 · words
  *        ├ 0xc1 ┼ words ┼ bytes ┼ shapes, as lists of keys ┼ zeros ┼ message, each shape by its number ┤
  *
- * No other payload begins with 0xc1, which msgpack never uses. `bytes` are those of the shapes.
+ * No other payload begins with 0xc1, which msgpack never uses. `bytes` is the length of the encoded shapes.
  */
 const DESCRIBED = 0xc1;
 const HEAD_BYTES = 3;
-/** The most that msgpackr leaves free before what it packs, in whole words. */
+/** The most bytes that msgpackr can reserve before its output, rounded down to whole words. */
 const MOST_BYTES = 252;
 
-/** Kinds of messages that a thread writes in this way; further ones go with each key at its value. */
+/** Most message kinds that a thread writes as self-describing. Further kinds are written with inline keys. */
 const MOST_WRITTEN = 16;
-/** And that it remembers to have read. */
+/** Most message kinds that a reader caches. */
 const MOST_READ = 1_024;
 
 let shapesPackr: Packr | undefined;
 
-/** The packer of the lists of keys. */
+/** The packer for the key lists. */
 function plain(): Packr {
   shapesPackr ??= createPackr({ useRecords: false });
   return shapesPackr;
 }
 
-/** Words that the shapes take of a payload that begins with this word; 0 of one that brings none. */
+/** Header length in words of a payload whose first word is `first`; 0 if it is not self-describing. */
 export function wordsOfShapes(first: number): number {
   return (first & 0xff) === DESCRIBED ? (first >>> 8) & 0xff : 0;
 }
 
-/** Messages whose own keys are the same; the objects in them may differ. */
+/** Encoder state for messages with the same top-level keys. Their nested objects may differ. */
 export class WrittenKind {
   readonly packr: Packr;
-  /** What stands before each of them; another one as soon as a further shape has come up. */
+  /** The header that precedes each message. Replaced whenever a new shape appears. */
   head: Int32Array;
   readonly #keys: Shape;
   #shapes: readonly Shape[] = [];
-  /** With those of a message that is being packed. */
+  /** The saved shapes plus those of the message being packed. */
   #promised: Shape[] = [];
 
   constructor(keys: Shape) {
@@ -67,7 +67,7 @@ export class WrittenKind {
     this.packr = createPackr(options as unknown as Options);
   }
 
-  /** For msgpackr, which begins with this many bytes of room. */
+  /** The msgpackr mode that reserves space for the header. */
   get mode(): number {
     return RESERVE_START_SPACE | (this.head.length * 4);
   }
@@ -85,12 +85,12 @@ export class WrittenKind {
   }
 }
 
-/** The kinds of messages that a thread writes with their shapes. */
+/** The message kinds that a thread writes as self-describing. */
 export class WrittenKinds {
   readonly #kinds: WrittenKind[] = [];
   #last: WrittenKind | undefined;
 
-  /** Undefined for what is no plain object, for keys that are too long, and for one kind too many. */
+  /** A message's kind; undefined if it is not a plain object, its keys are too long, or no kind can be added. */
   of(message: unknown): WrittenKind | undefined {
     if (typeof message !== "object" || message === null || message.constructor !== Object)
       return undefined;
@@ -119,7 +119,7 @@ interface ReadKind {
   readonly packr: Packr;
 }
 
-/** Reads messages that bring their shapes. */
+/** Decodes self-describing messages. */
 export class DescribedReader {
   readonly #kinds = new Map<string, ReadKind>();
   #last: ReadKind | undefined;
@@ -129,7 +129,7 @@ export class DescribedReader {
     return encoded[0] === DESCRIBED;
   }
 
-  /** The first `length` bytes of `encoded`, of which `words` is another view. Throws for what is none. */
+  /** Decodes the first `length` bytes of `encoded`; `words` views the same memory. Throws on malformed input. */
   read(encoded: Buffer, words: Int32Array, length: number): unknown {
     const start = encoded[1] * 4;
     if (start >= length)

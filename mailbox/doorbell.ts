@@ -1,22 +1,22 @@
 import { CONTROL_PARKED } from "./layout.ts";
 
 /**
- * Wakes the thread whose control block is given, if it sleeps. Call after publishing: the sleeper says that
- * it will sleep before it looks for work a last time, so one of the two sees the other.
+ * Wakes the thread that owns `control`, if it is asleep. Call after publishing. A thread announces that it will sleep
+ * before its last check for work, so either it sees the work or the caller sees the announcement.
  */
 export function ringDoorbell(control: Int32Array): void {
   if (
     Atomics.load(control, CONTROL_PARKED) === 1 &&
     Atomics.compareExchange(control, CONTROL_PARKED, 1, 0) === 1
   ) {
-    // All: a wait that the sleeper gave up with standUp() is still listed, before the one that counts.
+    // Notify all waiters: a wait abandoned with standUp() is still queued ahead of the current one.
     Atomics.notify(control, CONTROL_PARKED);
   }
 }
 
 /**
- * Wakes the thread whatever its control block says: a thread that died between the two steps of
- * {@link ringDoorbell} has left a sleeper that looks awake. For successors and alarms, which are rare.
+ * Wakes the thread regardless of its sleep flag. A thread that dies between the two steps of {@link ringDoorbell}
+ * leaves a sleeper that looks awake. For rare events: successors and alarms.
  */
 export function wakeUp(control: Int32Array): void {
   Atomics.store(control, CONTROL_PARKED, 0);
@@ -24,7 +24,7 @@ export function wakeUp(control: Int32Array): void {
 }
 
 /**
- * Says that this thread is about to sleep. It must then look for work once more, and {@link standUp} if
+ * Announces that this thread is about to sleep. It must then check for work once more, and call {@link standUp} if
  * there is any.
  */
 export function lieDown(control: Int32Array): void {
@@ -36,18 +36,18 @@ export function standUp(control: Int32Array): void {
 }
 
 /**
- * Sleeps until the next ring, or `ms` (fractions count), with the whole thread: for moments that timers are
- * too coarse for, and for no longer.
+ * Blocks the whole thread until the doorbell rings or `ms` has passed (fractions count). Use only for short waits that
+ * timers are too coarse for.
  */
 export function napUntilRing(control: Int32Array, ms: number): void {
   Atomics.wait(control, CONTROL_PARKED, 1, ms);
 }
 
 /**
- * A promise of the next ring, or undefined when it has rung already. `Atomics.waitAsync` leaves timers,
- * sockets and promises of the thread running, unlike `Atomics.wait`; but it does not keep the event loop
- * alive, so whoever awaits this must hold a referenced handle. No time-out is passed: cancelled ones are
- * never given back (nodejs/node#44409); a timer of the caller's rings instead.
+ * Returns a promise for the next ring of the doorbell, or undefined if it has already rung. Unlike `Atomics.wait`,
+ * `Atomics.waitAsync` lets the thread's timers, sockets and promises run. It does not keep the event loop alive, so the
+ * caller must hold a referenced handle. No timeout is passed because cancelled timeouts leak (nodejs/node#44409); the
+ * caller's own timer rings the doorbell instead.
  */
 export function nextRing(control: Int32Array): Promise<unknown> | undefined {
   const wait = Atomics.waitAsync(control, CONTROL_PARKED, 1);

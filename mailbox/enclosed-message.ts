@@ -1,12 +1,12 @@
 /**
- * A message with what it requires of who handles it and the token that its sender has for that. It travels in the place
- * of the message, as a msgpack extension of its own, so that it stays together in custody, journal, file of a freeze
- * and dead letters.
+ * A message wrapped with the capabilities it requires of its handler and its sender's capability token. It is sent in
+ * place of the message as one msgpack extension, so the parts stay together in custody, the journal, frozen files and
+ * dead letters.
  */
 export class EnclosedMessage {
-  /** Names of capabilities that whoever handles it has to have; empty when it requires none. */
+  /** Names of the capabilities that the handler must have; may be empty. */
   readonly requires: readonly string[];
-  /** See `trust/token-chain.ts`; absent where it brings none. */
+  /** The capability token (`trust/token-chain.ts`), if any. */
   readonly token: Uint8Array | undefined;
   readonly message: unknown;
 
@@ -16,21 +16,21 @@ export class EnclosedMessage {
     this.message = message;
   }
 
-  /** What the sender said; of any other value itself. */
+  /** Unwraps an enclosed message; returns any other value unchanged. */
   static contentOf(value: unknown): unknown {
     return value instanceof EnclosedMessage ? value.message : value;
   }
 }
 
-/** Number of the extension; those from 100 on are msgpackr's own, and users of the mesh define none. */
+/** The msgpack extension type. Types from 100 up are msgpackr's, and users of the mesh define none. */
 export const ENCLOSED_EXTENSION = 64;
 
-/** What is written of it. */
+/** The list that is encoded for an enclosed message. */
 export function enclosedParts({ requires, token, message }: EnclosedMessage): unknown[] {
   return [requires, token ?? null, message];
 }
 
-/** The inverse of {@link enclosedParts}; RangeError when the parts are none: bytes of others come here too. */
+/** The inverse of {@link enclosedParts}. Throws RangeError if malformed, since the bytes may be untrusted. */
 export function enclosedOf(parts: unknown): EnclosedMessage {
   const [requires, token, message] = Array.isArray(parts) ? parts : [];
   const isList = Array.isArray(requires) && requires.every((name) => typeof name === "string");

@@ -1,11 +1,12 @@
 /**
- * How a message is called where it was made. A node that takes one over from another numbers it anew and moves its
- * times to its own clock; the first name stays, in the last 24 bytes of the frame (flag NAMED):
+ * A message's origin id ("first name"): its identity on the node that created it. A node that receives a message from
+ * another node renumbers it and converts its times to the local clock. The origin id is preserved in the last 24 bytes
+ * of the frame (flag NAMED):
  *
  *        ├ source ┼ sequence ┼ created ┤
  *          f64      f64        f64
  *
- * Before it may stand what its turn has sent there: `brought-sends.ts`.
+ * It may be preceded by digests of what the message's turn already sent: see `brought-sends.ts`.
  */
 import {
   FRAME_CREATED_F64,
@@ -18,7 +19,7 @@ import {
 } from "./frame.ts";
 import type { FrameMemory } from "./ring.ts";
 
-/** Who sent a message, its number and time there: the same wherever it is. */
+/** A message's sender, sequence number and creation time at its origin. The same on every node. */
 export type FirstName = readonly [source: number, sequence: number, createdMs: number];
 
 export const FIRST_NAME_BYTES = 24;
@@ -26,7 +27,7 @@ export const FIRST_NAME_BYTES = 24;
 const written = new Float64Array(3);
 const writtenBytes = new Uint8Array(written.buffer);
 
-/** As it stands at the end of a frame; good until the next call. */
+/** Encodes an origin id for the end of a frame. The result is valid until the next call. */
 export function bytesOfFirstName([source, sequence, createdMs]: FirstName): Uint8Array {
   written[0] = source;
   written[1] = sequence;
@@ -34,7 +35,7 @@ export function bytesOfFirstName([source, sequence, createdMs]: FirstName): Uint
   return writtenBytes;
 }
 
-/** The same of a message that was made here, and stands in the frame at `word`. */
+/** Like {@link bytesOfFirstName}, for a locally created message in the frame at `word`. */
 export function bytesOfOwnName({ words, doubles }: FrameMemory, word: number): Uint8Array {
   const at = word >>> 1;
   written[0] = words[word + FRAME_SOURCE];
@@ -49,14 +50,14 @@ export function firstNameOf(bytes: Uint8Array): FirstName {
   return [source, sequence, createdMs];
 }
 
-/** The first name that the message in the frame at `word` has brought along; undefined of one that was made here. */
+/** The origin id stored in the frame at `word`; undefined for a locally created message. */
 export function broughtNameAt({ words, bytes }: FrameMemory, word: number): FirstName | undefined {
   if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.NAMED) === 0) return undefined;
   const end = word * 4 + words[word + FRAME_LENGTH];
   return firstNameOf(bytes.subarray(end - FIRST_NAME_BYTES, end));
 }
 
-/** The first name of the message in the frame at `word`. */
+/** The origin id of the message in the frame at `word`, whether local or remote. */
 export function firstNameAt(memory: FrameMemory, word: number): FirstName {
   const { words, doubles } = memory;
   const at = word >>> 1;

@@ -1,6 +1,6 @@
 /**
- * The wire: a fixed header of 64 bytes, little-endian, then the payload. Hot code writes these fields by
- * their names below straight into shared memory; nothing is ever built as an object on the way.
+ * The wire format: a fixed little-endian header of 64 bytes, then the payload. Hot paths write the fields directly into
+ * shared memory at the offsets below, without building an object.
  *
  *   byte 0        4      5          6       8        12       16          24         32
  *        ├ length ┼ kind ┼ priority ┼ flags ┼ target ┼ source ┼ operation ┼ sequence ┤
@@ -10,10 +10,10 @@
  *        ├ created ┼ deadline ┼ release ┼ payload ┼ hash ┤
  *          f64       f64        f64       i32       i32
  *
- * `priority` holds the priority in bits 0–1 and, in an ANSWER or ACK, the trinary state + 1 in bits 2–3.
- * Times are ms of the mesh clock; a deadline of 0 means never. `payload` is the number of bytes behind the
- * header or, with flag REFERENCE, the place in the source thread's payload store. `release` carries an
- * inline number when flag NUMBER is set. HEARTBEAT and ACK use the words from 16 on for themselves.
+ * `priority` holds the priority in bits 0–1 and, in an ANSWER or ACK, the trinary state + 1 in bits 2–3. Times are ms
+ * of the mesh clock; a deadline of 0 means never. `payload` is the number of bytes after the header or, with flag
+ * REFERENCE, the position in the source thread's payload store. `release` carries an inline number when flag NUMBER is
+ * set. HEARTBEAT and ACK frames have their own layout from offset 16 on.
  */
 
 export const FRAME_BYTES = 64;
@@ -26,11 +26,11 @@ export const FRAME_TARGET = 2;
 export const FRAME_SOURCE = 3;
 export const FRAME_PAYLOAD = 14;
 export const FRAME_HASH = 15;
-/** Words of a payload begin here. */
+/** Word offset of the payload. */
 export const FRAME_DATA = 16;
 /** Length of a BATCH frame, bytes (`batch.ts`). */
 export const BATCH_BYTES = 128;
-/** In a HEARTBEATS frame: how many rows of how many words stand behind the header (`heartbeat.ts`). */
+/** HEARTBEATS frames (`heartbeat.ts`): word offset of the row count, and the words in a row. */
 export const HEARTBEATS_COUNT = 4;
 export const HEARTBEAT_ROW_WORDS = 4;
 
@@ -43,7 +43,7 @@ export const FRAME_RELEASE_F64 = 6;
 
 export const FrameKind = {
   PADDING: 1,
-  /** Opens what is published together: see `batch.ts`. */
+  /** Header of the frames that are published together: see `batch.ts`. */
   BATCH: 2,
   HEARTBEAT: 3,
   /** Rows of one cluster's agents: see `heartbeat.ts`. */
@@ -52,23 +52,23 @@ export const FrameKind = {
   ASK: 6,
   /** Answers an ASK: `operation` is the ask's id, the trinary state is in `priority`. */
   ANSWER: 7,
-  /** A message for all agents of a sector that its bitmap names, for its coordinator: `operation-frame.ts`. */
+  /** Asks a sector's coordinator to deliver a message to the agents in a bitmap: see `operation-frame.ts`. */
   OPERATION: 8,
-  /** What became of a sector's part of an operation: fixed binary, see `operation-frame.ts`. */
+  /** A sector's report on its part of an operation, in fixed binary: see `operation-frame.ts`. */
   ACK: 9,
   /** FREEZE, THAW, CIRCUIT, DRAIN, SUPERVISE: `operation` is the verb. */
   CONTROL: 10,
   /** A signal (death watch) for an agent. */
   SIGNAL: 11,
-  /** A message that will not be handled, on its way to main's dead letters. */
+  /** An undeliverable message, sent to main's dead-letter store. */
   DEAD_LETTER: 12,
-  /** A failure and what the supervisor decided, on its way to main. */
+  /** A failure and the supervisor's decision, sent to main. */
   INCIDENT: 13,
-  /** What one agent answers to an operation, on its way to main: `operation` is its id. */
+  /** One agent's answer to an operation, sent to main: `operation` is the operation's id. */
   RESPONSE: 14,
-  /** A turn that ended in CONFLICT, on its way to main: see `conflict-news.ts`. */
+  /** A turn that ended in CONFLICT, reported to main: see `conflict-news.ts`. */
   CONFLICT: 15,
-  /** Receipts of finished messages, a Float64 each, on their way to main: see flag RECEIPT. */
+  /** Receipts of finished messages, one Float64 each, sent to main: see flag RECEIPT. */
   RECEIPTS: 16,
 } as const;
 export const MAX_FRAME_KIND = 16;
@@ -79,9 +79,9 @@ export const FrameFlag = {
   NOTHING: 1,
   /** The message is the number in `release`. */
   NUMBER: 2,
-  /** The payload lies in the source thread's payload store. */
+  /** The payload is in the source thread's payload store. */
   REFERENCE: 4,
-  /** Is not delivered again after the death of a thread that had it in custody. */
+  /** Not redelivered if the thread that has it in custody dies. */
   VOLATILE: 8,
   /** The handler failed: the payload of this ANSWER is the reason. */
   FAILED: 16,
@@ -89,19 +89,19 @@ export const FrameFlag = {
   REFUSED: 32,
   /** Delivered before, to a thread that died. */
   REDELIVERED: 64,
-  /** An ASK for a sign of life: the runtime answers it in the agent's turn, and the handler sees nothing of it. */
+  /** An ASK that is a liveness probe. The runtime answers it in the agent's turn without calling the handler. */
   PROBE: 256,
-  /** The last 25 bytes of the frame, behind the payload, name the span that it was sent in; not of an OPERATION. */
+  /** The last 25 bytes of the frame, after the payload, identify the sender's trace span. Not for an OPERATION. */
   TRACED: 512,
-  /** Main is told when it is finished, however it ends: `operation` is the receipt. Not of an ASK. */
+  /** Main is notified when the message finishes, with any outcome: `operation` is the receipt. Not for an ASK. */
   RECEIPT: 1024,
-  /** It stands in the file that all nodes begin from: whoever runs its agent has it already. */
+  /** The message is in the frozen file that all nodes start from, so the node that runs its agent already has it. */
   SHARED: 2048,
-  /** The payload brings its keys or its shapes, and nothing but what the sender said: another node can read it. */
+  /** The payload includes its keys or shapes and holds only the sender's value, so another node can decode it. */
   KEYED: 4096,
-  /** The last 24 bytes of the frame, behind the payload, are its first name (`first-name.ts`); never with TRACED. */
+  /** The last 24 bytes of the frame, after the payload, are its origin id (`first-name.ts`). Never with TRACED. */
   NAMED: 8192,
-  /** The journal has it, or is about to: `operation` is the origin that it has there (`journal-entry.ts`). */
+  /** The message is journaled, or about to be: `operation` is its journal origin (`journal-entry.ts`). */
   DURABLE: 128,
   /**
    * A durable message that will be sent again if this node loses its lease before the server has the journal entry:
@@ -110,7 +110,7 @@ export const FrameFlag = {
   PROVISIONAL: 16384,
 } as const;
 
-/** Source of a frame that comes from outside the mesh. */
+/** The `source` of a frame that comes from outside the mesh. */
 export const NOBODY = -1;
 
 /** Packs the second word of a header. */
@@ -126,7 +126,7 @@ export function framePriority(type: number): number {
   return (type >>> 8) & 3;
 }
 
-/** 1, 0 or −1 of an ANSWER or ACK. */
+/** The trinary state (1, 0 or −1) of an ANSWER or ACK. */
 export function frameTrinary(type: number): number {
   return ((type >>> 10) & 3) - 1;
 }
@@ -141,8 +141,8 @@ export function frameFlags(type: number): number {
 }
 
 /**
- * Says what is wrong with a header, or undefined. `rows` bounds the indices of actors. The ring has already
- * made sure that the length lies within what was published.
+ * Validates a frame header and returns a description of the fault, or undefined. `rows` bounds the actor indices. The
+ * ring has already checked that the length is within the published range.
  */
 export function frameFault(words: Int32Array, at: number, rows: number): string | undefined {
   const length = words[at + FRAME_LENGTH];

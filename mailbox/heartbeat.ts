@@ -13,7 +13,7 @@ import {
 export { HEARTBEAT_ROW_WORDS, HEARTBEATS_COUNT };
 
 /**
- * Heartbeats on the wire, entirely fixed binary.
+ * The fixed binary format of heartbeats.
  *
  * HEARTBEAT, one agent:  target = lead · source = agent · words 4–7 a row · created = when measured
  * HEARTBEATS, a cluster: target = lead · source = its first agent · word 4 = rows · created = when measured ·

@@ -1,19 +1,19 @@
 /**
- * What the journal writes at once, and what its files begin with. A batch is whole or it never was: its sum is
- * over all of it.
+ * The journal's batch and segment headers. A batch is the unit of writing and is atomic: one checksum covers all of it.
  *
  *   byte 0       4        8     12      16         24        32
  *        ├ magic ┼ length ┼ sum ┼ count ┼ sequence ┼ ordinal ┼ entries (`journal-entry.ts`) …
  *          u32     u32      u32   u32     f64        f64
  *
- * `length` is that of the entries; `sequence` counts batches and `ordinal` entries since the journal was made.
+ * `length` is the size of the entries in bytes. `sequence` counts batches, and `ordinal` entries, since the journal was
+ * created.
  *
  *   byte 0       4         8     12   16    24       32         40         48     64
  *        ├ magic ┼ version ┼ sum ┼ 0 ─┼ run ┼ number ┼ sequence ┼ previous ┼ 0 … ┤   a segment's header
  *          u32     u32       u32        f64   f64      f64        f64
  *
- * `sequence` is that of its first batch. `previous` is how many bytes of the segment before count: what stands
- * behind them was written again, here, and -1 says that there is none before.
+ * `sequence` is that of the segment's first batch. `previous` is the number of valid bytes in the previous segment, or
+ * -1 if there is none. Anything after those bytes was rewritten in this segment.
  */
 import { crc32 } from "node:zlib";
 import { FRAME_LENGTH } from "./frame.ts";
@@ -36,7 +36,7 @@ const NUMBER_F64 = 3;
 const FIRST_SEQUENCE_F64 = 4;
 const PREVIOUS_F64 = 5;
 
-/** What a segment's header says. */
+/** The fields of a segment header. */
 export interface SegmentHeader {
   readonly run: number;
   readonly number: number;
@@ -44,10 +44,10 @@ export interface SegmentHeader {
   readonly previousBytes: number;
 }
 
-/** What a batch's header says, and where it is. */
+/** The fields of a batch header, and the batch's byte offset. */
 export interface JournalBatch {
   readonly offset: number;
-  /** Of the whole batch, header included. */
+  /** Size of the whole batch, including the header. */
   readonly bytes: number;
   readonly count: number;
   readonly sequence: number;
@@ -57,11 +57,11 @@ export interface JournalBatch {
 /** Why no batch could be read. */
 export interface BatchFault {
   readonly fault: string;
-  /** It may be the end of what was being written when everything stopped: its sum is not that of a whole batch. */
+  /** True if this may be a torn write left by a crash: the batch is incomplete or its checksum is wrong. */
   readonly torn: boolean;
 }
 
-/** Completes a batch whose entries, `length` bytes of them, stand behind its header at byte 0. */
+/** Writes the header and checksum of a batch at byte 0, whose `length` bytes of entries are already in place. */
 export function sealBatch(
   memory: EntryMemory,
   length: number,
@@ -78,7 +78,7 @@ export function sealBatch(
   words[SUM] = sumOf(memory.bytes, 0, JOURNAL_BATCH_BYTES + length);
 }
 
-/** A segment's header. */
+/** Encodes a segment header. */
 export function segmentHeader(header: SegmentHeader): Uint8Array {
   const { words, doubles, bytes } = entryMemory(new ArrayBuffer(SEGMENT_BYTES));
   words[MAGIC] = SEGMENT_MAGIC;
@@ -91,7 +91,7 @@ export function segmentHeader(header: SegmentHeader): Uint8Array {
   return bytes;
 }
 
-/** Reads the header of a segment, or says what is wrong with it. */
+/** Reads a segment header, or returns a description of its fault. */
 export function readSegmentHeader({ words, doubles, bytes }: EntryMemory): SegmentHeader | string {
   if (bytes.length < SEGMENT_BYTES) return `${bytes.length} bytes, less than a header`;
   if (words[MAGIC] !== SEGMENT_MAGIC) return "it does not begin as a segment of a journal";
@@ -105,7 +105,7 @@ export function readSegmentHeader({ words, doubles, bytes }: EntryMemory): Segme
   };
 }
 
-/** Reads the header of the batch at byte `offset` (a multiple of 8), whose entries must be whole; or what is wrong. */
+/** Validates the batch at byte `offset` (a multiple of 8) and its entries. Returns its header or the fault. */
 export function readBatch(
   memory: EntryMemory,
   offset: number,
@@ -155,7 +155,7 @@ function entriesFault(
   return seen === count ? undefined : `${seen} entries, not ${count}`;
 }
 
-/** Calls `visit` with the first word of each entry of a batch that {@link readBatch} has found whole. */
+/** Calls `visit` with the word offset of each entry in a batch that {@link readBatch} has validated. */
 export function visitEntries(
   { words }: EntryMemory,
   batch: JournalBatch,
@@ -171,8 +171,8 @@ export function visitEntries(
 }
 
 /**
- * Where, from byte `offset` on, another whole batch begins: -1 when none does. A batch is written only when the
- * one before is on disk, so behind a torn one there is none.
+ * Offset of the next valid batch at or after byte `offset`, or -1. A batch is written only after the previous one is on
+ * disk, so no valid batch follows a torn write.
  */
 export function nextBatch(memory: EntryMemory, offset: number, end: number): number {
   const { words } = memory;
@@ -182,7 +182,7 @@ export function nextBatch(memory: EntryMemory, offset: number, end: number): num
   return -1;
 }
 
-/** CRC-32 of a header with its sum left out, and of what follows it; as a signed word. */
+/** CRC-32 of a header and its data, skipping the checksum field, as a signed 32-bit integer. */
 function sumOf(bytes: Uint8Array, offset: number, length: number): number {
   const before = crc32(bytes.subarray(offset, offset + SUM * 4));
   return crc32(bytes.subarray(offset + SUM * 4 + 4, offset + length), before) | 0;

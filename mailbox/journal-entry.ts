@@ -1,6 +1,6 @@
 /**
- * An entry of the journal. It has the same bytes in the ring of the thread that makes it and on disk; it is
- * little-endian and takes whole eights of bytes. Words 0 and 1 are those of a frame: the length and the kind.
+ * A journal entry. It has the same bytes in the producing thread's ring and on disk: little-endian, padded to a
+ * multiple of 8 bytes. Words 0 and 1 are the length and the kind, as in a frame.
  *
  *   ACCEPT   a durable message, whole: its frame (`frame.ts`), with its origin in `operation`
  *
@@ -16,31 +16,31 @@
  *        ├ length ┼ kind ┼ code ─┼ 0 ────┼ f64 origin ┼ f64 sequence ┼ f64 time ┤      DEAD
  *        ├ length ┼ kind ┼ bytes ┼ 0 ────┼ JSON …                    SHAPES, RUN
  *
- * **Origin.** Which run of the mesh, and which thread of it, a message comes from: run · 256 + thread. With the
- * thread's own sequence number it names the message for ever.
+ * **Origin** identifies the run of the mesh and the thread that a message comes from: run · 256 + thread. Together with
+ * the thread's sequence number it is the message's permanent id.
  */
 import { FRAME_BYTES, FRAME_LENGTH, FRAME_PAYLOAD, FRAME_TYPE } from "./frame.ts";
 
 export const ENTRY_BYTES = 16;
-/** Words of the entry's own data begin here. */
+/** Word offset of the entry's data. */
 export const ENTRY_DATA = 4;
 export const ENTRY_SUBJECT = 2;
 export const ENTRY_DETAIL = 3;
-/** Bytes of one message of a DONE, of one outcome of an OUTCOMES. */
+/** Bytes per message in a DONE entry, and per outcome in an OUTCOMES entry. */
 export const ENTRY_ITEM_BYTES = 16;
-/** Where the messages of a DONE are over: 0 for everywhere, this for only here, as another node answers for them. */
+/** A DONE entry's `where`: finished only here, because another node took over. 0 means finished everywhere. */
 export const HANDED_OVER = 1;
-/** An outcome: the agent was READY, and has yet to act. Others are trinary states. */
+/** Outcome of an agent that was READY and has not yet acted. The other outcomes are trinary states. */
 export const HELD = 2;
-/** Words of an OPENED's plan begin here. */
+/** Word offset of the plan in an OPENED entry. */
 export const OPENED_DATA = 6;
-/** Bytes of a SENT. */
+/** Bytes in a SENT entry. */
 export const SENT_BYTES: number = ENTRY_BYTES + 24;
 
-/** Bytes of a DEAD. */
+/** Bytes in a DEAD entry. */
 export const DEAD_BYTES: number = ENTRY_BYTES + 24;
 
-/** Kinds are numbered apart from those of frames, but for the one that is a frame. */
+/** Entry kinds. The numbers differ from frame kinds, except ACCEPT, which is a frame. */
 export const EntryKind = {
   /** `FrameKind.TELL` */
   ACCEPT: 5,
@@ -48,54 +48,54 @@ export const EntryKind = {
   STATE: 32,
   /** An agent has lost its state: restarted, stopped, quarantined. */
   ENDED: 33,
-  /** Messages that are over: handled, or with another node; and dead letters that were replayed or deleted. */
+  /** Messages that were handled or handed to another node, and dead letters that were replayed or deleted. */
   DONE: 34,
-  /** How operations ended at agents. */
+  /** Agents' outcomes of operations. */
   OUTCOMES: 35,
-  /** An operation that changes something has begun. */
+  /** A mutating operation has begun. */
   OPENED: 36,
   CLOSED: 37,
-  /** The table of message shapes with which what follows is encoded (`shapes.ts`). */
+  /** The shape table (`shapes.ts`) with which the following entries are encoded. */
   SHAPES: 38,
-  /** What mesh wrote what follows. */
+  /** Describes the mesh that wrote the following entries. */
   RUN: 39,
-  /** The mesh stopped in good order; nothing follows in this run. */
+  /** The mesh stopped gracefully; nothing follows in this run. */
   STOPPED: 40,
-  /** What an open turn of a durable message has sent, so that it is not sent again when the turn is repeated. */
+  /** A send by a durable message's unfinished turn, recorded so that a repeated turn does not send it again. */
   SENT: 41,
   /**
-   * Messages that the sector with this first agent had finished before it came here. One without any stands before
-   * them: what this journal has said of the sector's messages so far is void.
+   * Messages that a sector, identified by its first agent, had finished before it moved to this node. An empty BROUGHT
+   * entry comes first and invalidates this journal's earlier entries about the sector's messages.
    */
   BROUGHT: 42,
   /** A message has become a dead letter. It is not delivered again, and its ACCEPT is kept until a DONE names it. */
   DEAD: 43,
 } as const;
 
-/** Threads of a mesh, at most; see origin. */
+/** Most threads in a mesh; part of the origin formula. */
 const THREADS = 256;
 
-/** The origin of the messages of `thread` in the run with this number. */
+/** The origin of the messages that `thread` sends in run number `run`. */
 export function originOf(run: number, thread: number): number {
   return run * THREADS + thread;
 }
 
-/** Whether the messages of an origin come from outside, not from a turn. */
+/** Whether an origin is the main thread's, whose messages come from outside rather than from a turn. */
 export function isOfMain(origin: number): boolean {
   return origin % THREADS === 0;
 }
 
-/** Whose turn a SENT is of that was not of a message: of an operation, at an agent, its `act` or not. */
+/** Identifies the turn of a SENT entry that handled an operation instead of a message: `act` or `receive`. */
 export interface OperationTurn {
   readonly operation: number;
   readonly agent: number;
   readonly acts: boolean;
 }
 
-/** Beyond all agents: what tells `act` from `receive`. */
+/** Added to the agent index to distinguish `act` from `receive`; larger than any index. */
 const ACTS = 2 ** 32;
 
-/** An operation's turn in the place of origin and sequence of a message; those are never negative. */
+/** Encodes an operation's turn as an (origin, sequence) key. A message's origin is never negative. */
 export function turnKeyOf({ operation, agent, acts }: OperationTurn): readonly [number, number] {
   return [-operation, agent + (acts ? ACTS : 0)];
 }
@@ -106,7 +106,7 @@ export function operationTurnOf(origin: number, sequence: number): OperationTurn
   return { operation: -origin, agent: sequence % ACTS, acts: sequence >= ACTS };
 }
 
-/** Words, doubles and bytes of the same memory, from which entries are read. */
+/** Int32, Float64 and byte views of the memory that entries are read from. */
 export interface EntryMemory {
   readonly words: Int32Array;
   readonly doubles: Float64Array;
@@ -123,12 +123,12 @@ export function entryMemory(buffer: ArrayBufferLike, offset = 0, length?: number
   };
 }
 
-/** Bytes that an entry of `length` takes. */
+/** Bytes that an entry of `length` occupies, including padding. */
 export function entryRoom(length: number): number {
   return (length + 7) & ~7;
 }
 
-/** Writes the four words that open an entry at `word`. */
+/** Writes the four header words of an entry at `word`. */
 export function writeEntry(
   words: Int32Array,
   word: number,
@@ -143,7 +143,7 @@ export function writeEntry(
   words[word + ENTRY_DETAIL] = detail;
 }
 
-/** Writes the entry at `word` of what the open turn known by `key` (origin, sequence) has sent. */
+/** Writes a SENT entry at `word` for the unfinished turn identified by `key` (origin, sequence). */
 export function writeSent(
   { words, doubles }: Pick<EntryMemory, "words" | "doubles">,
   word: number,
@@ -155,7 +155,7 @@ export function writeSent(
   doubles.set([...key, digest], (word + ENTRY_DATA) >>> 1);
 }
 
-/** What a DEAD says: which message became a dead letter, the code of the reason, and when, ms since the epoch. */
+/** The fields of a DEAD entry: the message's id, the reason code, and the time in ms since the epoch. */
 export interface DeadMark {
   readonly origin: number;
   readonly sequence: number;
@@ -163,7 +163,7 @@ export interface DeadMark {
   readonly atMs: number;
 }
 
-/** Writes a DEAD at `word`. */
+/** Writes a DEAD entry at `word`. */
 export function writeDead(
   { words, doubles }: Pick<EntryMemory, "words" | "doubles">,
   word: number,
@@ -173,7 +173,7 @@ export function writeDead(
   doubles.set([origin, sequence, atMs], (word + ENTRY_DATA) >>> 1);
 }
 
-/** Reads the DEAD at `word`. */
+/** Reads the DEAD entry at `word`. */
 export function readDead(
   { words, doubles }: Pick<EntryMemory, "words" | "doubles">,
   word: number,
@@ -183,7 +183,7 @@ export function readDead(
   return { origin: doubles[at], sequence: doubles[at + 1], code, atMs: doubles[at + 2] };
 }
 
-/** Says what is wrong with the entry at `word`, of which `room` bytes are there; or undefined. */
+/** Validates the entry at `word`, with `room` bytes available. Returns a description of the fault, or undefined. */
 export function entryFault(words: Int32Array, word: number, room: number): string | undefined {
   if (room < ENTRY_BYTES) return `an entry of ${room} bytes`;
   const length = words[word + FRAME_LENGTH];

@@ -11,8 +11,8 @@ export interface LaneSizes {
 }
 
 /**
- * Lane sizes for a number of threads (main included): 1 MiB of bulk a pair while the whole crossbar stays
- * within 64 MiB, less for many threads; never less than four of the longest frames.
+ * Lane sizes for a number of threads, including main. A bulk lane has 1 MiB, or less if all lanes together would exceed
+ * 64 MiB. Every lane holds at least four frames of the maximum size.
  */
 export function laneSizes(threads: number, maxFrameBytes: number): LaneSizes {
   const pairs = threads * (threads - 1);
@@ -32,21 +32,21 @@ function pairBytes(sizes: LaneSizes): number {
   return ringBytes(sizes.urgentBytes) + ringBytes(sizes.bulkBytes);
 }
 
-/** Signs what is about to be published. A port: the mailbox knows no keys. */
+/** Signs a batch before it is published. A port, so that the mailbox layer needs no keys. */
 export interface BatchSigner {
-  /** The header at `word` is written, and its `count` frames behind it; they are for thread `target`. */
+  /** Signs the header at `word` and the `count` frames after it, all written and addressed to thread `target`. */
   sign(draft: DraftMemory, word: number, count: number, target: number, urgent: boolean): void;
 }
 
-/** Where a lane leads. */
+/** A lane's destination. */
 interface LaneEnd {
   readonly target: number;
   readonly urgent: boolean;
 }
 
 /**
- * One direction between two threads at one urgency. What is claimed between two publications is a *batch*:
- * it opens with a header of its own (`batch.ts`), by which the reader notices anything lost.
+ * The sending end of a lane: one direction between two threads at one urgency. The frames claimed between two
+ * publications form a *batch*, whose header (`batch.ts`) lets the reader detect loss.
  */
 export class OutLane {
   readonly ring: Ring;
@@ -67,14 +67,14 @@ export class OutLane {
   }
 
   /**
-   * Where claimed frames are written. That is the ring; or, once they are signed, memory that no other thread has, so
-   * that what is signed is what was written.
+   * The memory that claimed frames are written to. This is the ring itself, or private memory when signing is on, so
+   * that no other thread can alter a frame before it is signed.
    */
   get draft(): DraftMemory {
     return this.#draft;
   }
 
-  /** From now on frames are written where no other thread can alter them. Before the first claim. */
+  /** Switches to private draft memory, which no other thread can alter. Call before the first claim. */
   writeApart(): void {
     const { capacityBytes } = this.ring;
     const memory = new ArrayBuffer(ringBytes(capacityBytes));
@@ -86,7 +86,7 @@ export class OutLane {
     };
   }
 
-  /** Reserves a frame of `bytes` in the open batch; its first word in {@link draft}, or FULL. */
+  /** Reserves a frame of `bytes` in the open batch. Returns its word offset in {@link draft}, or FULL. */
   tryClaim(bytes: number): number {
     if (this.#batch === FULL) {
       this.#batch = this.#claim(BATCH_BYTES);
@@ -102,7 +102,7 @@ export class OutLane {
     const before = ring.claimed;
     const word = ring.tryClaim(bytes);
     if (word !== RING_CELLS || this.#draft === ring) return word;
-    // What is left of the ring before it is padding, in the draft too.
+    // The claim wrapped around. Mirror the ring's padding frame in the draft.
     const cells = ring.capacityBytes / CELL_BYTES;
     const at = before & (cells - 1);
     if (at === 0) return word;
@@ -112,15 +112,15 @@ export class OutLane {
     return word;
   }
 
-  /** Gives the frame just claimed back. */
+  /** Cancels the last claim. */
   abort(): void {
     this.ring.abort();
     this.#count--;
   }
 
   /**
-   * Closes the open batch, writes its header and has it signed; see {@link Ring.prepare}. False when there is
-   * nothing in it: a claim that found room for the header alone, or was given back, leaves it open for the next frame.
+   * Closes the open batch, writes its header and signs it; see {@link Ring.prepare}. Returns false for an empty batch,
+   * which stays open for the next frame. A batch is empty if only its header fitted or its claim was cancelled.
    */
   prepare(cycle: number, signer?: BatchSigner): boolean {
     if (this.#count === 0) return false;
@@ -149,7 +149,7 @@ export class OutLane {
   }
 }
 
-/** The receiving end: the ring, and what it must see next. */
+/** The receiving end of a lane: the ring and the expected batch sequence. */
 export class InLane {
   readonly ring: Ring;
   /** Lane id in custody: twice the source thread, plus one when urgent. */
@@ -164,13 +164,13 @@ export class InLane {
     this.urgent = (id & 1) === 1;
   }
 
-  /** Checks the header of a batch; false when a batch before it is missing. */
+  /** Checks a batch header; false if an earlier batch is missing. */
   onBatch(word: number): boolean {
     const { doubles } = this.ring;
     const epoch = doubles[(word >>> 1) + BATCH_EPOCH_F64];
     const sequence = doubles[(word >>> 1) + BATCH_SEQUENCE_F64];
     const next = epoch === this.#epoch ? this.#sequence + 1 : 1;
-    // A reader that has just taken over starts with whatever comes first.
+    // A new reader accepts any sequence number for its first batch.
     const whole = sequence === next || this.#epoch === 0;
     this.#epoch = epoch;
     this.#sequence = sequence;
@@ -179,14 +179,14 @@ export class InLane {
 }
 
 /**
- * The crossbar as one thread sees it: an urgent and a bulk lane to and from each other thread, and the
- * doorbells. Data goes from thread to thread directly; main is on no one's path.
+ * One thread's view of the crossbar: an urgent and a bulk lane to and from every other thread, plus the doorbells.
+ * Threads exchange data directly, without passing through main.
  */
 export class Lanes {
-  /** By target thread; undefined at the thread's own place. */
+  /** Indexed by target thread; undefined at this thread's index. */
   readonly urgentTo: readonly (OutLane | undefined)[];
   readonly bulkTo: readonly (OutLane | undefined)[];
-  /** Urgent ones first. */
+  /** Urgent lanes first. */
   readonly incoming: readonly InLane[];
   readonly #controls: readonly Int32Array[];
   readonly #out: readonly OutLane[] = [];
@@ -228,14 +228,14 @@ export class Lanes {
     this.#prepared = this.#out.map(() => false);
   }
 
-  /** Signs all that this thread publishes from now on; nothing is signed without one. Before the first claim. */
+  /** Signs every batch published from now on; without a signer, batches are unsigned. Set before the first claim. */
   set signer(signer: BatchSigner | undefined) {
     if (signer !== undefined && this.#signer === undefined)
       for (const lane of this.#out) lane.writeApart();
     this.#signer = signer;
   }
 
-  /** Writes down what is about to be published; true when there is anything. */
+  /** Prepares each lane's open batch for publication; true if any has frames. */
   prepare(cycle: number): boolean {
     let any = false;
     for (let i = 0; i < this.#out.length; i++) {
@@ -245,7 +245,7 @@ export class Lanes {
     return any;
   }
 
-  /** Makes the prepared batches visible and wakes who sleeps. */
+  /** Publishes the prepared batches and wakes their readers. */
   publish(): void {
     for (let i = 0; i < this.#out.length; i++) {
       if (!this.#prepared[i]) continue;
@@ -255,12 +255,12 @@ export class Lanes {
     }
   }
 
-  /** Wakes every thread: something that all of them look at has changed. */
+  /** Wakes every thread, after a change to state that all of them read. */
   wakeAll(): void {
     for (const control of this.#controls) ringDoorbell(control);
   }
 
-  /** Rings for the producer of an incoming lane that waits for room, when there is some. */
+  /** Wakes the producer of an incoming lane if it is waiting for capacity and there is enough. */
   tellOfRoom(lane: InLane): void {
     if (lane.ring.hasRoomToTell()) ringDoorbell(this.#controls[lane.id >>> 1]);
   }
@@ -271,11 +271,11 @@ export class Lanes {
     return true;
   }
 
-  /** Continues the outgoing side of a thread that died. */
+  /** Recovers the outgoing lanes of a dead thread. */
   recoverProducer(committedCycle: number): void {
     for (let i = 0; i < this.#out.length; i++) {
       this.#out[i].ring.recoverProducer(committedCycle);
-      // Also for what the dead one published itself: it may not have come as far as the doorbell, or not through it.
+      // Wake the reader even if nothing was recovered: the thread may have died before or while ringing.
       wakeUp(this.#controls[this.#outThread[i]]);
     }
   }
@@ -286,7 +286,7 @@ export function controlOf(memory: SharedArrayBuffer, thread: number): Int32Array
   return new Int32Array(memory, thread * CONTROL_WORDS * 4, CONTROL_WORDS);
 }
 
-/** The Float64 words of the same block. */
+/** A Float64 view of a thread's control block. */
 export function controlDoublesOf(memory: SharedArrayBuffer, thread: number): Float64Array {
   return new Float64Array(memory, thread * CONTROL_WORDS * 4, CONTROL_WORDS >>> 1);
 }

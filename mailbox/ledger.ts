@@ -7,17 +7,17 @@ import {
 } from "./layout.ts";
 
 /**
- * The counts of a thread and the number of its cycle: what one store of {@link commit} makes true together
- * with all that the cycle stamped in custody.
+ * A thread's counters and cycle number. The single store in {@link commit} commits the counters together with
+ * everything that the cycle stamped in custody.
  */
 export class Ledger {
-  /** Counts including those of the open cycle; see {@link Count} for the places. */
+  /** Counters including the open cycle, indexed by {@link Count}. */
   readonly counts: Float64Array = new Float64Array(COUNT_COUNT);
   /** The open cycle: the one after the last committed. */
   cycle: number;
   readonly #control: Float64Array;
 
-  /** Continues from what was last committed in this control block. */
+  /** Resumes from the last commit in this control block. */
   constructor(control: Float64Array) {
     this.#control = control;
     const committed = control[CONTROL_COMMITTED_F64];
@@ -29,7 +29,7 @@ export class Ledger {
     return this.cycle - 1;
   }
 
-  /** Writes the counts to the side that the open cycle will switch to. */
+  /** Writes the counters to the buffer that the open cycle's commit will switch to. */
   prepare(): void {
     const at = CONTROL_COUNTS_F64 + parity(this.cycle) * COUNTS_STRIDE;
     for (let i = 0; i < COUNT_COUNT; i++) this.#control[at + i] = this.counts[i];
@@ -41,20 +41,20 @@ export class Ledger {
   }
 }
 
-/** Copies the committed counts of a control block into `into`; from any thread, without stopping the writer. */
+/** Copies a control block's committed counters into `into`. Lock-free and safe on any thread. */
 export function readCounts(control: Float64Array, into: Float64Array): void {
   for (let attempt = 0; attempt < 8; attempt++) {
     const committed = control[CONTROL_COMMITTED_F64];
     const at = CONTROL_COUNTS_F64 + parity(committed) * COUNTS_STRIDE;
     for (let i = 0; i < COUNT_COUNT; i++) into[i] = control[at + i];
-    // The side read stays as it is until the next commit: then the writer may prepare the one after on it.
+    // The buffer just read is stable until the next commit, after which the writer may reuse it.
     if (control[CONTROL_COMMITTED_F64] === committed) return;
   }
 }
 
 export { Count };
 
-/** 0 or 1. Not by the remainder operator, which beyond 32 bits is a call into the C library. */
+/** 0 or 1. Avoids `%`, which calls into the C library for numbers beyond 32 bits. */
 function parity(cycle: number): number {
   return cycle - Math.floor(cycle / 2) * 2;
 }

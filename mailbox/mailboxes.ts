@@ -1,16 +1,15 @@
-/** `pop` and its kin found nothing. */
+/** Returned by `pop` and similar methods when there is no message. */
 export const EMPTY = 0;
 
 const PRIORITIES = 4;
 
 /**
- * The mailboxes of all agents of a thread: for each agent four queues, by priority, of custody slots.
- * A queue is a list of nodes in one pool, so that an empty mailbox costs 32 bytes and a message 12, and so
- * that one slot (an operation for many agents) can stand in many mailboxes. Lists are rebuilt from custody
- * by a successor; nothing here needs to survive.
+ * The mailboxes of all agents on a thread: four priority queues of custody slots per agent. Each queue is a linked list
+ * of pooled nodes. An empty mailbox therefore costs 32 bytes and a message 12, and one slot (an operation for many
+ * agents) can be in many mailboxes. The lists are private memory: a successor rebuilds them from custody.
  */
 export class Mailboxes {
-  /** Messages and bytes waiting by agent: columns of the registry, so that senders see them. */
+  /** Waiting messages and bytes per agent. These are registry columns, so senders can read them. */
   readonly depth: Int32Array;
   readonly heldBytes: Int32Array;
   readonly #heads: Int32Array;
@@ -31,7 +30,7 @@ export class Mailboxes {
     this.#sizes = new Int32Array(1024);
   }
 
-  /** Puts `slot` behind the agent's waiting messages of `priority`. `bytes` count against its bound. */
+  /** Appends `slot` to the agent's queue for `priority`. `bytes` counts against the mailbox limit. */
   push(agent: number, priority: number, slot: number, bytes: number): void {
     const node = this.#takeNode(slot, bytes);
     const queue = agent * PRIORITIES + priority;
@@ -43,7 +42,7 @@ export class Mailboxes {
     this.heldBytes[agent] += bytes;
   }
 
-  /** Puts `slot` before all waiting messages of `priority`: how stashed messages come back. */
+  /** Prepends `slot` to the agent's queue for `priority`. Used to unstash messages. */
   pushFront(agent: number, priority: number, slot: number, bytes: number): void {
     const node = this.#takeNode(slot, bytes);
     const queue = agent * PRIORITIES + priority;
@@ -64,7 +63,7 @@ export class Mailboxes {
     return EMPTY;
   }
 
-  /** What {@link pop} would give; it stays. */
+  /** The slot that {@link pop} would return, without removing it. */
   peek(agent: number): number {
     const first = agent * PRIORITIES;
     for (let queue = first + 3; queue >= first; queue--) {
@@ -79,13 +78,13 @@ export class Mailboxes {
     return this.#heads[agent * PRIORITIES + 3] !== 0;
   }
 
-  /** The slot of the oldest message of just this priority, or EMPTY. */
+  /** Removes the oldest message of exactly this priority and returns its slot, or EMPTY. */
   popOldest(agent: number, priority: number): number {
     const queue = agent * PRIORITIES + priority;
     return this.#heads[queue] === 0 ? EMPTY : this.#popQueue(agent, queue);
   }
 
-  /** Takes out the first of the agent's messages that `matches`, and returns its slot, or EMPTY. */
+  /** Removes the agent's first message that `matches` and returns its slot, or EMPTY. */
   remove(agent: number, matches: (slot: number) => boolean): number {
     for (let queue = agent * PRIORITIES; queue < (agent + 1) * PRIORITIES; queue++) {
       let before = 0;
@@ -93,7 +92,7 @@ export class Mailboxes {
       for (; node !== 0 && !matches(this.#slots[node]); node = this.#nexts[node]) before = node;
       if (node === 0) continue;
       if (before !== 0) {
-        // Moved to the front, from where it is popped.
+        // Move the node to the front so that it can be popped.
         this.#nexts[before] = this.#nexts[node];
         if (this.#tails[queue] === node) this.#tails[queue] = before;
         this.#nexts[node] = this.#heads[queue];
@@ -130,7 +129,7 @@ export class Mailboxes {
     return node;
   }
 
-  /** Bounded by custody: no more nodes than messages it can hold, and operations times agents. */
+  /** Growth is limited by custody: one node per stored message, and one per agent for each operation. */
   #grow(): void {
     this.#slots = doubled(this.#slots);
     this.#nexts = doubled(this.#nexts);

@@ -1,5 +1,5 @@
 /*
- * What a thread has sent lately, and what brought each message about
+ * A thread's recently sent messages, each with its cause
  *
  *   entry (48 bytes), at the message's sequence modulo TRACED
  *
@@ -7,13 +7,13 @@
  *        ├ SEQUENCE ┼ CAUSE ─┼ LAMPORT ┼ CREATED ┼ SOURCE ┼ TARGET ┼ CAUSED BY ┼ CAUSED ON
  *          f64        f64      f64       f64       i32      i32      i32         i32
  *
- * A thread numbers what it sends without gaps, so an entry is found without a search, and is what it was as long as
- * its sequence is the one that was asked for. Written by the sending thread only. CAUSE is the sequence of the
- * message whose turn sent this one, CAUSED BY its sender and CAUSED ON the thread that numbered it; of a message of
- * another node they are what that node knows it by, and the node, below 0.
+ * A thread numbers its sends without gaps, so lookup needs no search. An entry is valid while its sequence equals the
+ * one requested. Only the sending thread writes it. CAUSE is the sequence of the message whose turn sent this one,
+ * CAUSED BY that message's sender, and CAUSED ON the thread that numbered it. For a message from another node, CAUSE
+ * and CAUSED BY are its id on that node, and CAUSED ON is the node as a negative number.
  */
 
-/** Messages of one thread that are remembered; a power of two. */
+/** Messages kept per thread; a power of two. */
 export const TRACED = 16_384;
 const ENTRY_WORDS = 12;
 const SEQUENCE_F64 = 0;
@@ -28,9 +28,9 @@ const CAUSED_ON = 11;
 /** Bytes of one thread's trace. */
 export const TRACE_BYTES: number = TRACED * ENTRY_WORDS * 4;
 
-/** A message as its sender's thread remembers it. */
+/** A message as recorded by its sender's thread. */
 export interface TracedMessage {
-  /** Thread that sent it, and its number there: together they name a message. */
+  /** The sending thread. Together with `sequence` it identifies the message. */
   readonly thread: number;
   readonly sequence: number;
   readonly source: number;
@@ -43,7 +43,7 @@ export interface TracedMessage {
     | undefined;
 }
 
-/** The traces of all threads, of which this thread writes its own. */
+/** Reads the traces of all threads and writes this thread's. */
 export class MessageTrace {
   readonly #words: readonly Int32Array[];
   readonly #doubles: readonly Float64Array[];
@@ -57,7 +57,7 @@ export class MessageTrace {
     this.#ownDoubles = this.#doubles[thread];
   }
 
-  /** Remembers a message that this thread sends; a `cause` of 0 is none. Allocates nothing. */
+  /** Records a message that this thread sends; a `cause` of 0 means none. Allocates nothing. */
   note(
     sequence: number,
     source: number,
@@ -82,7 +82,7 @@ export class MessageTrace {
     words[word + CAUSED_ON] = causedOn;
   }
 
-  /** A message by its thread and number; undefined when it is forgotten, or was never sent. */
+  /** Looks up a message by thread and sequence; undefined if it was overwritten or never sent. */
   find(thread: number, sequence: number): TracedMessage | undefined {
     const words = this.#words[thread];
     const doubles = this.#doubles[thread];
@@ -107,7 +107,7 @@ export class MessageTrace {
     return doubles[double + SEQUENCE_F64] === sequence ? found : undefined;
   }
 
-  /** The message that was sent to `target` last, of all that is remembered; by the clock, then by Lamport's. */
+  /** The latest recorded message sent to `target`, by creation time and then by Lamport clock. */
   lastTo(target: number): TracedMessage | undefined {
     let last: TracedMessage | undefined;
     for (const message of this.#where(TARGET, target)) {
@@ -118,14 +118,14 @@ export class MessageTrace {
     return last;
   }
 
-  /** A message that came from another node, by what that one knows it by; undefined when it is forgotten. */
+  /** Looks up a message from another node by its id on that node; undefined if it was overwritten. */
   arrived(place: number, sequence: number, source: number): TracedMessage | undefined {
     for (const message of this.#where(CAUSED_ON, place))
       if (message.cause?.sequence === sequence && message.source === source) return message;
     return undefined;
   }
 
-  /** What the turn of a message has sent, the earliest first, at most `most`. */
+  /** Up to `most` messages that a message's turn sent, earliest first. */
   effectsOf(thread: number, sequence: number, most: number): TracedMessage[] {
     const effects: TracedMessage[] = [];
     for (const message of this.#where(CAUSED_ON, thread))
@@ -134,7 +134,7 @@ export class MessageTrace {
     return effects.sort((a, b) => a.lamport - b.lamport).slice(0, most);
   }
 
-  /** All messages of which a word is so. */
+  /** All messages whose entry has `value` at offset `word`. */
   *#where(word: number, value: number): Generator<TracedMessage> {
     for (const [thread, words] of this.#words.entries()) {
       const doubles = this.#doubles[thread];
@@ -147,7 +147,7 @@ export class MessageTrace {
   }
 }
 
-/** The remainder by a power of two, exact for all sequences and several times quicker than `%` of large numbers. */
+/** `sequence` modulo TRACED. Exact for all sequences, and several times faster than `%` on large numbers. */
 function entryOf(sequence: number): number {
   return sequence - Math.floor(sequence / TRACED) * TRACED;
 }

@@ -57,15 +57,15 @@ export function createPackr(options: Options): Packr {
 }
 
 /**
- * Not `useRecords: false`: with that numbers from 64 to 127 are written as whoever has a table reads the number of a
- * shape.
+ * Options that disable shapes. `useRecords: false` would not do: it writes the numbers 64 to 127 as bytes that a
+ * decoder with a shape table reads as shape ids.
  */
 export const NO_SHAPES = { useRecords: () => false } as unknown as Options;
 
 /**
- * Has a packer forget the keys of objects that got no shape. msgpackr looks shapes up in a tree of all keys that it has
- * ever seen, some 190 bytes each, and prunes that only where it may have shapes of its own. This is how it prunes: the
- * tree is made again of the shared shapes.
+ * Clears a packer's cache of keys that got no shape. msgpackr looks up shapes in a tree of every key it has seen, about
+ * 190 bytes each, and prunes the tree only if the packer may have private shapes. This prunes it the same way, by
+ * making msgpackr rebuild the tree from the shared shapes.
  */
 export function forgetKeys(packr: Packr): void {
   const { structures } = packr as unknown as { structures: { transitions: unknown } };

@@ -14,18 +14,18 @@ import { fitsTable, MAX_SHAPES, type Shape, type ShapeTable } from "./shapes.ts"
 import { forgetShared } from "./tagged-values.ts";
 import { type ValuePolicy, ValueRewriter } from "./value-rewriter.ts";
 
-/** How msgpack writes bytes: none of them, and the first of up to 2^32 - 1. */
+/** msgpack's encoding of an empty binary value, and its marker for one of up to 2^32 - 1 bytes. */
 const EMPTY_BINARY = [0xc4, 0];
 const BINARY_32 = 0xc6;
 
 const MODE = REUSE_BUFFER_MODE | RESET_BUFFER_MODE;
 
-/** Keys that got no shape are forgotten whenever so many bytes were encoded: ids as keys take some MiB until then. */
+/** Bytes encoded between two prunings of the key cache. If ids are used as keys, it grows by a few MiB meanwhile. */
 const FORGET_AFTER_BYTES = 256 * 1024;
 
 /**
- * What `pack` gives in REUSE_BUFFER_MODE: the whole target with the place of the result; or, when a new
- * shape was stored meanwhile, just the result.
+ * The result of `pack` in REUSE_BUFFER_MODE: the whole target buffer, with the range of the output. If a new shape was
+ * stored during the call, it is just the output.
  */
 interface PackedTarget extends Buffer {
   readonly start?: number;
@@ -33,17 +33,18 @@ interface PackedTarget extends Buffer {
 }
 
 /**
- * Values to bytes and back by msgpack, with the shapes of messages kept in a table that all threads of the
- * mesh share. Encodes into a private scratch, because msgpackr leaves a given buffer whenever less than
- * 2 KiB is free and its position is global to the thread; decodes out of another, because its native string
- * reader scans a large source to its end (8 µs a message in place, 0.3 µs here).
+ * Encodes and decodes values with msgpack, using a shape table that all threads of the mesh share.
  *
- * Whatever a codec encodes, every codec can decode, in any mode and on any thread. A value for which that would not
- * hold is refused when it is encoded, with its path.
+ * It encodes into a private scratch buffer, because msgpackr abandons a supplied buffer when less than 2 KiB is free
+ * and keeps one write position per thread. It decodes from a second scratch buffer, because msgpackr's native string
+ * reader scans a large source to its end (8 µs per message in place, 0.3 µs from the scratch).
+ *
+ * Every codec can decode what any other encodes, in any mode and on any thread. A value that would break this rule is
+ * rejected at encoding, with its path.
  */
 export class PayloadCodec {
   readonly #packr: Packr;
-  /** Writes every message with its keys. */
+  /** Writes every message with inline keys. */
   readonly #keyed: Packr;
   readonly #plain: PlainCheck;
   readonly #rewriter: ValueRewriter;
@@ -51,12 +52,12 @@ export class PayloadCodec {
   readonly #written = new WrittenKinds();
   readonly #described = new DescribedReader();
   #viewing: Packr | undefined;
-  /** What {@link bytes} is a view of, and from where; undefined after {@link adopt}. */
+  /** The buffer and offset that {@link bytes} views; undefined after {@link adopt}. */
   #target: PackedTarget | undefined;
   #targetStart = 0;
-  /** Since keys were forgotten last. */
+  /** Bytes encoded since the key cache was last pruned. */
   #encodedBytes = 0;
-  /** The scratch of the last {@link encode}: its bytes, and as words for copying. */
+  /** The output of the last {@link encode}, as bytes and as words for copying. */
   bytes: Uint8Array = new Uint8Array(0);
   words: Int32Array = new Int32Array(0);
   #incoming: Buffer = Buffer.alloc(4096);
@@ -65,10 +66,10 @@ export class PayloadCodec {
     this.#incoming.byteOffset,
     1024,
   );
-  /** Scratch of {@link adopt}, which no packer gives away. */
+  /** Scratch buffer for {@link adopt}, which no packer can overwrite. */
   #adopted: Uint8Array<ArrayBuffer> = new Uint8Array(0);
 
-  /** Without a table every message carries its keys, and anyone can read it, also a codec with a table. */
+  /** Without a shape table, every message carries its keys and any codec can decode it. */
   constructor(
     shapes?: Pick<ShapeTable, "read" | "replace">,
     values: ValuePolicy = { mode: "convert" },
@@ -79,20 +80,20 @@ export class PayloadCodec {
     this.#packr = shapes === undefined ? this.#keyed : createPackr(sharedShapes(shapes));
   }
 
-  /** A codec without shapes that encodes decoded values again and changes nothing in them: for other nodes and files. */
+  /** A codec without shapes that re-encodes decoded values unchanged, for other nodes and for files. */
   static forwarding(): PayloadCodec {
     return new PayloadCodec(undefined, { mode: "forward" });
   }
 
   /**
-   * Encodes `value`; returns its length. The bytes stand at 0 of {@link bytes} until the next call. Throws for a value
-   * that cannot be carried; its path in the error begins with `root`.
+   * Encodes `value` and returns its length. The output is at the start of {@link bytes} until the next call. Throws for
+   * an unsupported value; the path in the error begins with `root`.
    */
   encode(value: unknown, root: string = "value"): number {
     return this.#encode(this.#packr, this.#packable(value, root));
   }
 
-  /** The same for the runtime's own records and the decoded values in them, which no mode may change. */
+  /** Like {@link encode}, for the runtime's own records and the decoded values in them, which no mode may convert. */
   encodeForwarded(value: unknown): number {
     const isPlain = this.#plain.accepts(value);
     return this.#encode(this.#packr, isPlain ? value : this.#forwarder.rewrite(value, "value"));
@@ -107,12 +108,12 @@ export class PayloadCodec {
     return this.#plain.accepts(value) ? value : this.#rewriter.rewrite(value, root);
   }
 
-  /** The same with its keys, whatever shapes there are: anyone can read it, and equal values give equal bytes. */
+  /** Like {@link encode}, with inline keys: any codec can decode it, and equal values give equal bytes. */
   encodeKeyed(value: unknown, root: string = "value"): number {
     return this.#encode(this.#keyed, this.#packable(value, root));
   }
 
-  /** The same with its shapes ahead, where it has any: anyone can read it, and faster. */
+  /** Like {@link encode}, but self-describing where possible: any codec can decode it, faster than inline keys. */
   encodeDescribed(given: unknown, root: string = "value"): number {
     const value = this.#packable(given, root);
     const kind = this.#written.of(value);
@@ -120,7 +121,7 @@ export class PayloadCodec {
     for (;;) {
       const { head } = kind;
       const length = this.#encode(kind.packr, value, MODE | kind.mode);
-      // Unless a shape has come up that it does not name yet.
+      // Encode again if a new shape appeared that the header does not list.
       if (head !== kind.head) continue;
       copyWords(head, 0, this.words, 0, head.length);
       return length;
@@ -128,8 +129,8 @@ export class PayloadCodec {
   }
 
   /**
-   * Encodes a value whose last part is no bytes at all as if it were `length` of them. They are to follow what this
-   * returns, a view of the scratch: so that nobody copies them twice.
+   * Encodes a value that ends in an empty binary as if that binary had `length` bytes. Returns a view of the scratch
+   * buffer, after which the caller writes those bytes. This saves copying them twice.
    */
   encodeAhead(value: unknown, length: number): Uint8Array {
     const end = this.encode(value) - EMPTY_BINARY.length;
@@ -187,8 +188,8 @@ export class PayloadCodec {
   }
 
   /**
-   * The same where they lie: binary values are views of them. For what is written on at once, and for bytes that nobody
-   * alters; a copy of each value would cost three times as much as all else.
+   * Decodes without copying: binary values are views of `encoded`. Use only if the result is forwarded at once or the
+   * bytes never change. Copying each value would cost three times as much as the rest of decoding.
    */
   decodeInPlace(encoded: Uint8Array): unknown {
     this.#viewing ??= createPackr({ ...NO_SHAPES, copyBuffers: false });
@@ -199,7 +200,7 @@ export class PayloadCodec {
     }
   }
 
-  /** Decodes what was encoded last: a copy of the value. */
+  /** Decodes the output of the last encode, giving a copy of the value. */
   decodeOwn(length: number): unknown {
     return this.decode(this.words, this.bytes, 0, length);
   }
@@ -207,7 +208,7 @@ export class PayloadCodec {
   /** Puts bytes that were encoded before back into the scratch. */
   adopt(encoded: Uint8Array, length: number): void {
     if (length === 0) return;
-    // Not where the last one stood: another packer of this thread may have given that place away.
+    // Do not reuse the last encode's buffer: another packer on this thread may have claimed that space.
     if (length > this.#adopted.length) this.#adopted = new Uint8Array(roomFor(length));
     if (this.bytes !== this.#adopted) {
       this.#target = undefined;
@@ -217,10 +218,10 @@ export class PayloadCodec {
     this.bytes.set(length === encoded.length ? encoded : encoded.subarray(0, length));
   }
 
-  /** Puts `more` behind the `length` bytes of the last {@link encode}; returns the length of both. */
+  /** Appends `more` to the `length` bytes of the last {@link encode} and returns the total length. */
   append(length: number, more: Uint8Array): number {
     const whole = length + more.length;
-    // Of nothing the scratch may be somebody else's by now; and msgpackr leaves no room that it need not leave.
+    // After an empty payload the scratch may belong to another packer, and msgpackr may have left too little space.
     if (length === 0 || this.bytes.length < whole) {
       const kept = this.bytes.slice(0, length);
       this.#encode(this.#packr, new Uint8Array(whole));
@@ -235,9 +236,9 @@ export class PayloadCodec {
     copyBytes(this, 0, to, word, length);
   }
 
-  /** msgpackr has a new target: look at it from where it encodes to its end. */
+  /** Points the scratch views at msgpackr's new target buffer, from `offset` to the end. */
   #view(buffer: ArrayBufferLike, offset: number): void {
-    // Cannot be while msgpackr aligns what it packs to 8 bytes.
+    // Cannot happen as long as msgpackr aligns its output to 8 bytes.
     if (offset % 4 !== 0)
       throw new Error(`msgpackr encoded at byte ${offset}, which is not on a word`);
     this.bytes = new Uint8Array(buffer, offset);
@@ -254,7 +255,7 @@ export class PayloadCodec {
   }
 }
 
-/** The power of two that holds so many bytes, and whole words. */
+/** The smallest power of two, at least 4096, that holds `length` bytes. */
 function roomFor(length: number): number {
   return Math.max(4096, 1 << (32 - Math.clz32(length - 1)));
 }
@@ -264,7 +265,7 @@ function sharedShapes(table: Pick<ShapeTable, "read" | "replace">): Options {
   return {
     structures: [],
     maxSharedStructures: MAX_SHAPES,
-    // A message must be readable by the successor of the thread that encoded it: no shapes of one's own.
+    // No private shapes: the successor of the encoding thread must be able to decode the message.
     maxOwnStructures: 0,
     shouldShareStructure: (keys: string[]) => fitsTable(keys),
     getStructures: () => table.read() as string[][],

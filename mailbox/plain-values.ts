@@ -16,7 +16,7 @@ const FEW_OBJECTS = 24;
 const OBJECT_PROTOTYPE = Object.prototype;
 const BYTE_ORDER_MARK = 0xfeff;
 
-/** False for text that UTF-8 changes: it has a lone surrogate, or begins with a mark that decoders strip. */
+/** False for text that a UTF-8 round trip changes: it has a lone surrogate or starts with a byte order mark. */
 export function isPlainText(text: string): boolean {
   return text === "" || (text.charCodeAt(0) !== BYTE_ORDER_MARK && text.isWellFormed());
 }
@@ -31,13 +31,13 @@ export function isPlainBigInt(value: bigint): boolean {
   return value >= -0x8000000000000000n && value <= 0xffffffffffffffffn;
 }
 
-/** The objects met in one walk of an exact value: one that occurs twice has to arrive as one. */
+/** The objects seen in one walk in exact mode, where an object that occurs twice must keep its identity. */
 class MetObjects {
   readonly #few: (object | undefined)[] = new Array(FEW_OBJECTS).fill(undefined);
   #count = 0;
   #many: Set<object> | undefined;
 
-  /** False when it was met before. */
+  /** False if the object was seen before. */
   add(value: object): boolean {
     const few = this.#few;
     for (let i = 0; i < this.#count; i++) if (few[i] === value) return false;
@@ -56,7 +56,7 @@ class MetObjects {
   }
 }
 
-/** Walks a value; allocates nothing unless it is exact. */
+/** Checks whether a value is plain. Allocates nothing, except in exact mode. */
 export class PlainCheck {
   readonly #met: MetObjects | undefined;
 
@@ -64,7 +64,7 @@ export class PlainCheck {
     this.#met = isExact ? new MetObjects() : undefined;
   }
 
-  /** True when `value` can go to msgpack as it is. False says nothing more than that it needs a closer look. */
+  /** True if msgpack can encode `value` as it is. False only means that it needs the slow path. */
   accepts(value: unknown): boolean {
     if (typeof value !== "object" || value === null) return isPlainPrimitive(value);
     try {
@@ -82,12 +82,12 @@ function isPlainPrimitive(value: unknown): boolean {
   return typeof value === "bigint" && isPlainBigInt(value);
 }
 
-/** Keys that were found plain, by their place in a walk: messages repeat their keys, and comparing is faster than checking. */
+/** Cache of plain keys by position in the walk. Messages repeat their keys, and comparing beats checking. */
 const plainKeys: string[] = new Array(256).fill("");
 /** Longer keys are not kept. */
 const MAX_KEPT_KEY = 64;
 
-/** What is left of `parts` after this object; negative when it is not plain. `met` is given when exact. */
+/** Returns what is left of `parts` after this object; negative if it is not plain. `met` is set in exact mode. */
 function walk(value: object, depth: number, parts: number, met: MetObjects | undefined): number {
   if (depth > QUICK_DEPTH || (met !== undefined && !met.add(value))) return -1;
   let left = parts - OBJECT_PARTS;
@@ -99,7 +99,7 @@ function walk(value: object, depth: number, parts: number, met: MetObjects | und
       if (typeof item === "object" && item !== null) left = walk(item, depth + 1, left, met);
       else if (item === undefined ? !(i in value) : !isPlainPrimitive(item)) return -1;
     }
-    // Finding properties besides the items takes a copy of the array.
+    // Detecting non-index properties requires a copy of the array, so only exact mode does it.
     return met === undefined || (left >= 0 && Object.values(value).length === length) ? left : -1;
   }
   const prototype = Object.getPrototypeOf(value);

@@ -11,29 +11,29 @@ import {
   RING_WANTS_ROOM,
 } from "./layout.ts";
 
-/** `tryClaim` found no room. */
+/** Returned by `tryClaim` when the ring is full. */
 export const FULL = -1;
 
-/** Memory that frames lie in: a ring, or a copy of a part of one. */
+/** Memory that holds frames: a ring, or a copy of part of one. */
 export interface FrameMemory {
   readonly words: Int32Array;
   readonly doubles: Float64Array;
   readonly bytes: Uint8Array;
 }
 
-/** Memory as large as a ring, in which the frames of a ring have their places. */
+/** Memory the size of a ring, holding frames at the same offsets as in the ring. */
 export interface DraftMemory extends FrameMemory {
   readonly capacityBytes: number;
 }
 
-/** Takes frames out of a ring, one call a frame. */
+/** Consumes frames from a ring, one call per frame. */
 export interface FrameReader {
   /**
-   * Reads the frame whose header begins at `word` of `ring.words`. `end` is the ring position behind it.
-   * False leaves it, and all behind it, in the ring: that is how a full mailbox pushes back.
+   * Reads the frame whose header begins at `word` of `ring.words`; `end` is the ring position after it. Returning false
+   * leaves this frame and all later ones in the ring, which is how a full mailbox applies backpressure.
    */
   onFrame(ring: Ring, word: number, end: number): boolean;
-  /** The rest of what was published made no sense and has been skipped. */
+  /** Reports that the rest of the published data was corrupt and has been skipped. */
   onCorrupt(ring: Ring, sentence: string): void;
 }
 
@@ -51,12 +51,12 @@ export function ringBytes(capacityBytes: number): number {
 }
 
 /**
- * A ring of frames of any length between one producer thread and one consumer thread (LMAX Disruptor's
- * claim and publish over Agrona's record layout). Frames begin on cells of 64 bytes; one that would straddle
- * the end is preceded by padding and starts again at zero. Each side keeps its own index and a copy of the
- * other's, and looks at the shared word only when the copy says that it must.
+ * A single-producer, single-consumer ring of variable-length frames (LMAX Disruptor's claim and publish over Agrona's
+ * record layout). Frames are aligned to 64-byte cells. A frame that would straddle the end is preceded by padding and
+ * starts at zero. Each side keeps its own index and a cached copy of the other's, and reads the shared word only when
+ * the cached value is not enough.
  *
- * Claimed frames are private until {@link publish}: many can be made visible by one store.
+ * Claimed frames are invisible until {@link publish}, which exposes all of them with one store.
  */
 export class Ring {
   readonly words: Int32Array;
@@ -65,14 +65,14 @@ export class Ring {
   readonly capacityBytes: number;
   #cells: number;
   #mask: number;
-  /** Cells after which a long drain gives its memory back. */
+  /** A long drain releases memory each time it has consumed this many cells. */
   #handful: number;
   #claimed: number;
   #previousClaim: number;
   #published: number;
   #headSeen: number;
   #head: number;
-  /** Where giving back stops until {@link letGo}; undefined when it does not. */
+  /** Position from which nothing is released until {@link letGo}; undefined without a hold. */
   #held: number | undefined;
 
   /** A view of `capacityBytes` at `offset` (a multiple of 8) of `memory`; each side makes its own. */
@@ -92,12 +92,12 @@ export class Ring {
     this.#headSeen = this.#head;
   }
 
-  /** Longest frame that always fits in an empty ring, bytes: half of it, for a frame may need padding. */
+  /** Longest frame that always fits in an empty ring, in bytes: half the capacity, because of padding. */
   get maxFrameBytes(): number {
     return this.capacityBytes >>> 1;
   }
 
-  /** Reserves `bytes` for one frame; its first word, or {@link FULL}. The producer's call. */
+  /** Reserves `bytes` for one frame and returns its word offset, or {@link FULL}. Producer only. */
   tryClaim(bytes: number): number {
     const cells = (bytes + (CELL_BYTES - 1)) >>> 6;
     const at = this.#claimed & this.#mask;
@@ -116,17 +116,17 @@ export class Ring {
     return RING_CELLS;
   }
 
-  /** Gives the last claim back, padding included. */
+  /** Cancels the last claim, including its padding. */
   abort(): void {
     this.#claimed = this.#previousClaim;
   }
 
-  /** True when something is claimed that {@link publish} would make visible. */
+  /** True if there are claimed frames that are not yet published. */
   get dirty(): boolean {
     return this.#claimed !== this.#published;
   }
 
-  /** Takes what is claimed over from where it was written: the same places of memory that only its producer has. */
+  /** Copies the claimed frames into the ring from the same offsets of the producer's private draft memory. */
   take({ bytes }: FrameMemory): void {
     const at = this.#published & this.#mask;
     const cells = (this.#claimed - this.#published) | 0;
@@ -141,31 +141,31 @@ export class Ring {
   }
 
   /**
-   * Writes down what {@link publish} will publish, for the cycle that is about to be committed: if this
-   * thread dies between the commit and the publication, its successor publishes for it.
+   * Records the tail that {@link publish} will set for the cycle about to be committed. If this thread dies between the
+   * commit and the publication, its successor publishes that tail.
    */
   prepare(cycle: number): void {
-    // The cycle first: a thread that dies in between must not leave this tail under the last committed cycle.
+    // Write the cycle first. A crash between the stores must not pair this tail with the last committed cycle.
     this.doubles[RING_NEXT_CYCLE_F64] = cycle;
     this.words[RING_NEXT_TAIL] = this.#claimed;
   }
 
-  /** Makes all claimed frames visible at once. They must be whole: the consumer trusts everything below the tail. */
+  /** Publishes all claimed frames at once. They must be complete: the consumer trusts everything below the tail. */
   publish(): void {
     this.#published = this.#claimed;
     Atomics.store(this.words, RING_TAIL, this.#claimed);
   }
 
   /**
-   * Continues the work of a producer that died: a prepared publication whose cycle was committed is made
-   * good, claims of a cycle that was not are forgotten.
+   * Recovers after the producer died. Completes a prepared publication if its cycle was committed, and otherwise
+   * discards the claims.
    */
   recoverProducer(committedCycle: number): void {
     if (this.doubles[RING_NEXT_CYCLE_F64] === committedCycle && committedCycle > 0) {
       const tail = this.words[RING_NEXT_TAIL];
       if (((tail - this.#published) | 0) > 0) Atomics.store(this.words, RING_TAIL, tail);
     }
-    // The successor uses the number of the cycle that was not committed again, for other frames.
+    // The successor reuses the uncommitted cycle's number for different frames.
     this.doubles[RING_NEXT_CYCLE_F64] = 0;
     this.#published = Atomics.load(this.words, RING_TAIL);
     this.#claimed = this.#published;
@@ -173,8 +173,8 @@ export class Ring {
   }
 
   /**
-   * Hands up to `limit` published frames to `reader` in their order and gives the memory of the taken ones
-   * back. Returns how many were taken. The consumer's call.
+   * Passes up to `limit` published frames to `reader` in order and releases the memory of those it accepts. Returns the
+   * number accepted. Consumer only.
    */
   drain(reader: FrameReader, limit: number): number {
     const words = this.words;
@@ -201,9 +201,9 @@ export class Ring {
           taken++;
         }
         head = end;
-        // Written for each frame, not once a drain: a successor must not take the same frame over twice.
+        // Written per frame, not per drain, so that a successor never accepts a frame twice.
         words[RING_ACCEPTED] = head;
-        // A producer that has filled the ring goes on while the rest of it is read.
+        // Release early, so that a blocked producer can continue during a long drain.
         if (((head - given) | 0) >= this.#handful) {
           given = head;
           this.#head = head;
@@ -211,7 +211,7 @@ export class Ring {
         }
       }
     } finally {
-      // Also when the reader throws: what it took before must not come a second time.
+      // Also runs if the reader throws, so that frames it already accepted are not delivered twice.
       if (head !== given) {
         this.#head = head;
         words[RING_ACCEPTED] = head;
@@ -226,42 +226,42 @@ export class Ring {
   }
 
   /**
-   * Gives nothing back from `position` on, whatever is taken, until {@link letGo}: a successor finds the batch whole of
-   * which this consumer has taken a part. The consumer's call.
+   * Releases nothing from `position` on until {@link letGo}, so that a successor finds the whole of a partly consumed
+   * batch. Consumer only.
    */
   hold(position: number): void {
     this.#held = position;
   }
 
-  /** Ends {@link hold}; what was taken since is given back with what is taken next. */
+  /** Ends {@link hold}. Frames consumed meanwhile are released with the next ones. */
   letGo(): void {
     this.#held = undefined;
   }
 
-  /** Cells that could be claimed now, were none of them padding. The producer's call. */
+  /** Cells that could be claimed now, ignoring padding. Producer only. */
   get freeCells(): number {
     this.#headSeen = Atomics.load(this.words, RING_HEAD);
     return this.#cells - ((this.#claimed - this.#headSeen) | 0);
   }
 
-  /** End of what has been claimed, in cells: where the consumer will be when it has given all of it back. */
+  /** End of the claimed range, in cells: the consumer's position once it has released everything claimed. */
   get claimed(): number {
     return this.#claimed;
   }
 
-  /** End of what is published, in cells; any thread may look. */
+  /** End of the published range, in cells. Any thread may read it. */
   get tail(): number {
     return Atomics.load(this.words, RING_TAIL);
   }
 
-  /** Everything below has been given back by the consumer, in cells; any thread may look. */
+  /** End of the range that the consumer has released, in cells. Any thread may read it. */
   get head(): number {
     return Atomics.load(this.words, RING_HEAD);
   }
 
   /**
-   * Shows each frame up to the position `tail` without taking it: `visit` gets its first word and its position. The
-   * consumer's call; it takes them with {@link release} when it has kept what it saw.
+   * Calls `visit` with the word offset and position of each frame up to `tail`, without consuming it. Consumer only.
+   * The consumer calls {@link release} once it has stored the frames.
    */
   visit(tail: number, visit: (word: number, position: number) => void): void {
     for (let position = this.#head; ((tail - position) | 0) > 0; ) {
@@ -274,14 +274,14 @@ export class Ring {
     }
   }
 
-  /** Gives everything below `position` back. The consumer's call. */
+  /** Releases everything below `position`. Consumer only. */
   release(position: number): void {
     this.#head = position;
     this.words[RING_ACCEPTED] = position;
     Atomics.store(this.words, RING_HEAD, position);
   }
 
-  /** True, once, when the producer has asked for a ring ({@link wantRoom}). The consumer's call. */
+  /** Returns and clears the producer's request to be woken ({@link wantRoom}). Consumer only. */
   isWaitedFor(): boolean {
     const { words } = this;
     return (
@@ -291,13 +291,13 @@ export class Ring {
   }
 
   /**
-   * Calls `visit` with the word of each frame that is published and not taken, in order, and takes none. For a reader
-   * that is neither side, while both stand still.
+   * Calls `visit` with the word offset of each published, unconsumed frame in order, without consuming it. For a third
+   * thread, while producer and consumer are both paused.
    */
   peek(visit: (word: number) => void): void {
     const { words } = this;
     const tail = Atomics.load(words, RING_TAIL);
-    // Not from what is given back: of a batch that is held a part may be taken.
+    // Start at ACCEPTED, not HEAD: part of a held batch may already be consumed.
     for (let head = words[RING_ACCEPTED]; head !== tail; ) {
       const word = RING_CELLS + (head & this.#mask) * CELL_WORDS;
       const length = words[word + FRAME_LENGTH];
@@ -307,12 +307,12 @@ export class Ring {
     }
   }
 
-  /** Asks the consumer to ring when there is room again. The producer's call, after FULL. */
+  /** Asks the consumer to ring the doorbell when there is space again. Producer only, after FULL. */
   wantRoom(): void {
     Atomics.store(this.words, RING_WANTS_ROOM, 1);
   }
 
-  /** True, once, when the producer waits for room and half of the ring is free. The consumer's call. */
+  /** True, once, when the producer is waiting and half of the ring is free. Consumer only. */
   hasRoomToTell(): boolean {
     const { words } = this;
     if (Atomics.load(words, RING_WANTS_ROOM) === 0) return false;
@@ -320,19 +320,19 @@ export class Ring {
     return used <= this.#cells >>> 1 && Atomics.exchange(words, RING_WANTS_ROOM, 0) === 1;
   }
 
-  /** True when nothing is published that has not been drained. The consumer's call. */
+  /** True if every published frame has been drained. Consumer only. */
   get empty(): boolean {
     return Atomics.load(this.words, RING_TAIL) === this.#head;
   }
 
-  /** Continues the work of a consumer that died; `accepted` is the position behind the last frame in custody. */
+  /** Recovers after the consumer died; `accepted` is the position after the last frame in custody. */
   recoverConsumer(accepted: number): void {
     this.#head = accepted;
     this.words[RING_ACCEPTED] = accepted;
     this.#giveBack(accepted);
   }
 
-  /** Where the consumer, or the one before it, had got to, in cells. */
+  /** Position reached by the consumer or its predecessor, in cells. */
   get accepted(): number {
     return this.words[RING_ACCEPTED];
   }

@@ -1,5 +1,5 @@
 /*
- * The table of message shapes of a mesh
+ * A mesh's table of message shapes
  *
  *   word 0          32                                    each thread has two sides, used in turn
  *        ├─ CURRENT ┼─ thread 0: side 0, side 1 ─┼─ thread 1: … ─┤
@@ -13,9 +13,9 @@ const SIDE_BYTES = 40 * 1024;
 const SIDE_WORDS = SIDE_BYTES >>> 2;
 const VERSION = 512;
 
-/** Shapes that the table holds; messages of further ones are encoded with their keys. */
+/** Most shapes in the table. Messages with further shapes are encoded with inline keys. */
 export const MAX_SHAPES = 32;
-/** Bytes of keys (each with its quotes and comma) that a shape may have to be kept in the table. */
+/** Most bytes of keys (each with its quotes and comma) in a shape that the table accepts. */
 const MAX_SHAPE_BYTES = 1024;
 
 /** The keys of one shape, in order. */
@@ -34,12 +34,12 @@ export function fitsTable(keys: Shape): boolean {
 }
 
 /**
- * The shapes (lists of keys) that messages of a mesh have, shared by all its threads, so that a message
- * carries the number of its shape instead of its keys: half the time to encode and to decode. The table only
- * grows. It outlives every thread, for custody holds messages that were encoded with it.
+ * The shapes (key lists) of a mesh's messages, shared by all threads. A message carries its shape's number instead of
+ * its keys, which halves encoding and decoding time. The table only grows. It outlives every thread, because custody
+ * holds messages that were encoded with it.
  *
- * There is no lock that a dying thread could hold: a writer prepares a whole new table in a side of its
- * own, and one compare-and-exchange makes it the current one, or finds that another was quicker.
+ * The table is lock-free, so a dying thread cannot block it. A writer prepares a complete new table in one of its own
+ * two buffers ("sides"), then installs it with a compare-and-exchange, which fails if another writer was first.
  */
 export class ShapeTable {
   readonly #words: Int32Array;
@@ -52,16 +52,16 @@ export class ShapeTable {
     this.#bytes = new Uint8Array(memory);
     this.#thread = thread;
     const current = Atomics.load(this.#words, CURRENT);
-    // A predecessor's table may stand in one of this thread's sides: begin with the other.
+    // The current table may be a predecessor's, in one of this thread's sides. Start with the other side.
     if ((current % VERSION) >>> 1 === thread) this.#side = 1 - (current & 1);
   }
 
-  /** The table as it is now: shapes by number. */
+  /** The current shapes, by number. */
   read(): Shape[] {
     return JSON.parse(this.text()) as Shape[];
   }
 
-  /** The same as it stands in memory, JSON. */
+  /** The current table as stored: JSON. */
   text(): string {
     for (;;) {
       const current = Atomics.load(this.#words, CURRENT);
@@ -69,19 +69,19 @@ export class ShapeTable {
       const at = sideWord(current % VERSION);
       const length = this.#words[at];
       const text = Buffer.from(this.#bytes.slice((at + 1) * 4, (at + 1) * 4 + length)).toString();
-      // A side is written again only when another has become current.
+      // A side is rewritten only after another has become current.
       if (Atomics.load(this.#words, CURRENT) === current) return text;
     }
   }
 
-  /** Another one whenever the table has changed. */
+  /** Changes whenever the table changes. */
   get version(): number {
     return Atomics.load(this.#words, CURRENT);
   }
 
   /**
-   * Makes `shapes` the table, if `extendsTable` says that it extends the one that stands. False when it
-   * does not, or another thread has changed the table meanwhile: read it again and try again.
+   * Installs `shapes` as the table if `extendsTable` confirms that they extend the current one. Returns false if they
+   * do not, if they do not fit, or if another thread changed the table meanwhile. The caller then rereads and retries.
    */
   replace(shapes: readonly Shape[], extendsTable: (standing: Shape[]) => boolean): boolean {
     const current = Atomics.load(this.#words, CURRENT);

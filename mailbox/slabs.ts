@@ -7,47 +7,47 @@ import {
 } from "./layout.ts";
 import { type FrameMemory, FULL } from "./ring.ts";
 
-/** Words of a chunk. */
+/** Words in a chunk. */
 export const CHUNK_WORDS: number = CUSTODY_CHUNK_BYTES >>> 2;
 const CHUNK_SHIFT = 31 - Math.clz32(CHUNK_WORDS);
 const MIN_SLOT_SHIFT = 31 - Math.clz32(CUSTODY_MIN_SLOT_BYTES >>> 2);
 const CLASSES = 1 + CHUNK_SHIFT - MIN_SLOT_SHIFT;
-/** Each class twice: what only the urgent may have comes from chunks of its own, `CLASSES` further on. */
+/** Two lists per size class: the urgent reserve has separate chunks, in the list `CLASSES` further on. */
 const LISTS = 2 * CLASSES;
-/** A chunk has so many groups of 32 slots at most, as a power of two. */
+/** Log2 of the most groups of 32 slots in a chunk. */
 const GROUPS_SHIFT = Math.max(0, CHUNK_SHIFT - MIN_SLOT_SHIFT - 5);
 
-/** Bytes of the table that stands before so many chunks and says of each which list has it. */
+/** Bytes of the table that precedes `chunks` chunks and records each chunk's list. */
 export function tableBytes(chunks: number): number {
   return Math.ceil((CUSTODY_CHUNKS_AT + chunks) / CHUNK_WORDS) * CUSTODY_CHUNK_BYTES;
 }
 
 /**
- * Which slots of a custody are in use: a slab allocator (Bonwick 1994), whose chunks each have slots of one size.
+ * Custody's slab allocator (Bonwick 1994). Each chunk holds slots of one size.
  *
- * The free slot with the lowest address goes first. So messages that come together lie one behind the other, however
- * those before them have ended, and the processor fetches them ahead; from a list of free slots they come in any
- * order, and each look at one waits for memory. Only the table of chunks is shared: the rest a successor makes anew.
+ * The free slot with the lowest address is allocated first. Messages that arrive together are therefore adjacent,
+ * whatever order earlier ones finished in, and the CPU can prefetch them. A free list would scatter them and cause a
+ * cache miss for each. Only the chunk table is in shared memory; a successor rebuilds the rest.
  */
 export class Slabs {
   readonly chunks: number;
-  /** Of all slots in use. */
+  /** Total size of the slots in use. */
   usedWords = 0;
   readonly #memory: FrameMemory;
   readonly #firstWord: number;
   readonly #reserveChunks: number;
-  /** By group: a bit for each slot that is free. One more at the end, which has none: {@link #noGroup}. */
+  /** Per group, a bit for each free slot. An extra group at the end, {@link #noGroup}, is always 0. */
   readonly #vacant: Int32Array;
   readonly #noGroup: number;
-  /** By list: the group that its next slot is looked for in first. */
+  /** Per list, the group to search first for a free slot. */
   readonly #lowest = new Int32Array(LISTS);
-  /** By list: a bit for each of its chunks that has a free slot. */
+  /** Per list, a bit for each of its chunks that has a free slot. */
   readonly #roomy: readonly Int32Array[];
   /** Slots in use, by chunk. */
   readonly #used: Int32Array;
-  /** Chunks of some list in which nothing is used: what {@link #reclaim} can find. */
+  /** Number of empty chunks that still belong to a list, which {@link #reclaim} can recover. */
   #idleChunks = 0;
-  /** Chunks of no list, the next one last. */
+  /** Stack of chunks that belong to no list. */
   readonly #unopened: number[];
 
   constructor(memory: FrameMemory) {
@@ -57,7 +57,7 @@ export class Slabs {
     while (tableBytes(chunks) + chunks * CUSTODY_CHUNK_BYTES > byteLength) chunks--;
     this.chunks = chunks;
     this.#firstWord = tableBytes(chunks) >>> 2;
-    // What must not wait behind a flood (the urgent lane, checkpoints) has the last eighth for itself.
+    // The last eighth is reserved for what must not wait behind a flood: the urgent lane and checkpoints.
     this.#reserveChunks = Math.max(1, chunks >>> 3);
     this.#noGroup = chunks << GROUPS_SHIFT;
     this.#vacant = new Int32Array(this.#noGroup + 1);
@@ -72,14 +72,14 @@ export class Slabs {
     return this.chunks - this.#unopened.length - this.#idleChunks;
   }
 
-  /** A slot of at least `bytes`, which are no more than a chunk: its word, or FULL. `urgent` may use the reserve. */
+  /** Allocates at least `bytes` (at most a chunk). Returns the word offset, or FULL. `urgent` may use the reserve. */
   take(bytes: number, urgent: boolean): number {
     const sizeClass = bytes <= CUSTODY_MIN_SLOT_BYTES ? 0 : 25 - Math.clz32(bytes - 1);
     const slot = this.#take(sizeClass, this.#reserveChunks);
     return slot === FULL && urgent ? this.#take(sizeClass + CLASSES, 0) : slot;
   }
 
-  /** A slot of a list, for which a chunk may be opened as long as more than `spared` are left. */
+  /** Allocates from a list, opening a new chunk only if more than `spared` are unopened. */
   #take(list: number, spared: number): number {
     const vacant = this.#vacant;
     if (vacant[this.#lowest[list]] === 0 && !this.#seek(list, spared)) return FULL;
@@ -109,7 +109,7 @@ export class Slabs {
     return true;
   }
 
-  /** Takes a slot back. */
+  /** Frees a slot. */
   free(slot: number): void {
     const chunk = this.#chunkOf(slot);
     const list = this.#listOf(chunk);
@@ -123,18 +123,18 @@ export class Slabs {
     this.usedWords -= 1 << shift;
   }
 
-  /** How much of the memory a slot takes. */
+  /** Size of a slot in words. */
   wordsOf(slot: number): number {
     return 1 << slotShift(this.#listOf(this.#chunkOf(slot)));
   }
 
-  /** Calls `visit` with each slot of the chunks that the table names, in use or not, in the order of their places. */
+  /** Calls `visit` with every slot, free or not, of the chunks that belong to a list, in address order. */
   forEach(visit: (slot: number) => void): void {
     for (let chunk = 0; chunk < this.chunks; chunk++)
       if (this.#listOf(chunk) >= 0) this.#forEachOf(chunk, this.#listOf(chunk), visit);
   }
 
-  /** Goes on with the chunks of a predecessor: all their slots count as in use until they are freed. */
+  /** Adopts a predecessor's chunks. All their slots count as in use until they are freed. */
   inherit(): void {
     this.#unopened.length = 0;
     for (let chunk = this.chunks - 1; chunk >= 0; chunk--) {
@@ -147,12 +147,12 @@ export class Slabs {
     }
   }
 
-  /** Gives a list one more chunk, and returns it; −1 unless more than `spared` are left. */
+  /** Adds a chunk to a list and returns it; −1 unless more than `spared` are unopened. */
   #open(list: number, spared: number): number {
     if (this.#unopened.length <= spared) this.#reclaim();
     if (this.#unopened.length <= spared) return -1;
     const chunk = this.#unopened.pop() as number;
-    // A chunk of another class had its stamps elsewhere: what stands here may be old payload.
+    // If the chunk held another size class, old payload bytes may be where the stamps now go.
     this.#forEachOf(chunk, list, (slot) => {
       this.#memory.doubles[(slot >>> 1) + SLOT_STAMP_F64] = SlotState.FREE;
     });
@@ -166,7 +166,7 @@ export class Slabs {
     return chunk;
   }
 
-  /** Sizes change with the load: before saying FULL, chunks in which nothing is used any more are taken back. */
+  /** Takes empty chunks back from their lists before reporting FULL, since message sizes change with the load. */
   #reclaim(): void {
     for (let chunk = this.chunks - 1; chunk >= 0 && this.#idleChunks > 0; chunk--) {
       const list = this.#listOf(chunk);
@@ -189,13 +189,13 @@ export class Slabs {
     return (slot - this.#firstWord) >>> CHUNK_SHIFT;
   }
 
-  /** −1 of a chunk that has none. */
+  /** A chunk's list, or −1 if it has none. */
   #listOf(chunk: number): number {
     return this.#memory.words[CUSTODY_CHUNKS_AT + chunk] - 1;
   }
 }
 
-/** Words of a slot of this list, as a power of two. */
+/** Log2 of the words in a slot of this list. */
 function slotShift(list: number): number {
   return MIN_SLOT_SHIFT + (list < CLASSES ? list : list - CLASSES);
 }

@@ -135,7 +135,7 @@ function errorOf(items: readonly unknown[]): Error {
   const Class = ERROR_CLASSES.find(({ name }) => name === className);
   if (Class === undefined || typeof hidden !== "number") throw malformed("an error");
   const error: Error = Object.setPrototypeOf(new Error(), Class.prototype);
-  // It shows the decoder.
+  // The stack would point at the decoder.
   delete error.stack;
   return withProperties(error, items, 3, hidden);
 }

@@ -32,7 +32,7 @@ export interface ValuePolicy {
    * exact, except that it converts what `exact` would refuse.
    */
   readonly mode: ValueMode | "forward";
-  /** Told of the first lossy conversion of mode `convert`: where, and what becomes of it. */
+  /** Called for the first lossy conversion in mode `convert`, with its path and a description. */
   readonly onConversion?: ((path: string, change: string) => void) | undefined;
   /** Makes the error for a value that cannot be carried. Default: a TypeError. */
   readonly errorOf?: (path: string, problem: string) => Error;
@@ -64,7 +64,7 @@ export class ValueRewriter {
   #ancestorSteps: number[] = [];
   #depth = 0;
   #parts = 0;
-  /** When exact: the parts of each object that is done, and the ids of those that occur more than once. */
+  /** In exact mode: the part count of each finished object, and the ids of objects that occur more than once. */
   readonly #done = new Map<object, number>();
   readonly #sharedIds = new Map<object, number>();
 
@@ -74,7 +74,7 @@ export class ValueRewriter {
     this.#onConversion = this.#isExact ? undefined : policy.onConversion;
   }
 
-  /** What msgpack is given for `value`, whose path is `root`. Throws the policy's error when it cannot be carried. */
+  /** Rewrites `value`, whose path is `root`, for msgpack. Throws the policy's error if it is unsupported. */
   rewrite(value: unknown, root: string): unknown {
     this.#root = root;
     this.#depth = 0;
@@ -82,7 +82,7 @@ export class ValueRewriter {
     try {
       const rewritten = this.#value(value);
       if (this.#sharedIds.size === 0) return rewritten;
-      // Only now is it known which first occurrences need an id.
+      // Second pass: only now is it known which first occurrences need an id.
       this.#done.clear();
       this.#parts = 0;
       return this.#value(value);
@@ -101,7 +101,7 @@ export class ValueRewriter {
     this.#parts++;
     this.#steps.push(step);
     const isObject = typeof value === "object" && value !== null;
-    // Not by way of #value: one stack frame less for each level.
+    // Bypass #value to save one stack frame per level.
     const rewritten = isObject ? this.#object(value) : this.#value(value);
     this.#steps.pop();
     return rewritten;
@@ -168,7 +168,7 @@ export class ValueRewriter {
     this.#count(OBJECT_PARTS, 0);
   }
 
-  /** Adds parts, and refuses a value that with those `ahead` has too many to be walked in reasonable time. */
+  /** Counts `parts`. Rejects a value that, with the parts `ahead`, is too large to walk in reasonable time. */
   #count(parts: number, ahead: number): void {
     this.#parts += parts;
     if (this.#parts + ahead > MAX_PARTS && this.#policy.mode !== "forward")
@@ -217,7 +217,7 @@ export class ValueRewriter {
     return list;
   }
 
-  /** Any other object, as `structuredClone` has it. */
+  /** Rewrites any other object with the semantics of `structuredClone`. */
   #exactly(value: object): unknown {
     if (types.isMap(value)) {
       const list = tagged(Tag.MAP);
@@ -234,7 +234,7 @@ export class ValueRewriter {
     if (types.isRegExp(value)) return tagged(Tag.REGEXP, textOf(value.source), value.flags);
     if (isError(value)) return this.#error(value);
     if (types.isBoxedPrimitive(value)) return tagged(Tag.BOXED, this.#value(value.valueOf()));
-    // A Promise, URL, iterator and the like: what it holds is not in its properties.
+    // A Promise, URL, iterator or similar, whose content is not in its properties.
     if (kind !== "Object" && kind !== "Module" && this.#policy.mode === "exact")
       throw this.#refusal(`is of type ${kind}, which cannot be copied; send its data instead`);
     return this.#record(value);
@@ -285,7 +285,7 @@ export class ValueRewriter {
       if (value instanceof AggregateError) keys.push("errors");
       return keys.map((key) => this.#member(key, Reflect.get(value, key)));
     }
-    // Without a prototype, or plain in another realm, it loses nothing.
+    // An object without a prototype, or a plain one from another realm, loses nothing.
     if (classNameOf(value) !== "Object") this.#converts("arrives as a plain object", value);
     return this.#record(value);
   }

@@ -1,13 +1,13 @@
-/** Who is fit for a role that has lost its holder: pure choices over the registry. */
+/** Pure functions that choose a replacement for a failed lead or coordinator. */
 import { ACTIVE, isOver, NOT_STARTED } from "../coordination/agent-state.ts";
 import { FLAG_DEGRADED, FLAG_SPIKING, type Registry } from "../coordination/registry.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { type Seats, VACANT } from "./seats.ts";
 
 /**
- * Position of the agent that is to lead a cluster: rather an active one than one that is to be so again, rather
- * one that is neither slow nor spiking, of these the one with the lowest impedance, of equals the first. `not` is
- * passed over while there is another. VACANT when all have ended for good.
+ * Chooses a cluster's lead and returns its position. In order of importance, it prefers an active agent, one other than
+ * `not`, one that is neither slow nor spiking, the lowest impedance, and the lowest position. Returns VACANT if no
+ * agent may lead.
  */
 export function fittestLead(
   registry: Registry,
@@ -22,7 +22,7 @@ export function fittestLead(
     const agent = from + position;
     if (!mayLead(registry.state[agent])) continue;
     const isSlow = (registry.flags[agent] & (FLAG_DEGRADED | FLAG_SPIKING)) !== 0;
-    // Scores go to 1,000: each reason weighs more than all before it.
+    // Scores are at most 1,000, so each penalty outweighs all earlier ones together.
     let rank = registry.score[agent] + (isSlow ? 10_000 : 0);
     if (position === not) rank += 100_000;
     if (registry.state[agent] !== ACTIVE) rank += 1_000_000;
@@ -33,14 +33,15 @@ export function fittestLead(
   return best;
 }
 
-/** Whether an agent in this state is there, or comes back by itself. */
+/** Whether an agent in this state is running or will come back automatically. */
 export function mayLead(state: number): boolean {
   return state !== NOT_STARTED && !isOver(state);
 }
 
 /**
- * The cluster whose lead is to care for the agents of a failed one: of the same sector, led by its own and not
- * in another's care, the one with most active agents, of equals the next. −1 when there is none.
+ * Chooses the cluster whose lead adopts the agents of a failed cluster. Candidates are in the same sector, have a lead
+ * and are not themselves adopted. The one with the most active agents wins; a tie goes to the next cluster in order.
+ * Returns −1 if there is none.
  */
 export function fittestAdopter(
   registry: Registry,
@@ -66,8 +67,8 @@ export function fittestAdopter(
 }
 
 /**
- * The thread that coordinates a sector while its own is away: the next worker that runs, and main when there is
- * no other. Threads are 0 (main) to `threads` − 1.
+ * The thread that coordinates a sector while the sector's own thread is down: the next running worker, or main if there
+ * is none. Threads are numbered from 0 (main) to `threads` − 1.
  */
 export function backupThread(
   thread: number,

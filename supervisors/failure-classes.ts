@@ -1,4 +1,4 @@
-/** The failure classes of spec 6.1: what tells them, what is done, and when more than that is needed. */
+/** The classes of failure that the mesh detects and recovers from. */
 
 export type FailureClass =
   | "TRANSIENT_NETWORK"
@@ -8,14 +8,14 @@ export type FailureClass =
   | "BYZANTINE_BEHAVIOR"
   | "CASCADE_FAILURE";
 
-/** A class as the specification states it, and what finds and answers it here. */
+/** A failure class with its detection, recovery and escalation rules. */
 export interface FailureClassEntry {
   readonly class: FailureClass;
   readonly description: string;
   readonly detection: string;
   readonly recovery: string;
   readonly escalation: string;
-  /** So many on end are more than the recovery is for; 1 is at once. */
+  /** Number of occurrences at which the failure is escalated; 1 means immediately. */
   readonly escalateAt: number;
 }
 
@@ -72,7 +72,7 @@ export const FAILURE_CLASSES: readonly FailureClassEntry[] = Object.freeze([
   },
 ]);
 
-/** The entry of a class. */
+/** Looks up a failure class by name. */
 export function failureClass(name: FailureClass): FailureClassEntry {
   return FAILURE_CLASSES.find((entry) => entry.class === name) as FailureClassEntry;
 }

@@ -1,20 +1,20 @@
 /**
- * When each child was restarted lately. Most of 30,000 children never fail, so nothing is kept for those;
- * a child that has failed costs as many times as its intensity allows restarts, and no more.
+ * Each child's recent restart times. Most children never fail and cost no memory. A child that has failed stores at
+ * most `maxRestarts` timestamps.
  */
 import type { RestartIntensity } from "./restart.ts";
 
-/** Times of restarts by child; a child is any whole number, such as its index in the registry. */
+/** Restart times by child. A child is identified by any integer, such as its registry index. */
 export class RestartHistory {
   readonly #intensity: RestartIntensity;
-  /** Last restarts of a child, a ring: word 0 counts all of them, the rest are times in ms. */
+  /** A ring of each child's last restarts: element 0 is the total count, the rest are times in ms. */
   readonly #times: Map<number, Float64Array> = new Map();
 
   constructor(intensity: RestartIntensity) {
     this.#intensity = intensity;
   }
 
-  /** Children of which anything is remembered. */
+  /** Number of children with a history. */
   get size(): number {
     return this.#times.size;
   }
@@ -30,7 +30,7 @@ export class RestartHistory {
     return recent;
   }
 
-  /** Notes a restart of a child; the oldest note gives way when all places are taken. */
+  /** Records a restart, overwriting the oldest one if the ring is full. */
   note(child: number, nowMs: number): void {
     const { maxRestarts } = this.#intensity;
     if (maxRestarts === 0) return;
@@ -43,7 +43,7 @@ export class RestartHistory {
     times[0]++;
   }
 
-  /** Forgets a child: it is gone, or it begins with a clean record. */
+  /** Clears a child's history, because the child is gone or starts over. */
   forget(child: number): void {
     this.#times.delete(child);
   }

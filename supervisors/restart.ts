@@ -1,31 +1,31 @@
 /**
- * Whether, when and how often a failed child is started again, in OTP's words. Pure: the time and chance
- * are arguments, and what to do comes back as a value.
+ * Restart policy, in Erlang/OTP's terms: whether, when and how often a failed child is restarted. The functions are
+ * pure: time and randomness are arguments, and the decision is returned.
  *
- * Unlike OTP the intensity is counted per child: a supervisor here has thirty children that serve
- * different people, and one that crashes in a loop must not take its twenty-nine siblings along.
+ * Unlike in OTP, intensity is counted per child. A supervisor here has thirty unrelated children, and one in a crash
+ * loop must not take down its twenty-nine siblings.
  */
 import type { Random } from "../actors/ports.ts";
 
-/** Who is restarted when one child fails: itself, all its siblings, or those started after it. */
+/** Which children restart when one fails: that child, all children, or that child and those started after it. */
 export type RestartStrategy = "one-for-one" | "one-for-all" | "rest-for-one";
 
 /** Always restarted; restarted only after a failure; never restarted. */
 export type RestartType = "permanent" | "transient" | "temporary";
 
-/** How a child ended: it had finished, it was told to stop, or it failed (threw, was killed, lost its thread). */
+/** How a child ended: it finished, it was told to stop, or it failed (threw, was killed, lost its thread). */
 export type ExitReason = "normal" | "shutdown" | "failed";
 
-/** More than `maxRestarts` (0–1,000) restarts of one child within `withinMs` (above 0) are too many. */
+/** The restart limit: at most `maxRestarts` (0–1,000) restarts of one child within `withinMs` (above 0). */
 export interface RestartIntensity {
   readonly maxRestarts: number;
   readonly withinMs: number;
 }
 
 /**
- * Wait before a restart: none before the first within the intensity's window, then `firstMs`, times
- * `factor` (≥ 1) for each further one, up to `maxMs`. Of each wait a share of up to `jitter` (0–1) is
- * taken off at random, so that children that failed together do not come back together.
+ * Delay before a restart. The first restart in the intensity window is immediate. The second waits `firstMs`, and each
+ * further one `factor` (≥ 1) times as long, up to `maxMs`. Each delay is shortened by a random share of up to `jitter`
+ * (0–1), so that children that failed together do not restart together.
  */
 export interface Backoff {
   readonly firstMs: number;
@@ -34,7 +34,7 @@ export interface Backoff {
   readonly jitter: number;
 }
 
-/** What becomes of a child that was restarted too often: kept from work, or the supervisor's own failure. */
+/** What happens when a child exceeds its restart limit: it is quarantined, or the supervisor itself fails. */
 export type ExceededAction = "quarantine" | "escalate";
 
 /** A complete supervision policy. */
@@ -45,7 +45,7 @@ export interface Supervision {
   readonly whenExceeded: ExceededAction;
 }
 
-/** A supervision policy as a user gives it; what is left out is as in {@link DEFAULT_SUPERVISION}. */
+/** A partial supervision policy. Omitted fields default to {@link DEFAULT_SUPERVISION}. */
 export interface SupervisionOptions {
   readonly strategy?: RestartStrategy;
   readonly intensity?: Partial<RestartIntensity>;
@@ -53,7 +53,7 @@ export interface SupervisionOptions {
   readonly whenExceeded?: ExceededAction;
 }
 
-/** Five restarts a minute, the first at once, and then the child alone is quarantined. */
+/** Allows five restarts a minute, the first immediately, then quarantines only the failing child. */
 export const DEFAULT_SUPERVISION: Supervision = Object.freeze({
   strategy: "one-for-one",
   intensity: Object.freeze({ maxRestarts: 5, withinMs: 60_000 }),
@@ -64,7 +64,7 @@ export const DEFAULT_SUPERVISION: Supervision = Object.freeze({
 const STRATEGIES: readonly RestartStrategy[] = ["one-for-one", "one-for-all", "rest-for-one"];
 const EXCEEDED_ACTIONS: readonly ExceededAction[] = ["quarantine", "escalate"];
 
-/** Fills in what was left out and checks the rest. RangeError names field, value and what was expected. */
+/** Applies defaults and validates. Throws a RangeError that names the field, the value and what was expected. */
 export function completeSupervision(options: SupervisionOptions = {}): Supervision {
   const fallback = DEFAULT_SUPERVISION;
   const intensity = { ...fallback.intensity, ...options.intensity };
@@ -100,7 +100,7 @@ export function completeSupervision(options: SupervisionOptions = {}): Supervisi
   });
 }
 
-/** Whether a child of this type is started again after it ended so. */
+/** Whether a child of this type is restarted after ending for this reason. */
 export function wantsRestart(type: RestartType, reason: ExitReason): boolean {
   switch (type) {
     case "permanent":
@@ -113,8 +113,8 @@ export function wantsRestart(type: RestartType, reason: ExitReason): boolean {
 }
 
 /**
- * Wait before the restart that follows `earlier` restarts within the window, ms. Asks for chance only when
- * there is a wait.
+ * Delay in ms before the restart that follows `earlier` restarts in the window. Draws a random number only if there is
+ * a delay.
  */
 export function backoffMs(backoff: Backoff, earlier: number, random: Random): number {
   if (earlier === 0) return 0;
@@ -122,7 +122,7 @@ export function backoffMs(backoff: Backoff, earlier: number, random: Random): nu
   return fullMs * (1 - backoff.jitter * random.next());
 }
 
-/** The children that a strategy restarts with `child`, of `count`, in the order of their start. */
+/** The children, out of `count`, that a strategy restarts when `child` fails, in start order. */
 export function restartGroup(strategy: RestartStrategy, child: number, count: number): number[] {
   switch (strategy) {
     case "one-for-one":

@@ -1,33 +1,33 @@
 import type { Topology } from "../coordination/topology.ts";
 
-/** What the seats of a sector or cluster stand on. */
+/** The current holder and term of a coordinator or lead role. */
 export interface Seat {
-  /** Of a coordinator's seat a thread, of a lead's the position of an agent in its cluster, or {@link VACANT}. */
+  /** For a coordinator, a thread. For a lead, an agent's position in its cluster. {@link VACANT} if there is none. */
   readonly holder: number;
-  /** How often the seat has been given so far: 1 for the first holder. */
+  /** Number of times the role has been assigned: 1 for the first holder. */
   readonly term: number;
 }
 
 const HOLDER_BITS = 10;
-/** No agent is fit to lead, or no thread is there to coordinate. */
+/** Holder value meaning that no agent can lead, or no thread can coordinate. */
 export const VACANT: number = 2 ** HOLDER_BITS - 1;
 const HOLDER_MASK = VACANT;
 
-/** Bytes of shared memory for the seats of a mesh. */
+/** Bytes of shared memory for a mesh's role table. */
 export function seatsBytes(topology: Topology): number {
   return (topology.sectors + 2 * topology.clusters) * 4;
 }
 
 /**
- * Who holds which role of the tree, in shared memory: it outlives every thread, and whoever comes after reads
- * there what its predecessor was.
+ * The role table: the holder of each coordinator and lead role ("seat"). It is in shared memory, so it outlives every
+ * thread and a successor can read its predecessor's roles.
  *
  *   words:  ├ coordinators' seats, by sector ┼ leads' seats, by cluster ┼ adopting cluster + 1, by cluster ┤
  *           a seat: term << 10 | holder
  *
- * A seat is given by one compare-and-swap that raises its term, so of two that want it one gets it, and what
- * was decided or told under an earlier term is known to be so: the fence between a holder and those before.
- * A term wraps after two million promotions.
+ * A role is assigned by one compare-and-swap that increments its term, so only one contender wins. The term is a
+ * fencing token: it identifies decisions and reports from earlier holders as stale. It wraps after two million
+ * promotions.
  */
 export class Seats {
   readonly #words: Int32Array;
@@ -44,7 +44,7 @@ export class Seats {
     this.#clusters = topology.clusters;
   }
 
-  /** Gives each seat to its first holder: the sector's own thread, the cluster's first agent. Main's call, once. */
+  /** Assigns the first holders: each sector's own thread and each cluster's first agent. Main calls this once. */
   begin(threadOfSector: (sector: number) => number): void {
     for (let sector = 0; sector < this.#sectors; sector++)
       Atomics.store(this.#words, sector, seatWord(threadOfSector(sector), 1));
@@ -52,17 +52,17 @@ export class Seats {
       Atomics.store(this.#words, this.#sectors + cluster, seatWord(0, 1));
   }
 
-  /** Who coordinates a sector: a thread. */
+  /** A sector's coordinator; the holder is a thread. */
   coordinator(sector: number): Seat {
     return this.#read(sector);
   }
 
-  /** Who leads a cluster: the position of one of its agents. */
+  /** A cluster's lead; the holder is an agent's position in the cluster. */
   lead(cluster: number): Seat {
     return this.#read(this.#sectors + cluster);
   }
 
-  /** The term of a sector's coordinator: what tells its reports from those of one before. */
+  /** The term of a sector's coordinator, which distinguishes its reports from a predecessor's. */
   sectorTerm(sector: number): number {
     return Atomics.load(this.#words, sector) >>> HOLDER_BITS;
   }
@@ -72,22 +72,22 @@ export class Seats {
     return Atomics.load(this.#words, this.#sectors + cluster) >>> HOLDER_BITS;
   }
 
-  /** Gives a sector to `thread` if its term is still `term`; the new term, or 0 when somebody else was faster. */
+  /** Makes `thread` the sector's coordinator if the term is still `term`. Returns the new term, or 0 on a lost race. */
   promoteCoordinator(sector: number, term: number, thread: number): number {
     return this.#promote(sector, term, thread);
   }
 
-  /** Gives a cluster to the agent at `position` (or to nobody) if its term is still `term`; the new term, or 0. */
+  /** Makes the agent at `position` (or VACANT) the lead if the term is still `term`. Returns the new term, or 0. */
   promoteLead(cluster: number, term: number, position: number): number {
     return this.#promote(this.#sectors + cluster, term, position);
   }
 
-  /** The cluster whose lead cares for this one's agents, counted over the whole mesh; −1 when its own does. */
+  /** Mesh-wide index of the cluster whose lead has adopted this cluster's agents; −1 if they are not adopted. */
   adopterOf(cluster: number): number {
     return Atomics.load(this.#words, this.#sectors + this.#clusters + cluster) - 1;
   }
 
-  /** Gives the agents of a cluster into another lead's care; −1 gives them back. For the thread of their sector. */
+  /** Has cluster `by` adopt a cluster's agents; −1 ends the adoption. Only the sector's thread calls this. */
   adopt(cluster: number, by: number): void {
     Atomics.store(this.#words, this.#sectors + this.#clusters + cluster, by + 1);
   }

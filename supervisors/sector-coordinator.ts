@@ -1,10 +1,10 @@
-/** What is known of one sector's part of an operation. */
+/** Agent counts by outcome for one sector's part of an operation. */
 export interface Tally {
   ready: number;
   conflict: number;
-  /** The handler threw: its outcome is nobody's answer. */
+  /** The handler threw, so there is no answer. */
   failed: number;
-  /** Not sent to: could not be READY in time. */
+  /** Not sent the message because they could not be READY in time. */
   skipped: number;
   /** READY, and acted. */
   acted: number;
@@ -13,13 +13,13 @@ export interface Tally {
 }
 
 const HEADER_WORDS = 2;
-/** The bitmaps of a sector's progress, in their order, also in a report. */
+/** Order of a sector's progress bitmaps, both in custody and in a report. */
 export const ProgressMap = { DONE: 0, CONFLICT: 1, FAILED: 2, SKIPPED: 3, ACTED: 4 } as const;
 export const PROGRESS_MAPS = 5;
 const { DONE, CONFLICT, FAILED, SKIPPED, ACTED } = ProgressMap;
 const MAPS = PROGRESS_MAPS;
 
-/** Words of shared memory that the progress of an operation at a sector of `agents` agents takes. */
+/** Words of shared memory for an operation's progress in a sector of `agents` agents. */
 export function progressWords(agents: number): number {
   return HEADER_WORDS + 2 * MAPS * mapWords(agents);
 }
@@ -30,15 +30,15 @@ export function mapWords(agents: number): number {
 }
 
 /**
- * A sector's part of an operation: which of its agents are done, and how. The coordinator keeps it as
- * bitmaps behind the operation's frame in custody, instead of a message slot for each agent, so it outlives
- * the thread: a successor asks again only those who are not done.
+ * A sector's progress in an operation: which agents are done, and with what outcome. It is stored as bitmaps after the
+ * operation's frame in custody, instead of one message slot per agent. It outlives the thread, so a successor asks only
+ * the unfinished agents again.
  *
  *   words of progress 0          2                        + 5 maps
  *        ├ cycle f64 (working) ──┼─ committed: done … acted ─┼─ working: done … acted ─┤
  *
- * The working maps belong to the cycle that is written with them; they count only if it was committed, and
- * become the committed ones when a later cycle first touches them (see `custody.ts` on cycles).
+ * The working bitmaps belong to the cycle stored with them and count only if that cycle was committed. A later cycle
+ * copies them to the committed bitmaps before its first write (see `custody.ts` on cycles).
  */
 export class SectorProgress {
   readonly #words: Int32Array;
@@ -47,7 +47,7 @@ export class SectorProgress {
   readonly #map: number;
   readonly #agents: number;
 
-  /** Over progress words that begin at the even word `at` of a custody. */
+  /** Views the progress words that begin at the even word offset `at` in custody. */
   constructor(words: Int32Array, doubles: Float64Array, at: number, agents: number) {
     this.#words = words;
     this.#doubles = doubles;
@@ -56,19 +56,19 @@ export class SectorProgress {
     this.#agents = agents;
   }
 
-  /** Nothing is done: for a new operation. */
+  /** Resets the progress for a new operation. */
   clear(): void {
     this.#words.fill(0, this.#at, this.#at + progressWords(this.#agents));
   }
 
-  /** Takes over the maps that begin at `from` of `words`, as committed: what was done before all that is noted here. */
+  /** Loads the bitmaps at offset `from` of `words` as the committed starting point. */
   adopt(words: Int32Array, from: number): void {
     const maps = words.subarray(from, from + MAPS * this.#map);
     this.#words.set(maps, this.#committed);
     this.#words.set(maps, this.#working);
   }
 
-  /** Forgets what an uncommitted cycle noted; for a successor. */
+  /** Rolls back the changes of an uncommitted cycle. Called by a successor. */
   recover(committedCycle: number): void {
     if (this.#doubles[this.#at >>> 1] > committedCycle) {
       const committed = this.#committed;
@@ -77,7 +77,7 @@ export class SectorProgress {
     }
   }
 
-  /** Notes that agent `bit` of the sector is done, with +1, −1 or (the handler threw) 0, as of `cycle`. */
+  /** Marks agent `bit` of the sector as done in `cycle`, with +1, −1 or 0 (the handler threw). */
   note(bit: number, trinary: number, cycle: number): void {
     this.#open(cycle);
     const words = this.#words;
@@ -88,12 +88,12 @@ export class SectorProgress {
     else if (trinary === 0) words[word + FAILED * this.#map] |= mask;
   }
 
-  /** Notes that agent `bit` is not sent to. */
+  /** Marks agent `bit` as skipped. */
   noteSkipped(bit: number, cycle: number): void {
     this.#set(SKIPPED, bit, cycle);
   }
 
-  /** Notes that agent `bit`, which was READY, has acted. */
+  /** Marks agent `bit`, which was READY, as having acted. */
   noteActed(bit: number, cycle: number): void {
     this.#set(ACTED, bit, cycle);
   }
@@ -103,7 +103,7 @@ export class SectorProgress {
     this.#words[this.#working + map * this.#map + (bit >>> 5)] |= 1 << (bit & 31);
   }
 
-  /** Keeps what was committed apart from what this cycle will note. */
+  /** Saves the committed bitmaps before a cycle's first write. */
   #open(cycle: number): void {
     if (this.#doubles[this.#at >>> 1] === cycle) return;
     const words = this.#words;
@@ -114,8 +114,8 @@ export class SectorProgress {
   }
 
   /**
-   * A copy, in memory of its own, of what was committed by `committedCycle`: for whoever speaks for a thread that
-   * is away, or may write on meanwhile.
+   * Returns a private copy of the progress as of `committedCycle`. Used to report for a thread that is dead or hung,
+   * and safe if that thread keeps writing.
    */
   asOf(committedCycle: number): SectorProgress {
     const words = new Int32Array(progressWords(this.#agents));
@@ -124,7 +124,7 @@ export class SectorProgress {
       const cycle = this.#doubles[this.#at >>> 1];
       const from = cycle > committedCycle ? this.#committed : this.#working;
       words.set(this.#words.subarray(from, from + MAPS * this.#map), copy.#working);
-      // A writer that has opened another cycle meanwhile has first put aside what this one was to find.
+      // Retry if the writer opened another cycle meanwhile. It saves the previous bitmaps before doing so.
       if (this.#doubles[this.#at >>> 1] === cycle) break;
     }
     return copy;
@@ -160,7 +160,7 @@ export class SectorProgress {
     return (word & (1 << (bit & 31))) !== 0;
   }
 
-  /** Word `index` of a map as it stands. */
+  /** Word `index` of a working bitmap. */
   word(map: number, index: number): number {
     return this.#words[this.#working + map * this.#map + index];
   }

@@ -1,7 +1,7 @@
 /**
- * One supervisor's knowledge of its children, and its decisions. It starts and stops nothing itself: it is
- * told who ended, and says who is to be stopped and started, in which order and when. Children are started
- * left to right, as they are listed, and stopped in reverse, since later ones may rely on earlier ones.
+ * A supervisor's state and decisions. It starts and stops nothing itself: given a child's exit, it returns which
+ * children to stop and start, in what order and when. Children start in list order (left to right) and stop in reverse,
+ * because later ones may depend on earlier ones.
  */
 import type { Random } from "../actors/ports.ts";
 import {
@@ -16,7 +16,7 @@ import { RestartHistory } from "./restart-history.ts";
 
 /** A child to be supervised. */
 export interface ChildSpec {
-  /** For people: an address. */
+  /** The child's address, for display. */
   readonly name: string;
   readonly restart: RestartType;
 }
@@ -25,12 +25,12 @@ export interface ChildSpec {
 export interface RestartDecision {
   /**
    * - `restart`: start `children`, left to right, after `delayMs`.
-   * - `stop`: leave `children` ended.
-   * - `quarantine`: keep `children` from work until released.
-   * - `escalate`: stop all children ({@link Supervisor.stop}) and fail; the supervisor's own decides.
+   * - `stop`: leave `children` stopped.
+   * - `quarantine`: give `children` no work until they are released.
+   * - `escalate`: stop all children ({@link Supervisor.stop}) and fail; the parent supervisor decides.
    */
   readonly action: "restart" | "stop" | "quarantine" | "escalate";
-  /** Children that `action` is about. Empty when the child was not running, so that nothing is to be done. */
+  /** The children that `action` applies to. Empty if the child was not running and there is nothing to do. */
   readonly children: readonly number[];
   /** Siblings still running that are to be stopped first, in this order (right to left). */
   readonly stopFirst: readonly number[];
@@ -59,7 +59,7 @@ export class Supervisor {
   readonly #history: RestartHistory;
   readonly #phases: Uint8Array;
 
-  /** `supervision` must be complete: see completeSupervision. Nobody is running yet. */
+  /** `supervision` must be complete: see `completeSupervision`. No child is running yet. */
   constructor(children: readonly ChildSpec[], supervision: Supervision, random: Random) {
     this.#children = children;
     this.#supervision = supervision;
@@ -75,7 +75,7 @@ export class Supervisor {
     return order;
   }
 
-  /** The same for a supervisor that comes to know of its children when they already run. */
+  /** Like {@link start}, for a supervisor that takes over children that are already running. */
   takeOver(): void {
     for (let child = 0; child < this.#phases.length; child++) {
       if (this.#phases[child] !== QUARANTINED) this.#phases[child] = RUNNING;
@@ -90,9 +90,9 @@ export class Supervisor {
   }
 
   /**
-   * Decides what follows from the end of `child` at `nowMs`, and takes it as done: children to be restarted
-   * count as running from now. The end of a child that was not running (told to stop, or already replaced)
-   * calls for nothing. RangeError when there is no such child.
+   * Decides how to handle the exit of `child` at `nowMs` and updates the state: children to be restarted count as
+   * running from now on. The exit of a child that was not running (told to stop, or already replaced) needs no action.
+   * Throws RangeError if there is no such child.
    */
   decide(child: number, reason: ExitReason, nowMs: number): RestartDecision {
     this.#check(child);
@@ -106,8 +106,8 @@ export class Supervisor {
   }
 
   /**
-   * Lets a child out of quarantine with a clean record; true when it was there. It counts as running, and
-   * is for the caller to start.
+   * Releases a child from quarantine and clears its history; false if it was not quarantined. The child then counts as
+   * running, and the caller must start it.
    */
   release(child: number): boolean {
     this.#check(child);
@@ -117,7 +117,7 @@ export class Supervisor {
     return true;
   }
 
-  /** A child was started by somebody else's order: it counts as running, with a clean record. */
+  /** Marks a child that was started externally as running, and clears its history. */
   revive(child: number): void {
     this.#check(child);
     this.#history.forget(child);
@@ -132,7 +132,7 @@ export class Supervisor {
     return wasRunning;
   }
 
-  /** Forgets restarts that no longer count, to be called now and then. */
+  /** Drops restarts that have left the intensity window. Call periodically. */
   prune(nowMs: number): void {
     this.#history.prune(nowMs);
   }
@@ -144,14 +144,14 @@ export class Supervisor {
 
   #restart(child: number, delayMs: number): RestartDecision {
     if (this.#supervision.strategy === "one-for-one") {
-      // The common case, and a thousand agents may fail at once.
+      // Fast path for the common case, since a thousand agents may fail at once.
       this.#phases[child] = RUNNING;
       return { action: "restart", children: [child], stopFirst: NOBODY, delayMs };
     }
     const group = this.#group(child);
     const stopFirst = this.#running(group).reverse();
     const running = new Set(stopFirst);
-    // A sibling that had finished, or is temporary, or is in quarantine, is not brought back by another's end.
+    // Another child's exit does not restart a finished, temporary or quarantined sibling.
     const children = group.filter(
       (index) =>
         index === child || (running.has(index) && this.#children[index].restart !== "temporary"),
@@ -168,7 +168,7 @@ export class Supervisor {
     }
     this.#phases[child] = QUARANTINED;
     this.#history.forget(child);
-    // Those whose fate the strategy ties to this child cannot go on without it.
+    // The siblings that the strategy ties to this child cannot continue without it.
     const stopFirst = this.#running(this.#group(child)).reverse();
     for (const index of stopFirst) this.#phases[index] = NOT_RUNNING;
     return Object.freeze({ action: "quarantine", children: [child], stopFirst, delayMs: 0 });

@@ -1,14 +1,14 @@
 import { mapWords, popCount } from "./sector-coordinator.ts";
 
 /**
- * Gates of operations in shared memory: what all coordinators and the orchestrator must agree on while an
- * operation is out. Whoever confirms last opens the gate, whichever thread that is, so sectors go on
- * together though the orchestrator's thread is blocked or gone (design: autonomy of sectors).
+ * Operation gates in shared memory: the state that all coordinators and the orchestrator must agree on during an
+ * operation. The thread whose confirmation reaches the threshold opens the gate, so sectors proceed together even if
+ * the orchestrator's thread is blocked or gone.
  *
  *   word of a gate 0              2       3           4           6       16
  *        ├ operation f64 (0: free) ┼ state ┼ threshold ┼ opened f64 ┼ spare ┼ sectors confirmed, bitmap ┤
  *
- * The first spare word of the first gate counts what was cancelled at any of them.
+ * The first spare word of the first gate counts cancellations at all gates.
  */
 const STATE = 2;
 const THRESHOLD = 3;
@@ -20,15 +20,15 @@ const MAX_GATES = 4096;
 const MIN_GATES = 64;
 const MAX_BYTES = 16 * 1024 * 1024;
 
-/** Where an operation stands. Every state but WAITING is final. */
+/** The state of an operation's gate. Only cancellation changes a state other than WAITING. */
 export const GateState = {
   /** Sectors are confirming. */
   WAITING: 0,
-  /** Enough have: messages go to agents. */
+  /** Enough sectors have confirmed: messages go to agents. */
   OPEN: 1,
-  /** Too few have in time: nothing goes out. */
+  /** Too few sectors confirmed in time: nothing is sent. */
   FAILED: 2,
-  /** Its asker has changed their mind: what has not gone out stays. */
+  /** The caller cancelled the operation: nothing more is sent. */
   CANCELLED: 3,
 } as const;
 
@@ -41,7 +41,7 @@ function gateCount(sectors: number): number {
   return Math.max(MIN_GATES, Math.min(MAX_GATES, fit));
 }
 
-/** Bytes of shared memory for the gates of a mesh of so many sectors. */
+/** Bytes of shared memory for the gates of a mesh with `sectors` sectors. */
 export function gatesBytes(sectors: number): number {
   return gateCount(sectors) * gateWords(sectors) * 4;
 }
@@ -63,8 +63,8 @@ export class WaveGates {
   }
 
   /**
-   * Takes a gate for an operation that is to open when `threshold` sectors have confirmed (0: at once); −1
-   * when all are in use. The orchestrator's call.
+   * Allocates a gate that opens when `threshold` sectors have confirmed (0: immediately). Returns −1 if all gates are
+   * in use. Orchestrator only.
    */
   take(operation: number, threshold: number): number {
     const gate = this.#free.pop();
@@ -78,32 +78,29 @@ export class WaveGates {
     return gate;
   }
 
-  /** Gives it back when all sectors have reported. The orchestrator's call. */
+  /** Frees a gate after all sectors have reported. Orchestrator only. */
   release(gate: number): void {
     this.#doubles[(gate * this.#stride) >>> 1] = 0;
     this.#free.push(gate);
   }
 
-  /** That of an operation, or of its part; whoever waits for no gate finds it open. */
+  /** The gate state of an operation or a sector's part of it; OPEN if it has no gate. */
   of({ gate, operation }: { readonly gate: number; readonly operation: number }): number {
     return gate < 0 ? GateState.OPEN : this.state(gate, operation);
   }
 
-  /** The state of an operation's gate; CANCELLED when the gate is another's by now. */
+  /** The state of an operation's gate; CANCELLED if the gate has been freed or reused. */
   state(gate: number, operation: number): number {
     const at = gate * this.#stride;
     if (this.#doubles[at >>> 1] !== operation) return GateState.CANCELLED;
     return Atomics.load(this.#words, at + STATE);
   }
 
-  /**
-   * Notes at `nowMs` that a sector has the operation; true when that has opened the gate. Saying so twice is
-   * harmless.
-   */
+  /** Records at `nowMs` that a sector has received the operation. True if that opened the gate. Idempotent. */
   confirm(gate: number, operation: number, sector: number, nowMs: number): boolean {
     const at = gate * this.#stride;
     const state = this.state(gate, operation);
-    // Too late: whoever says so now is not among those that it was decided by.
+    // Too late: the outcome was decided without this sector.
     if (state === GateState.FAILED || state === GateState.CANCELLED) return false;
     Atomics.or(this.#words, at + MAP + (sector >>> 5), 1 << (sector & 31));
     if (this.confirmed(gate) < this.#words[at + THRESHOLD]) return false;
@@ -112,7 +109,7 @@ export class WaveGates {
     return true;
   }
 
-  /** When the last sector that was needed confirmed, ms of the mesh clock; 0 while none has. */
+  /** When the gate opened, ms of the mesh clock; 0 until then, or if it needed no confirmation. */
   openedMs(gate: number): number {
     return this.#doubles[((gate * this.#stride) >>> 1) + OPENED_F64];
   }
@@ -125,7 +122,7 @@ export class WaveGates {
     return count;
   }
 
-  /** Opens it at `nowMs` for somebody who knows that enough sectors have confirmed; false when it no longer waits. */
+  /** Opens the gate at `nowMs` when the caller knows that enough sectors confirmed. False if it was not WAITING. */
   open(gate: number, nowMs: number): boolean {
     const at = gate * this.#stride;
     if (!this.#settle(at, GateState.OPEN)) return false;
@@ -144,13 +141,13 @@ export class WaveGates {
     return this.#settle(gate * this.#stride, GateState.FAILED);
   }
 
-  /** Stops what has not gone out yet, whatever the state. */
+  /** Stops any further sends, whatever the gate's state. */
   cancel(gate: number): void {
     Atomics.store(this.#words, gate * this.#stride + STATE, GateState.CANCELLED);
     Atomics.add(this.#words, CANCELLATIONS, 1);
   }
 
-  /** Changes whenever something was cancelled: so nobody has to look at each gate for it. */
+  /** Changes with every cancellation, so that threads need not poll each gate. */
   get cancellations(): number {
     return Atomics.load(this.#words, CANCELLATIONS);
   }
