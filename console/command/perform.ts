@@ -18,7 +18,7 @@ import {
 } from "../terminal/exit.ts";
 import { paintFor } from "../terminal/paint.ts";
 import { toPlain } from "../terminal/plain.ts";
-import { tame, tameLines } from "../terminal/text-width.ts";
+import { tame } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";
 import type { Invocation } from "./arguments.ts";
 import { type Command, checkArguments, type MeshCommand } from "./command.ts";
@@ -175,7 +175,14 @@ export function report(face: Face, error: unknown, length: "full" | "brief" = "f
   for (const problem of problems) say(face, `${red("error")}: ${problem}`);
   if (error instanceof UsageError && length === "full") say(face, usageHint(face, error));
   const cause = WITH_STACK.includes(codeOf(error)) ? (error as Error).cause : undefined;
-  if (cause !== undefined) say(face, `  ${tameLines(formatError(describeError(cause)))}`);
+  if (cause !== undefined)
+    say(
+      face,
+      formatError(describeError(cause))
+        .split("\n")
+        .map((line) => `  ${tame(line)}`)
+        .join("\n"),
+    );
   if (face.env.MESH_DEBUG === "1" && error instanceof Error) say(face, error.stack ?? "");
   return exitCodeOf(error);
 }

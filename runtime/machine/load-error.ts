@@ -13,9 +13,13 @@ const SOURCE_LINE = /^((?:file:|\/|[A-Z]:\\).*:\d+)\n/;
 const FRAME = /^\s+at (?:async )?(?:.*?\()?((?:file:|\/|[A-Z]:\\).*:\d+:\d+)\)?$/gm;
 const NOT_FOUND = /^Cannot find (?:module|package) '(.+?)' imported from (.+)/;
 
-/** This package's directory as stacks show it, which depends on whether this file is source-mapped. */
-const ROOT = framesOf(new Error())[0]?.replace(/runtime[\\/]machine[\\/][^\\/]*$/, "");
-const OWN = /^(?:actors|coordination|mailbox|remote|runtime|supervisors|trust)[\\/]/;
+/** This package's directory. This file is a source below it, or part of a chunk in its `dist`. */
+const ROOT = fileURLToPath(import.meta.url).replace(
+  /^(.*[\\/])(?:dist[\\/].*\.js|runtime[\\/].*\.ts)$/,
+  "$1",
+);
+/** The built code, and the sources that its maps lead to. */
+const OWN = /^(?:dist|actors|coordination|mailbox|remote|runtime|supervisors|trust)[\\/]/;
 
 /** Has stacks of the modules that are loaded from now on follow their source maps, unless Node was told not to. */
 export function enableSourceMaps(): void {
@@ -31,9 +35,7 @@ export function framesOf(error: unknown): string[] {
 
 /** Whether such a frame is in this package's own code. */
 export function isOwnFrame(frame: string): boolean {
-  if (ROOT === undefined) return false;
-  const root = ROOT.replace(/dist[\\/]$/, "");
-  return frame.startsWith(root) && OWN.test(frame.slice(root.length).replace(/^dist[\\/]/, ""));
+  return frame.startsWith(ROOT) && OWN.test(frame.slice(ROOT.length));
 }
 
 /** The message of an error that loading a module threw, followed by its file and line where they are known. */

@@ -15,8 +15,9 @@ export const STRAY_WINDOW_MS = 10_000;
 /** See {@link STRAY_WINDOW_MS}. */
 export const STRAYS_A_WINDOW = 50;
 
-/** Files behind `ctx`: what they throw is about the call that an agent made. */
-const CONTEXT = /dispatch[\\/](?:cell|cell-timers|child-context)\.|isolated-host\./;
+/** A frame of a method of `ctx`: its error is about an agent's call, also where a timer was given the bare method. */
+const CONTEXT_CALL =
+  /\n\s+at (?:\w+\.)?(?:tell|ask|spawn|stop|(?:un)?watch|stash|unstashAll|become|once|every|sleep) /;
 
 let listener: StrayListener | undefined;
 const reported = new Set<string>();
@@ -67,5 +68,5 @@ function onStray(thrown: unknown): void {
 function isRuntimeFault(thrown: unknown): boolean {
   const frames = framesOf(thrown);
   if (frames.length === 0 || thrown instanceof MeshError) return false;
-  return frames.every((frame) => isOwnFrame(frame) && !CONTEXT.test(frame));
+  return frames.every(isOwnFrame) && !CONTEXT_CALL.test(String((thrown as Error).stack));
 }

@@ -141,6 +141,25 @@ describe("errors", () => {
     expect(mesh.incidents()[0].exception).toMatchObject(BILLING);
   });
 
+  test("a stray fault inside the runtime replaces the worker, a misused context does not", async () => {
+    const agent = file(
+      "faulty.mjs",
+      `export default {
+        init() {},
+        receive: (_, kind, ctx) => void setTimeout(kind === "misuse" ? ctx.stop : ctx.dispatcher.commit),
+      };`,
+    );
+    await using mesh = await createMesh({ ...TINY, agent });
+    for (const [i, kind] of ["misuse", "fault"].entries()) {
+      mesh.tell(ONE, kind);
+      await until(kind, () => mesh.incidents().length > i);
+    }
+    expect(mesh.incidents().map(({ decision }) => decision)).toEqual([
+      "replace-worker",
+      "continue",
+    ]);
+  });
+
   test("stacks follow source maps without a flag", async () => {
     const map = { version: 3, sources: ["shop.ts"], names: [], mappings: "AAyCA" };
     const url = `data:application/json;base64,${btoa(JSON.stringify(map))}`;
