@@ -4,6 +4,7 @@ import { LongestFirst } from "./test/longest-first.ts";
 /** Slow, but need only Node. The simulator's storms take minutes. */
 const INTEGRATION = [
   "test/integration/*.test.ts",
+  "console/what-if.test.ts",
   "simulator/simulation.test.ts",
   "simulator/*-storm.test.ts",
 ];
@@ -31,7 +32,7 @@ const config: ViteUserConfig = {
           ...EACH,
           name: "units",
           include: ["**/*.test.ts"],
-          exclude: ["test/**", "simulator/**", "**/node_modules/**", "dist/**"],
+          exclude: [...INTEGRATION, "test/**", "simulator/**", "**/node_modules/**", "dist/**"],
           // They share nothing but modules, and to load those again for each file takes longer than its tests.
           isolate: false,
         },

@@ -17,7 +17,7 @@ describe("simulate", () => {
   test("prints the indicators against their targets, what happened, and that all invariants held", async () => {
     const { code, out, talk } = await simulate(...SMALL, "--faults", "none");
     assert.include([0, 3], code);
-    assert.match(out, /^INDICATOR +VALUE +TARGET +MET +MEASURED\n/);
+    assert.match(out, /^INDICATOR +VALUE +TARGET +MET +MEASURED +SKIPPED\n/);
     assert.match(out, /\nmesh availability +100\.00% +≥ 99\.9% +yes /);
     assert.match(out, /\nSimulated +20 agents for 3\.0s, seed 3\nFaults +none: none happened\n/);
     assert.match(out, /, SHA-256 [0-9a-f]{64}\nInvariants +all held\n$/);

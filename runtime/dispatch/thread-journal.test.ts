@@ -262,7 +262,7 @@ describe("a durable agent", () => {
     expect(stateOf(found(), 1)).toBe(5);
   });
 
-  test("of which an answer cannot be encoded has failed, as any other", async () => {
+  test("whose answer cannot be encoded rejects its ask, as any other", async () => {
     const { main, settle } = await desk({
       ...COUNTER,
       durable: true,
@@ -270,7 +270,7 @@ describe("a durable agent", () => {
     });
     const asked = openAsk(main, main.view.topology.orchestrator, 1, 5, undefined, undefined);
     settle();
-    await expect(asked).rejects.toMatchObject({ code: "MESH_AGENT_FAILED" });
+    await expect(asked).rejects.toMatchObject({ code: "MESH_UNSUPPORTED_VALUE" });
   });
 });
 

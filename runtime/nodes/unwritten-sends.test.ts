@@ -21,6 +21,7 @@ function gateway() {
   const sends = new UnwrittenSends(
     dispatcher as unknown as Dispatcher,
     journal as unknown as ThreadJournal,
+    () => true,
     (id) => gone.push(id),
   );
   return {

@@ -191,7 +191,8 @@ describe("DEGRADED_MODERATE", () => {
     await vi.waitUntil(() => mesh.status().agents.active === 39, { timeout: 30_000 });
     await mesh.mode.set("DEGRADED_MODERATE");
     const result = await mesh.scatterGather({ ...ECHO, priority: 2 });
-    const sectors = Array.from(result.outcomes(), ({ address }) => address.split("/")[0]);
+    const reached = [...result.outcomes()].filter(({ skipped }) => !skipped);
+    const sectors = reached.map(({ address }) => address.split("/")[0]);
     expect([...new Set(sectors)]).toEqual(["sector-2", "sector-3", "sector-4"]);
   });
 
