@@ -1,4 +1,4 @@
-// Draws the plots of docs/prediction.md: the predictor of the mesh over the measured delays in examples/traces. Needs
+// Draws docs/prediction-*.svg: the predictor of the mesh over the measured delays in examples/traces. Needs
 // the build. No clock and no chance in it: the same traces and the same predictor make the same files.
 //   node scripts/prediction-plots.mjs [FOLDER]
 import { writeFileSync } from "node:fs";

@@ -57,7 +57,7 @@ test("module-reload: a module in TypeScript changes while its agents run, and a 
 });
 
 test("http-agents: one agent crashes, one hangs, and 298 go on calling the web service", () => {
-  const { typed } = consoleOf("README.md", "node examples/http-agents/main.js");
+  const { typed } = consoleOf("docs/agents.md", "node examples/http-agents/main.js");
   const [, , name] = typed[0].split(/[ /]/);
   const stdout = run(name);
   assert.match(stdout, /all 300 agents called the service/);

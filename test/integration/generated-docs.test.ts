@@ -24,7 +24,17 @@ test("docs/api.md is what the doc comments say", () => {
     assert.include(now, `\n### ${name}\n`);
 });
 
-test("the plots of docs/prediction.md are what the predictor draws", () => {
+test("docs/cli.md matches the command table and lists every command of --help", () => {
+  const now = run(["--import", "tsx", "scripts/cli-reference.mjs", "--print"]);
+  assert.isTrue(now === written("cli.md"), "docs/cli.md is out of date: npm run cli");
+  const names = (text: string, pattern: RegExp) =>
+    [...text.matchAll(pattern)].map(([, name]) => name);
+  const known = names(run(["runtime/index.js", "--help"]), /^ {2}([a-z-]+) {2,}/gm);
+  assert.include(known, "cascade");
+  assert.deepEqual(names(now, /^### (.*)$/gm), known);
+});
+
+test("the prediction plots are what the predictor draws", () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-30k-plots-"));
   try {
     run(["scripts/prediction-plots.mjs", folder]);

@@ -41,10 +41,6 @@ const SMALL: Readonly<Record<string, string>> = {
   MESH_HEARTBEAT: "500ms",
   MESH_LOG: "silent",
 };
-/** README speaks of the mesh that `start` makes of itself, and is small all the same: sectors 7 and 12 are there. */
-const SIZES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  "README.md": { MESH_SECTORS: "12", MESH_CLUSTERS: "4", MESH_WORKERS: "2" },
-};
 /**
  * Commands that are processes of their own; all others are typed into the mesh that the page has started, or that ran
  * before it.
@@ -61,8 +57,7 @@ function start(
   args: readonly string[],
   cwd: string,
 ): ChildProcessWithoutNullStreams {
-  const page = Object.keys(SIZES).find((name) => placeOf(name) === cwd) ?? "";
-  const env = { ...process.env, ...SMALL, ...SIZES[page], NO_COLOR: "1", MESH_SOURCE: "0" };
+  const env = { ...process.env, ...SMALL, NO_COLOR: "1", MESH_SOURCE: "0" };
   return spawn(command, args, { cwd, env });
 }
 
@@ -297,7 +292,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 describe("docs", () => {
   for (const page of PAGES) {
     const shell = blocksOf(page).filter(({ language }) => language === "sh");
-    const programs = page === "README.md" ? new Map<string, string>() : printed(page);
+    const programs = printed(page);
     if (shell.length > 0) {
       test(`the commands of ${page} run, and print what it says`, async () => {
         const session = new Session(placeOf(page));

@@ -1,0 +1,52 @@
+// The two-node example of docs/multi-node.md runs, and prints what the page shows.
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll } from "vitest";
+import { NatsServer } from "../../bench/nats-server.ts";
+import { testWith } from "../programs.ts";
+import { blocksOf, consoleOf, shape } from "../snippets.ts";
+import { placed, Terminal } from "../terminal.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "mesh-30k-multi-node-docs-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+/** The text of the page's snippets in one language. */
+const blocks = (wanted: string): string[] =>
+  blocksOf("docs/multi-node.md")
+    .filter(({ language }) => language === wanted)
+    .map(({ text }) => text);
+
+testWith("nats-server")(
+  "two nodes that are started as it says are one mesh, and `status` shows them as it does",
+  async () => {
+    await using server = await NatsServer.start();
+    const places = {
+      "127.0.0.1:4222": `127.0.0.1:${server.port}`,
+      "127.0.0.1:7301": "127.0.0.1:0",
+    };
+    const cwd = mkdtempSync(join(folder, "nodes-"));
+    const [config = ""] = blocks("yaml").filter((text) => /^join: /m.test(text));
+    writeFileSync(join(cwd, "mesh.yaml"), placed(config, places));
+    const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_WORKERS: "1" };
+    await using one = new Terminal(cwd, places, small);
+    await using two = new Terminal(cwd, places, small);
+    const { typed } = consoleOf(
+      "docs/multi-node.md",
+      "mesh-30k start --config mesh.yaml --node one",
+    );
+    one.type(typed[0]);
+    two.type(typed[1]);
+    await Promise.all([one.says(/mesh ready/), two.says(/mesh ready/)]);
+    const shown = blocks("").find((text) => text.startsWith("│ Node one: ")) ?? "";
+    // Until both have their share of the sectors.
+    const asking = setInterval(() => one.type("status"), 1_000);
+    try {
+      // Either may have come first, and is the orchestrator.
+      for (const line of shown.trim().split("\n"))
+        await one.says(shape(line.replace(/(, orchestrator)? +│$/, "… │")));
+    } finally {
+      clearInterval(asking);
+    }
+  },
+);
