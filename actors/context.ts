@@ -7,15 +7,24 @@ import type { ActorRef, Target } from "./ref.ts";
 import type { Answer } from "./result.ts";
 
 /**
- * 0 background, 1 normal, 2 high, 3 critical (spec 2.4). Critical travels on the urgent lane; of what an agent sends
- * only 100 messages a second do, the rest is high.
+ * 0 background, 1 normal, 2 high, 3 critical. Priority 3 has a dedicated lane and an eighth of custody, ignores the
+ * mailbox limit, and passes its thread's waiting sends to the same target.
+ *
+ * An agent and its children together may send 100 priority-3 messages a second, until the target's mailbox holds twice
+ * its limit. The rest travel, and are ordered, as priority 2. Sends from main are not counted.
  */
 export type Priority = 0 | 1 | 2 | 3;
 
 export interface SendOptions {
   /** Default 1. */
   readonly priority?: Priority;
-  /** The message is dropped (a dead letter) if its turn has not begun after this time, ms. Default: never. */
+  /**
+   * The message is dropped (a dead letter) if its turn has not begun after this time, ms. Default: never.
+   *
+   * A send that expires while it is `waiting` is `dropped`. An ask expires at the earlier of this and `timeoutMs`: if
+   * its turn has not begun, it resolves TRANSIT at that moment. A turn that has begun is awaited until the timeout,
+   * except on another node.
+   */
   readonly ttlMs?: number;
   /**
    * What whoever handles it has to be able to do. Looked at before the message is sent and again before its turn: who
@@ -42,7 +51,12 @@ export interface TellOptions extends SendOptions {
 export interface AskOptions extends SendOptions {
   /** The answer is TRANSIT when none came within this time, ms. Default 5,000. No work starts after it. */
   readonly timeoutMs?: number;
-  /** Rejects the ask with the signal's reason. A waiting message is dropped; a running turn's `ctx.signal` aborts. */
+  /**
+   * Rejects the ask with the signal's reason. A waiting message is dropped; a running turn's `ctx.signal` aborts.
+   *
+   * The abort is sent once, and not repeated after a worker's death or a sector's move, so the work may still be done.
+   * It does not cut `ctx.timers.sleep` short.
+   */
   readonly signal?: AbortSignal;
 }
 
@@ -63,11 +77,17 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Timers of one agent; they end with its incarnation. */
+/**
+ * Timers of one agent. A timer is a priority-1 message to the agent itself, and waits for its turn like any other.
+ *
+ * Timers end with the incarnation and are in no snapshot, so start them in `restore` as well as in `init`. A frozen
+ * file keeps them with their remaining time, unless that hook starts its own; an old handle cannot cancel a restored
+ * timer.
+ */
 export interface Timers<Message> {
   /** Tells the agent itself `message` after `delayMs` (≥ 0). */
   once(delayMs: number, message: Message): Timer;
-  /** Tells the agent itself `message` every `periodMs` (≥ 1). */
+  /** Tells the agent itself `message` every `periodMs` (≥ 1), counted from the due time. Missed periods are skipped. */
   every(periodMs: number, message: Message): Timer;
   /** Resolves after `delayMs`; rejects at the message's deadline, and when the incarnation ends. */
   sleep(delayMs: number): Promise<void>;
@@ -84,7 +104,10 @@ export interface Envelope {
   readonly createdMs: number;
   /** When it expires, ms of the mesh clock; Infinity when never. */
   readonly deadlineMs: number;
-  /** True when the message was delivered before to a worker that died: the effect may have happened. */
+  /**
+   * True when the message was in the custody of a worker or process that died, whether or not its turn had begun. Its
+   * external effects may have happened.
+   */
   readonly redelivered: boolean;
   /** Names the message in conflicts and traces: sender and sequence, or the operation's id. */
   readonly messageId: string;
@@ -128,6 +151,9 @@ export interface OperationEnvelope {
 /**
  * An agent's view of the mesh. The same interface is given by the threads of `runtime/` and by the
  * simulator, so a behavior cannot tell one from the other. Valid for the life of the incarnation.
+ *
+ * A callback that outlives its turn may use `state` and `tell`; its changes reach a snapshot when the next turn
+ * completes. After the incarnation has ended, `tell`, `ask`, `spawn` and `stop` throw MESH_INCARNATION_ENDED.
  */
 export interface ActorContext<Message = unknown, State = unknown> {
   readonly self: ActorRef<Message>;
@@ -158,12 +184,28 @@ export interface ActorContext<Message = unknown, State = unknown> {
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
   /** Makes a child on the same shard, supervised by this actor. */
   spawn<S, M, A>(behavior: Behavior<S, M, A>): ActorRef<M, A>;
-  /** Stops this actor after the current turn, or one of its children. */
+  /**
+   * Stops this actor after the current turn, or one of its children.
+   *
+   * `stop(child)` takes effect at once. Children stop in reverse order, waiting messages become dead letters, and
+   * `stopped` is called but not awaited. With the restart type `permanent` the actor starts again.
+   */
   stop(child?: ActorRef): void;
-  /** Death watch: `signal` is called once with `terminated` when the actor ends. */
+  /**
+   * Death watch: `signal` is called once with `terminated` when the actor ends, and at once if it has ended or never
+   * existed. A restart, also a delayed one, is no end, nor is the death of a topology agent's worker.
+   *
+   * A watch is lost with the watcher's worker: set it again in `restore`. A spawned child that died with its worker is
+   * reported as `lost`, or as `stopped` once its place has been reused.
+   */
   watch(actor: ActorRef): void;
   unwatch(actor: ActorRef): void;
-  /** Puts the current message aside; bounded by the mailbox limit. */
+  /**
+   * Puts the current message aside; bounded by the mailbox limit.
+   *
+   * The message is not completed: it returns to the mailbox at a restart or after the worker's death. A message of an
+   * operation cannot be stashed.
+   */
   stash(): void;
   /** Puts all stashed messages back in front of the mailbox, in their order. */
   unstashAll(): void;

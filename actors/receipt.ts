@@ -1,6 +1,10 @@
 /**
  * What became of a `tell` at its sender. `accepted` is the promise of delivery (docs/semantics.md);
  * `waiting` is backpressure: await the receipt before sending more.
+ *
+ * `accepted` means written to a lane or to custody, and takes effect with the commit of the sender's cycle. Only
+ * durable messages and those in a frozen file survive the process. The limits of `block` and `reject` are checked at
+ * the sender, so messages already on their way can exceed them; a broadcast is not limited by the mailbox.
  */
 export type ReceiptStatus = "accepted" | "waiting" | "dropped" | "rejected";
 

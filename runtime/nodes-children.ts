@@ -21,6 +21,9 @@ const ELSEWHERE = /^([^/]+)\/(spawned-\d+)$/;
 /**
  * Children that agents spawn live where those do, and are numbered by each node: others call them by its name,
  * `two/spawned-3`. All that can be done with them by address is done there.
+ *
+ * A ref to a child is not valid on another node. A child's messages to other nodes are sent in the name, and with the
+ * rights, of the agent that it descends from.
  */
 export class NodesChildren {
   readonly #headquarters: Headquarters;

@@ -20,6 +20,10 @@ interface Told {
  * Goes on with the operations that a lost node had begun: whoever has the orchestrator's role asks all others what they
  * know of them, hears of their parts from then on, and sends the lost node's own parts to those who have its sectors
  * now. What has no time left ends as it stands.
+ *
+ * The lost node's own agents are asked again unless its journal shows that they had finished. Without a journal entry
+ * (no `dataDir`, or a broadcast) only read-only verbs are repeated, and the other agents are TRANSIT. A wave that had
+ * not opened ends as `gate-failed`. A node that comes back does not start the operation again.
  */
 export class NodesOperations {
   readonly #headquarters: Headquarters;

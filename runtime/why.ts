@@ -14,7 +14,12 @@ import type { Interventions } from "./recovery/interventions.ts";
 /** Agents that wait for each other, one after the other, named at most. */
 const MAX_CHAIN = 20;
 
-/** Finds out what an agent is at, and what keeps it. */
+/**
+ * Finds out what an agent is at, and what keeps it.
+ *
+ * It follows a chain of at most 20 waiting agents. The stack of a worker that does not answer is sampled through the
+ * inspector, which pauses that thread for some milliseconds.
+ */
 export class WhyReader {
   readonly #plan: MeshPlan;
   readonly #view: ThreadView;

@@ -72,7 +72,12 @@ export function a2aPathOf(where: string): string {
   return where === "" ? "/a2a" : `/a2a/${where.split("/").map(encodeURIComponent).join("/")}`;
 }
 
-/** Cards and tasks of a mesh, for A2A clients. */
+/**
+ * Cards and tasks of a mesh, for A2A clients.
+ *
+ * Protocol errors are sent with HTTP 200; HTTP itself answers 401, 403, 404, 413, 429 and 503. A login cookie is not
+ * accepted, and push notifications are refused.
+ */
 export class A2aHttp {
   readonly #options: A2aHttpOptions;
   readonly #tasks: A2aTasks;

@@ -40,7 +40,13 @@ export interface TaskPage {
   readonly total: number;
 }
 
-/** The tasks. */
+/**
+ * The tasks of all A2A clients. They live in memory: a repeated `messageId` at the same URL returns its task only while
+ * that is remembered, and starts a new one after a restart.
+ *
+ * All holders of the token can see and cancel each other's tasks, at the URL where they were begun; the role `observe`
+ * can only read them. A client that disconnects cancels nothing.
+ */
 export class A2aTasks {
   readonly #commands: readonly Command[];
   readonly #nowMs: () => number;

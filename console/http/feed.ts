@@ -25,7 +25,11 @@ const PING_MS = 15_000;
 const GOING_AWAY = 1001;
 const POLICY = 1008;
 
-/** Serves viewers. */
+/**
+ * Serves the dashboard's WebSocket, `/v1/feed` (subprotocol `mesh30k.feed.1`; frames in `dashboard/wire.ts`). Cells are
+ * sent about 12 times a second, less often above 200,000 agents, and the status once a second. They are samples:
+ * changes between two frames are not seen. A slow viewer misses frames and then gets a full one.
+ */
 export class Feed {
   readonly #server = new WebSocketServer({
     noServer: true,

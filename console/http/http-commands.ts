@@ -38,7 +38,13 @@ interface Exchange {
   readonly ended: AbortSignal | undefined;
 }
 
-/** Runs commands for requests. */
+/**
+ * Runs commands for requests.
+ *
+ * POST takes the arguments as a JSON object and none in its query; GET takes a query, for read-only calls. A command
+ * that ran but would exit with 1 has the header `mesh-failed: true`. Closing the connection cancels the command as
+ * Ctrl-C does, and what has reached agents stays.
+ */
 export class HttpCommands {
   readonly #commands: readonly Command[];
   readonly #ends = new Set<AbortController>();

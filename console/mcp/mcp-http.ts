@@ -47,7 +47,12 @@ interface Open {
   from: string;
 }
 
-/** The sessions of all MCP clients of a server. */
+/**
+ * The sessions of all MCP clients of a server.
+ *
+ * A broken connection cancels nothing: only the client, or the end of its session, cancels a call. When all sessions
+ * are busy, a new one gets 503.
+ */
 export class McpHttp {
   readonly #options: McpHttpOptions;
   /** Sessions that have begun. */

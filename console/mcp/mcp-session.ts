@@ -49,7 +49,13 @@ export interface McpResult {
   readonly isError: boolean;
 }
 
-/** One client. */
+/**
+ * One client.
+ *
+ * Where the client supports elicitation, its user is asked and tokens are not accepted; anything but a yes within 120 s
+ * does nothing. A token proves that the client saw the preview, not that a person did. An operation that missed its
+ * quorum is an error result with its data.
+ */
 export class McpSession {
   readonly #line: MeshLine;
   readonly #commands: readonly Command[];

@@ -30,7 +30,12 @@ export interface LiftCase {
   readonly rootSecret: string | undefined;
 }
 
-/** The proofs of one mesh. */
+/**
+ * The proofs of one mesh.
+ *
+ * The second operator must not be suspended, and must have signed the same `threats lift` within 15 minutes.
+ * Break-glass does not count. A sole operator who is suspended stops the mesh and starts it again.
+ */
 export class LiftProofs {
   readonly #gate: Gate;
   readonly #signed = new Map<string, { readonly who: string; readonly untilMs: number }>();

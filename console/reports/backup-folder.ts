@@ -79,6 +79,9 @@ export function backupsOf(dataDir: string): string {
  * Makes a backup under `folder`, named after the moment of the cut and, where a mesh that stands still is backed up
  * once more, a number: beside its place, each file to the disk, read again, and then into its place, so that whatever
  * is found under that name is whole.
+ *
+ * The journal is not copied, because the cut has all that it would restore. The conflict log is copied while the mesh
+ * runs, so it may have entries from after the cut.
  */
 export async function writeBackup(
   folder: string,

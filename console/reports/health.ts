@@ -54,7 +54,13 @@ const NAMED = 3;
 /** What figures of impedance are points of. */
 const SCALE = " (impedance, 0 to 1,000)";
 
-/** Makes the check at `nowMs`, ms since the epoch. */
+/**
+ * Makes the check at `nowMs`, ms since the epoch.
+ *
+ * Critical: under 95% active, an open threat, a blocked worker, a tripped sector, an unresolved priority-4 conflict.
+ * Attention includes a KPI missed in the last hour, anything frozen, an agent offline or quarantined, a worker lost or
+ * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
+ */
 export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport> {
   const lines = [
     modeLine(mesh),

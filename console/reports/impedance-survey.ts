@@ -40,7 +40,12 @@ const MARGIN = 50;
 /** How many widths of its class, by ratios, above the upper quartile an agent may be: people differ widely. */
 const WIDTHS = 3;
 
-/** Reads shared memory only. */
+/**
+ * Reads shared memory only.
+ *
+ * An agent's lowest score of the last five to ten minutes counts (`lastingScore`), so no agent is reported as slow in a
+ * mesh's first five minutes.
+ */
 export function surveyImpedance(mesh: Mesh): ImpedanceSurvey {
   const { agents, sectors } = mesh.topology;
   const stride = Math.ceil(agents / MOST_AGENTS);

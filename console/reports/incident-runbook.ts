@@ -37,7 +37,13 @@ const MOST_CLUSTERS = 10;
 const MOST_CAUSES = 3;
 const HOUR_MS = 3_600_000;
 
-/** One walk through the sector `target`; UnknownActorError when there is none. */
+/**
+ * One walk through the sector `target`; UnknownActorError when there is none.
+ *
+ * An agent is silent after 30 s without a report. A cluster is failing when it is silent or under 80% active, and a
+ * sector when over half of its clusters are. With `--yes`, a failing cluster is isolated and then recovered, and a
+ * blocked worker is healed. A failing sector is only isolated, because its cause is unknown.
+ */
 export async function* walkRunbook(
   mesh: Mesh,
   target: string,

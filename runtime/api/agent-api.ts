@@ -23,6 +23,16 @@ export type AgentKind =
  * memory, environment or handles. Linux namespaces keep other processes, sockets and the network from it, Node's
  * permission model files, threads and programs; it may read its module's folder, but what only its owner can read. Its
  * death is a failure of the agents whose turns it had (docs/semantics.md).
+ *
+ * - The process is started on first use, and has 15 s to load the module.
+ * - It may only send a `tell`, an `ask` or a log line, in an open turn and in the name of that turn's agent: at most
+ *   10,000 a turn, each of at most twice `maxPayloadBytes` plus 16 KiB and 262,144 values. Anything else kills it.
+ * - If the agent restarts or moves during a turn, the turn's tells are dropped and its asks reject with
+ *   MESH_INCARNATION_ENDED.
+ * - After a death (MESH_ISOLATED) the next process starts after 50 ms, doubling up to 5 s. Its other agents continue
+ *   from their last snapshot; those without one fail at their next message and restart.
+ * - With `setpriv` (util-linux) the process dies with its worker. Without it, a process in an endless loop outlives the
+ *   worker.
  */
 export interface IsolatedAgentOptions {
   /** URL or path of the module; it is loaded in that process alone, so its `capabilities` stand here. */
@@ -60,8 +70,22 @@ export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: Ag
 export type Secret = string | { readonly env: string };
 
 /**
- * Agents behind HTTP: webhooks, edge workers, serverless functions, devices. Each message is one POST of JSON; what
- * comes back is READY, CONFLICT or TRANSIT (docs/semantics.md, "Agents elsewhere").
+ * Agents behind HTTP: webhooks, edge workers, serverless functions, devices. Each message is one POST of `{ id, agent,
+ * message, deadlineMs?, operation? }`. `operation` has `id`, `verb` and `arrivalMs`, which is T on the remote clock;
+ * the remote side waits for T itself.
+ *
+ * The idempotency key (`id`, and the headers `idempotency-key` and `webhook-id`) and the body are the same for every
+ * attempt and redelivery. The effect happens once if the remote side answers a known key as before.
+ *
+ * - 2xx with `{ state: 1, value }` is READY, with `{ state: -1, conflict }` CONFLICT. `{ state: 0 }` and 202 mean not
+ *   done yet. Any other 2xx is READY with its JSON as the value.
+ * - 409 and 422 are CONFLICT, except that a 409 to a retry that names no conflict means not done yet.
+ * - Not done yet, 408, 425, 429, 5xx, timeouts and connection errors are retried after `Retry-After` (0.1 s to 1 h) or
+ *   a back-off. A 429 does not count toward `attempts`. Without a deadline, at most 1,000 requests are made.
+ * - Other statuses, redirects, and responses that are too long or not JSON fail the agent at once.
+ *
+ * `receivedMs` and `answeredMs` in a response let the mesh separate network time from work. Without them all of the
+ * time counts as work.
  */
 export interface HttpAgentOptions {
   /** Where to POST; `{address}`, `{sector}`, `{cluster}`, `{agent}` (numbers from 1) stand for the agent's own. */
@@ -87,15 +111,23 @@ export interface HttpAgentOptions {
   readonly maxResponseBytes?: number;
   /** Connections that each thread keeps to one origin, 1 to 10,000. Default 64. */
   readonly connections?: number;
-  /** Asked with GET by heartbeats how far away the other side is, once a thread for all its agents. Default: none. */
+  /**
+   * Fetched with GET at each heartbeat to measure latency, once per thread for all agents that share it. A connection
+   * error or a status other than 2xx is a missed heartbeat; after 30 s without an answer the agent has crashed.
+   * Default: none.
+   */
   readonly probeUrl?: string;
   /** What these agents can do. Default `["http"]`. */
   readonly capabilities?: readonly string[];
 }
 
 /**
- * Agents behind a NATS server: any process, in any language, that answers requests at the subjects of docs/agents.md
- * ("Any language, over NATS"). Needs the package `@nats-io/transport-node`.
+ * Agents behind a NATS server: any process that answers requests at the subjects in docs/remote-agents.md. Body,
+ * idempotency key and answers are those of {@link HttpAgentOptions}. Requires the package `@nats-io/transport-node`.
+ *
+ * While the server is down, nothing subscribes to the subject, or `presenceMs` has lapsed, a message waits: until its
+ * deadline (TRANSIT), or indefinitely without one. That is neither an attempt nor a failure. A subscriber that does not
+ * answer within `timeoutMs` is retried as for HTTP.
  */
 export interface NatsAgentOptions {
   /** URL of a server, or of several of one cluster: `nats://[user:password@]host:4222`, `tls://…`. */
@@ -134,6 +166,13 @@ export interface NatsAgentOptions {
 /**
  * Agents that are remote agents of the A2A protocol, version 1.0 or 0.3: the card is fetched, each message is sent, and
  * its task is followed to its end. Needs the package `@a2a-js/sdk`.
+ *
+ * A message is one `SendMessage`, followed by `GetTask` until the task ends. Connection errors, 408, 425, 429, 5xx and
+ * internal errors are retried as for HTTP; other protocol errors and oversized answers fail the agent at once. A
+ * redelivered message keeps its `messageId`, so deduplication is up to the remote agent.
+ *
+ * The card is cached for five minutes. A card with the mesh's impedance extension also serves as a probe, unless each
+ * agent has its own URL; failing to fetch it is no missed heartbeat.
  */
 export interface A2aAgentOptions {
   /** Below it is `/.well-known/agent-card.json`; `{address}` may stand in it, as of {@link HttpAgentOptions}. */
@@ -174,6 +213,14 @@ export interface LlmLimit {
 /**
  * Agents that are language models behind an OpenAI-compatible chat endpoint. A message is the prompt: text, or
  * {@link LlmMessage}; the answer is {@link LlmAnswer}, streamed, counted and within its budgets.
+ *
+ * - After a 429, or a 503 with `Retry-After`, no thread starts a call until that time or a doubling back-off has
+ *   passed. Reachable nodes pause too, about 50 ms later. This does not count toward `attempts`.
+ * - 408, 5xx and broken streams are retried with back-off. 400, 413 and 422 are CONFLICT. Other statuses and a stream
+ *   over `maxResponseBytes` fail the agent.
+ * - An endpoint that rejects `stream_options`, or does not stream, is supported.
+ * - A message's weight is its expected answer, plus `promptCost` times its prompt, plus 25 for the time to the first
+ *   token, in hundreds of tokens. Twice the weight is assumed to take twice as long until measurements differ.
  */
 export interface LlmAgentOptions {
   /** Base of the API, such as `http://127.0.0.1:11434/v1`; `/chat/completions` is called. */
@@ -191,7 +238,18 @@ export interface LlmAgentOptions {
   readonly maxTokensField?: "max_tokens" | "max_completion_tokens";
   /** US dollars for a million tokens of prompt and of answer. Default 0. */
   readonly price?: { readonly input: number; readonly output: number };
-  /** What all agents may use together, those of any one sector, those of any one cluster, in one run of the mesh. */
+  /**
+   * What all agents may use together, those of any one sector, those of any one cluster, in one run of the mesh.
+   *
+   * A call first reserves its maximum from all three: a token per byte of prompt, 16 per message, and `maxTokens`. The
+   * unused part is returned. A call waits up to `timeoutMs` for reservations of others; when the budget is spent it is
+   * CONFLICT (DATA_CONTRADICTION). A call of unknown cost counts in full: a broken stream, a timeout, a dead worker,
+   * 408, 500, 502, 504, or no usage in the response.
+   *
+   * Nodes share the budgets for as long as any of them runs. Each takes what its calls need, or a sixteenth of the rest
+   * if that is more, and returns unused parts within 2 s. Without NATS a node has only what it took, and a lost node's
+   * share counts as spent.
+   */
   readonly budget?: {
     readonly mesh?: LlmLimit;
     readonly sector?: LlmLimit;
@@ -207,7 +265,10 @@ export interface LlmAgentOptions {
   readonly maxBackoffMs?: number;
   /** All of a stream, bytes. Default 4 MiB. */
   readonly maxResponseBytes?: number;
-  /** Default 64. */
+  /**
+   * Concurrent calls per thread, 1 to 10,000, of which at most 1,024 run at once. Further calls queue; their
+   * `timeoutMs` has not started and they reserve no budget. Default 64.
+   */
   readonly connections?: number;
   /** Default `["llm"]`. */
   readonly capabilities?: readonly string[];
@@ -241,6 +302,13 @@ export interface LlmAnswer {
 /**
  * Agents that are people: what they are asked lands in the inbox of the mesh (dashboard, REPL, HTTP, MCP), and the
  * answer comes when somebody has decided, also after a restart. A message is text, or {@link HumanQuestion}.
+ *
+ * A question is stashed until it is decided, so up to 512 wait at one agent and are answered in any order. They count
+ * as in flight, and `mesh.stop` waits its `deadlineMs` for them. A message of an operation blocks the agent instead,
+ * and a denial there is CONFLICT.
+ *
+ * An undecided question is TRANSIT at the message's deadline, and its item stays open. A redelivered message finds its
+ * item again, open or decided.
  */
 export interface HumanAgentOptions {
   /** Time to decide where the message has none, ms. Default: the message's deadline, else for ever. */
@@ -249,7 +317,12 @@ export interface HumanAgentOptions {
   readonly kind?: string;
   /** Brings open items to mind this often, ms, 1,000 and more, besides once at three quarters of their time. */
   readonly remindEveryMs?: number;
-  /** Where a POST goes when an item of this kind is opened, is brought to mind, is overdue or is decided. */
+  /**
+   * Where a POST goes when an item of this kind is opened, is brought to mind, is overdue or is decided.
+   *
+   * The body is `{ event, item }`. Each notice is tried 10 times and then logged. At most 1,000 are pending, and those
+   * are lost when the process ends.
+   */
   readonly notify?: {
     readonly url: string;
     /** Signs it, as of {@link HttpAgentOptions}. */

@@ -38,7 +38,22 @@ export interface CircuitEvent extends CircuitBreakerMessage {
   readonly atMs: number;
 }
 
-/** The circuit breakers of a mesh (spec 6.2): they keep traffic from clusters and sectors that fail. */
+/**
+ * The circuit breakers of a mesh. They keep traffic from failing clusters and sectors.
+ *
+ * These count as failures: a handler or `init` that failed, a worker's death (for the agent that caused it), an ask
+ * unanswered for twice the time that the agent needs, three missed heartbeats, a changed context, and an operation that
+ * over half of a cluster's addressed agents did not answer. Kills by an operator, waits for a busy worker, and the
+ * silence of frozen agents and of people do not.
+ *
+ * An OPEN breaker still lets through what was sent before it opened, and traffic inside its region, which includes the
+ * agents' children. Its probe is a priority-3 message that calls the behavior's `probe`, never `receive`. It goes to up
+ * to 3 agents of a cluster, or to one in each of up to 30 clusters or sectors, and half must answer within 5 s.
+ * HALF_OPEN tolerates a tenth of the threshold, so a cluster reopens at its first failure.
+ *
+ * Each change emits the event `circuit` and logs CIRCUIT_BREAKER_OPEN, CIRCUIT_BREAKER_HALF_OPEN or
+ * CIRCUIT_BREAKER_CLOSED.
+ */
 export interface Circuits {
   /** All that are not CLOSED, in the order in which they opened. */
   list(): readonly CircuitStatus[];
@@ -46,6 +61,10 @@ export interface Circuits {
   state(address: string): CircuitStatus;
   /** Opens one; it is probed as if it had opened by itself. UnknownActorError when the address has no circuit. */
   trip(address: string, reason?: string): Promise<CircuitStatus>;
-  /** Closes one and forgets its failures. */
+  /**
+   * Closes one and forgets its failures.
+   *
+   * Fails with MESH_HELD while the region is isolated for a threat.
+   */
   reset(address: string): Promise<CircuitStatus>;
 }

@@ -74,7 +74,20 @@ export interface ResolveOptions {
   readonly by?: string;
 }
 
-/** The conflicts of a mesh (spec 5.1). */
+/**
+ * The conflicts of a mesh. Records are kept permanently, and the last resolution entry gives a conflict's state.
+ *
+ * - A record that is too long or cannot be encoded loses first its message, then its details, and says so in `missing`.
+ *   So does a detail nested over 200 levels deep or of the wrong type. A person then decides instead of a strategy.
+ * - Four strategies run at a time, most urgent first, plus four more for priorities 3 and 4. Up to 10,000 conflicts
+ *   queue in memory and the rest in the log.
+ * - No strategy starts automatically while the mesh is frozen or the log is unreadable, below priority 2 in
+ *   DEGRADED_MODERATE, below 3 in DEGRADED_SEVERE, or in EMERGENCY. `resolve` runs one in any mode, and its messages
+ *   have priority 3.
+ * - Open conflicts are queued again at the next start on the same data directory.
+ * - A conflict has one open review at a time. Approval accepts the received value and denial keeps the expected one,
+ *   also if the process ends at that moment. Resolving the conflict otherwise closes the review.
+ */
 export interface Conflicts {
   /** Newest first, 100 unless told otherwise. */
   list(filter?: ConflictFilter): Promise<readonly Conflict[]>;
@@ -97,7 +110,12 @@ export interface Conflicts {
   ): () => void;
 }
 
-/** Data in quarantine, as it is listed. */
+/**
+ * Data in quarantine, as it is listed.
+ *
+ * Holds a detail's `conflictingData`, by default the message, up to 10,000 items and 128 MiB. Only data of resolved
+ * conflicts is evicted, oldest first. Otherwise new data is not held, and its record says so.
+ */
 export interface QuarantinedItem {
   readonly conflictId: string;
   readonly atMs: number;
@@ -130,6 +148,9 @@ export interface Quarantine {
   /**
    * Lets the data go. `to: "agent"` (the default when it is the message itself) tells it to the agent again; `to:
    * "caller"` hands it out. It stays when the agent refuses it. MESH_NOT_QUARANTINED when nothing is held.
+   *
+   * The agent gets a new message. With a data directory it is durable, and the data is dropped once it is on disk: a
+   * crash in between leaves both, never neither.
    */
   release(
     conflictId: string,
@@ -192,7 +213,11 @@ export interface InboxEvents {
   overdue: InboxItem;
 }
 
-/** Questions to people. Nobody is held up: whoever asked goes on by the item's id when there is an answer. */
+/**
+ * Questions to people. Asking does not block: wait for the answer by the item's id.
+ *
+ * A question that is overdue can still be decided.
+ */
 export interface HumanInbox {
   /**
    * Open ones, those with the earliest deadline first; with `all`, the decided ones too; with `here`, of several nodes

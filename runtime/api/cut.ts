@@ -20,6 +20,19 @@ import type { Threat } from "./threat-api.ts";
  * A mesh at one moment, as plain data: what the successors of all its workers would find, had all of them died
  * between two cycles at once; and what agents have besides: timers, spawned children, death watches. An unfinished turn
  * has not happened, its message waits. A mesh can be started from one, with another number of workers.
+ *
+ * When a mesh starts from one:
+ * - Messages are delivered in order, as `redelivered`, with their remaining TTL. States and durable messages are
+ *   journaled before the first agent starts; if that fails, so does the start.
+ * - Timers, children and watches that an unfinished turn began are not restored, because the turn is repeated.
+ * - Operations continue under their ids once all agents are up. Agents that were done are not asked again, and READY
+ *   ones act at the shifted T. Earlier answers, `signal` and `onProgress` are gone; `mesh.live`, the KPIs and the log
+ *   have the result. Delegations, pipelines and samples count as asks.
+ * - Breakers keep the time left until their next probe, and a trial starts over. A mode set by an operator, open
+ *   threats and suspensions remain, but the mesh runs even if it was frozen for a threat.
+ * - With several nodes, spawned children and death watches are dropped and the counts start again. A node without the
+ *   file is refused with MESH_CUT_WANTED until all sectors have started, and a start beside a running mesh with
+ *   MESH_NOT_THAWED.
  */
 export interface Cut {
   readonly version: typeof CUT_VERSION;

@@ -49,7 +49,13 @@ export interface HealOptions {
   readonly onPlan?: (plan: readonly HealFinding[]) => void;
 }
 
-/** What `mesh.heal` found, did and saw afterwards (spec 7.1). */
+/**
+ * What `mesh.heal` found, did and verified. Calls run one at a time, in order.
+ *
+ * A repair is verified when each treated agent has answered a probe through its mailbox (2 s), each replaced or awaited
+ * worker answers (30 s), and a second examination finds none of the problems. A breaker is reset only when nothing at
+ * or below it is still failing. Poison messages are reported and left to an operator.
+ */
 export interface HealResult {
   /** `mesh`, an address, or `worker-1`. */
   readonly target: string;

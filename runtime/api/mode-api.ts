@@ -35,6 +35,11 @@ export interface ModeEvent {
 /**
  * The operating mode of a mesh: it follows from the share of active agents unless an operator sets it. Of several nodes
  * all are in one mode; a change rejects with MESH_NODES_APART while the others cannot be told.
+ *
+ * A better mode is taken when the share has been two points above its threshold for 5 s. Agents that ended by
+ * `ctx.stop()` on this node, and agents that are still joining, do not count as missing. From DEGRADED_MODERATE on,
+ * operations avoid sectors with 95% or fewer active agents while there are others. Messages between agents are
+ * restricted only at priority 0, and inspection and repair work in every mode.
  */
 export interface Modes {
   status(): ModeStatus;
@@ -58,8 +63,18 @@ export interface ApprovalRequest {
 
 /** What a mesh needs of the people who operate it, and of whoever keeps its state. */
 export interface OperatorOptions {
-  /** Asked for consent where a mode requires it; without it such operations are refused. */
+  /**
+   * Asked for consent where a mode requires it; without it such operations are refused.
+   *
+   * `createMesh` defaults to a question in the human inbox, with ten minutes to decide. Without approval the operation
+   * rejects with MESH_APPROVAL. A change of mode withdraws the question, and the operation is judged again.
+   */
   readonly approve?: (request: ApprovalRequest) => Promise<boolean>;
-  /** Called once when the mode becomes DEGRADED_SEVERE or worse: writes the state of the mesh to disk. */
+  /**
+   * Called once when the mode becomes DEGRADED_SEVERE or worse: writes the state of the mesh to disk.
+   *
+   * By default a cut is written to the data directory, if there is one. While a part is frozen nothing is saved, and an
+   * incident says so.
+   */
   readonly preserve?: (mode: OperatingMode) => Promise<void>;
 }

@@ -19,7 +19,12 @@ export interface NodeOptions {
   readonly name?: string;
   /** Name of the mesh: those of one name run one mesh. Default "mesh". */
   readonly mesh?: string;
-  /** A node that has not been heard of for so long is given up, and others take its sectors, ms. Default 2,000. */
+  /**
+   * A node that has not been heard of for so long is given up, and others take its sectors, ms. Default 2,000.
+   *
+   * A lease is renewed four times in this period. A node is declared dead after 1.25 of its own leases, or 2.25 if the
+   * observer could not write in the meantime. Nodes may use different values, so it can be changed one node at a time.
+   */
   readonly leaseMs?: number;
   /** Nodes that are to come: at the start each waits so long for its share to be enough. Default 1. */
   readonly expected?: number;
@@ -75,7 +80,22 @@ export interface NodeStatus {
   readonly clockBoundMs?: number;
 }
 
-/** The nodes of a mesh. */
+/**
+ * The nodes of a mesh.
+ *
+ * - Mesh-wide counts are sums over the live nodes: a message between two nodes is accepted and handled on both.
+ * - For another node's agent, `agents` and `top` show the queue that this node holds for it; `inspect` has the whole
+ *   queue. `failures` and `evidence` cover this node only.
+ * - `inspect` and `why` wait 3 s for another node, then show its last known rows. A silent node is missing from
+ *   `conflicts.list`, makes `conflicts.verify` fail and leaves a `scale` result incomplete.
+ * - Without the server, `route.avoid` applies to this node only.
+ * - No sector moves while the mesh is frozen, and a node that joins is frozen too.
+ * - An operator who is suspended on one node cannot act on another over the network. That threat is lifted at the
+ *   console of the node that found it. An isolation found in a node's last second is lost with the node.
+ * - With `fresh`, the mesh starts empty only if no other node is alive. Otherwise the node joins with the mesh's
+ *   states, and an incident says so.
+ * - A node without a `dataDir` does not take over a lost node's durable messages: they wait for a node that has one.
+ */
 export interface NodesStatus {
   /** Name of this node. */
   readonly name: string;

@@ -13,13 +13,24 @@ export interface Operation<Payload = unknown> {
   readonly payload: Payload;
   /** Default "sync". */
   readonly verb?: Verb;
-  /** Default "earliest-quorum". */
+  /**
+   * Default "earliest-quorum".
+   *
+   * An agent whose send time would be before the start of the operation is skipped, unless it has been measured fewer
+   * than three times and is not a person. The operation rejects with MESH_NOBODY_IN_TIME when all are skipped or T has
+   * passed, and with MESH_NOBODY when no agent can be reached.
+   */
   readonly at?: ArrivalTime;
   /** Probability with which each agent shall be READY by then, 0.5 to 0.999. Default 0.95. */
   readonly readyBy?: number;
   /**
    * Whether agents that are READY early hold their result and act at that very time (`act` of their
    * behavior); those that are READY later act at once. Default: true unless `at` is "now".
+   *
+   * A holding agent handles other messages meanwhile. `act` runs as a priority-3 turn; if it throws the agent has
+   * failed, and if it returns CONFLICT so is the outcome. There are at least 100 ms to act, however short the window.
+   * After a crash of the process, a READY agent without `snapshot` receives the message again, and repeats that turn's
+   * durable sends.
    */
   readonly hold?: boolean;
   /** Default 1. */
@@ -38,7 +49,13 @@ export interface Operation<Payload = unknown> {
   readonly causationId?: string;
   /** Default 1. */
   readonly trinaryExpectation?: Trinary;
-  /** Whether it may be tried a second time while the first is out. Default: by the verb. */
+  /**
+   * Whether it may be tried a second time while the first is out. Default: by the verb.
+   *
+   * After T, an idle agent of the same cluster and class that was READY tries once for each straggler, and the first
+   * answer counts. With `hold` it also runs `act` for the straggler, so both may act. Its conflict or failure is not
+   * held against the straggler.
+   */
   readonly idempotent?: boolean;
 }
 
@@ -58,8 +75,16 @@ export interface GatherOptions {
    * 5,000 without a T. With a T after it nobody is sent to (`MESH_NOBODY_IN_TIME`).
    */
   readonly timeoutMs?: number;
+  /**
+   * Ends the operation at once. Unsent copies are not sent and holding agents do not act; turns that have begun or
+   * already wait in a mailbox still run.
+   */
   readonly signal?: AbortSignal;
-  /** Gather what the agents answer, not only how. Default false. */
+  /**
+   * Gather what the agents answer, not only how. Default false.
+   *
+   * Answers and conflict details are dropped while 64 MiB of answers wait on a worker; the counts stay exact.
+   */
   readonly answers?: boolean;
   /**
    * The question has one right answer: whoever contradicts at least three peers, two thirds of all who answered, is
@@ -225,6 +250,10 @@ export interface GatherResult {
   /**
    * Sends again, under the same id, to who was neither READY nor in CONFLICT: who is done is not asked twice. Who was
    * READY and had no time to act acts.
+   *
+   * An agent that is still working on an earlier attempt, or has finished it since, is not asked again: its outcome
+   * counts, without its answer. Each worker remembers this for its newest 10,000 sector parts, until it dies; it does
+   * not follow a sector to another node. The operating mode and the routes apply as to a new scatter-gather.
    */
   resume(options?: ResumeOptions): Promise<GatherResult>;
 }
@@ -238,7 +267,16 @@ export interface ResumeOptions {
 export type CascadeStrategy = "wave" | "parallel" | "priority-first";
 
 export interface CascadeOptions extends Omit<GatherOptions, "quorum"> {
-  /** Default "wave". */
+  /**
+   * Default "wave".
+   *
+   * - `wave`: 98% of the sectors must confirm within 200 ms, or it ends as FAILED_AT_SECTOR and no agent receives it.
+   * - `parallel`: no confirmation.
+   * - `priority-first`: classes D, C, B, A and E in turn, with quorums of .99, .98, .95, .90 and .85. A class that
+   *   misses is degraded, and the next still runs. The first acts at T, and each later one as soon as its quorum can,
+   *   under the routes and mode of that moment. People are skipped. Agents that only the default class mix labels
+   *   CLASS_F_HUMAN are timed like class C and come last, with .85.
+   */
   readonly strategy?: CascadeStrategy;
   /** Default: that of the strategy; wave 0.95, parallel 0.90. For priority-first it is that of each class. */
   readonly quorum?: number;
@@ -338,6 +376,13 @@ export interface AskGroups<Value = unknown> {
   }[];
 }
 
+/**
+ * Options of `mesh.delegate`.
+ *
+ * Up to three agents are tried: the next one when an agent cannot take the task, fails, or answers CAPABILITY_MISMATCH.
+ * With `idempotent`, one of the three competes once the first is later than its predicted 95th percentile and another
+ * agent has fewer tasks. The loser is not aborted.
+ */
 export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
   /** `best_available`, an impedance class, a capability, an address. Default best_available. */
   readonly to?: string;
@@ -359,7 +404,11 @@ export interface DelegationResult<Value = unknown> {
 }
 
 export interface PipelineOptions {
-  /** Of the whole pipeline, ms. Default 5,000. */
+  /**
+   * Of the whole pipeline, ms. Default 5,000.
+   *
+   * When it runs out the result is TRANSIT, with the stages that were completed.
+   */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
@@ -374,7 +423,12 @@ export interface PipelineResult<Value = unknown> {
   readonly elapsedMs: number;
 }
 
-/** Whom traffic goes around, and whom not. Not the agents themselves: those go on working. */
+/**
+ * Which agents traffic is routed around. Those agents keep running.
+ *
+ * A `tell` or `ask` to an avoided agent's address is still delivered. Routes are kept in a frozen file, but not across
+ * an ordinary restart.
+ */
 export interface Routes {
   /**
    * From now on no operation, delegation or sample reaches `target`, an address or a class; with `capability`,

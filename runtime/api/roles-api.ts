@@ -26,8 +26,18 @@ export interface CoordinatorReport {
 }
 
 /**
- * The roles of the tree: who holds them, and what is done about those who fail (docs/semantics.md, Roles). Of a sector
- * that another node runs `inspect` tells them: `lead` and `coordinator` throw MeshError MESH_OTHER_NODE.
+ * The lead and coordinator roles. For a sector on another node use `inspect`: `lead` and `coordinator` throw MeshError
+ * MESH_OTHER_NODE.
+ *
+ * - A role changes hands by a compare-and-swap that raises its term. Pending decisions of an earlier term are void.
+ * - A lost lead is followed by an active agent that is neither slow nor spiking, with the lowest impedance. The seat
+ *   stays empty while there is none.
+ * - A killed coordinator is followed by one on the same worker. While the worker is down, the backup holds the seat:
+ *   the next running worker, or main.
+ * - Restart counts start again with a new holder or worker, except when the lead's agent ended permanently.
+ * - A cluster that escalates beyond its restart limit is adopted by the lead with the most active agents in its sector,
+ *   and the agent that failed last is quarantined. Only supervision moves: threads, addresses and mailboxes stay. An
+ *   adopted agent never escalates to its adopter. Without another cluster, all of its agents are quarantined.
  */
 export interface Roles {
   /** The lead of the cluster of an address (of a cluster or an agent). UnknownActorError for any other address. */

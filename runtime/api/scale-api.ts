@@ -105,7 +105,12 @@ export interface ShrinkResult extends ScalePlan {
   readonly complete: boolean;
 }
 
-/** The size of a mesh, while it runs. One change at a time: a second one is refused with MESH_SCALING. */
+/**
+ * The size of a mesh, while it runs. One change at a time: a second one is refused with MESH_SCALING.
+ *
+ * A frozen mesh refuses changes with MESH_FROZEN. A vacant place is in no selection or count, and a message to it
+ * becomes the dead letter `unknown-actor`.
+ */
 export interface Scale {
   /** Read from shared memory. */
   status(): ScaleStatus;
@@ -114,6 +119,10 @@ export interface Scale {
    * around until each beats, answers and has a stable profile, or is at least no worse than its class; then they are
    * let in step by step, while it is watched whether they report conflicts. Nobody waits for one that is held back.
    * MeshError MESH_NO_ROOM when there are fewer places.
+   *
+   * New agents can be addressed directly at once. They are admitted in steps of 10, 25, 50 and 100%, a heartbeat apart.
+   * One that reports a conflict meanwhile is routed around again, and admission halts when over 5% do. A mesh that
+   * starts from a cut or a journal admits all the agents that it had, including those held back.
    */
   add(count: number, options?: GrowOptions): Promise<GrowResult>;
   /** Tries again with all that are there and were held back. */
@@ -121,6 +130,9 @@ export interface Scale {
   /**
    * Removes `count` agents, those that came last first: they are routed around, finish what they have, and stop. Their
    * places can be filled again. MeshError MESH_NO_ROOM when nobody would be left.
+   *
+   * Their states, capabilities and learned timings are deleted, and watchers are notified. A message sent to one while
+   * it stops may become a dead letter.
    */
   remove(count: number, options?: ShrinkOptions): Promise<ShrinkResult>;
 }

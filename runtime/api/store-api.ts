@@ -1,4 +1,24 @@
-/** A PostgreSQL database that several nodes keep their log of conflicts in. */
+/**
+ * A PostgreSQL database in which several nodes keep their conflict log.
+ *
+ * Requires PostgreSQL 13 or later. Each node appends to its own hash chain, anchored by `conflicts-store.head` in its
+ * data directory. Order across nodes is that of the database's counter.
+ *
+ * - `recorded` follows a synchronous commit, which survives a power cut only if the server has `fsync` on. A commit
+ *   whose acknowledgement was lost is not repeated.
+ * - If the server returns with less than it acknowledged, the node stops writing (MESH_CONFLICTS_CUT) and its entries
+ *   wait.
+ * - While the store is unreachable, entries wait in memory and are lost with the process, and reads fail with
+ *   MESH_STORE. A write times out after 10 s.
+ * - The database's owner can remove the triggers that forbid changes; `conflicts verify` finds what was changed then.
+ *   Name the expected signers of other nodes' chains with `--signer a,b`.
+ * - Strategies, quarantine and inbox stay with the node that recorded a conflict. If that node is lost or belongs to
+ *   another mesh, only an operator's `value` or `outcome` resolves it (else MESH_OTHER_NODE), and that node keeps
+ *   routing around the source until its own review is decided.
+ * - Audit entries are copied there, including the newest 5,000 missed in an outage. The local audit log is
+ *   authoritative.
+ * - Ended operations are recorded without per-agent details, and left out while 10,000 entries wait.
+ */
 export interface StoreOptions {
   /**
    * `postgres://user@host[:port]/database`, with `?sslmode=verify-full&sslrootcert=ca.pem` for TLS. The password stands

@@ -9,7 +9,7 @@ export interface OpenTask {
   readonly requires: readonly string[];
   /** How long that agent has had it, ms. */
   readonly sinceMs: number;
-  /** It takes longer than such agents need, by what was predicted when it was given to it. */
+  /** True once the agent has had the task for more than twice the 95th percentile that was predicted for it. */
   readonly overdue: boolean;
 }
 
@@ -104,6 +104,9 @@ export interface Tasks {
   /**
    * Takes all tasks from these agents and gives each to the next best; whoever delegated it gets that one's answer.
    * Resolves when all have ended, or after `timeoutMs` (60 s).
+   *
+   * A reassignment is not one of a delegation's three tries. At the old agent the message counts as expired, and a turn
+   * that is working on it is ended.
    */
   reassign(
     agents: readonly string[],

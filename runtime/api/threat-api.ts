@@ -63,7 +63,18 @@ export interface LiftOptions {
   readonly reason?: string;
 }
 
-/** The threats of spec 9.2: found, answered and told by the mesh itself; lifted by people. */
+/**
+ * Security threats. The mesh detects, contains and reports them, and an operator lifts them.
+ *
+ * - An isolated cluster or sector still gets main's priority-3 messages and what was sent before, and can answer both.
+ *   Death watch signals, conflicts, logs and questions to people also pass. Children are isolated with their parents.
+ * - Crashes, silence and slowness never make an agent rogue. A worker is rogue after three forged, damaged or replayed
+ *   batches in a minute, and is replaced at most once a minute.
+ * - A suspended operator can only read, freeze the whole mesh and stop it (else MESH_SUSPENDED). Until the threat is
+ *   lifted, `thaw`, invitations and the removal of other operators reject with MESH_HELD.
+ * - A timing attack can be found only after 8 reports of an agent and 2,000 of the mesh. The mesh's own measurements
+ *   still count while the weights are locked.
+ */
 export interface Threats {
   status(): ThreatStatus;
   /** Newest first, at most 256. */

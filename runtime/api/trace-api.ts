@@ -121,7 +121,11 @@ export interface OperationTraceOptions {
   readonly within?: string;
 }
 
-/** What brought messages about, as far as it is remembered: the last 16,384 sends of each thread. */
+/**
+ * What brought messages about, as far as it is remembered: the last 16,384 sends of each thread.
+ *
+ * Answers, and the messages of operations and broadcasts, are not in a message's chain.
+ */
 export interface Traces {
   /**
    * The chain of the message of this id, or of the last one that was sent to the agent of this address, from node to

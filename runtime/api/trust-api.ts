@@ -77,7 +77,24 @@ export interface ReadToken {
   readonly from?: readonly string[];
 }
 
-/** Signatures between threads (docs/semantics.md). */
+/**
+ * Signatures, revocation and capability tokens.
+ *
+ * - Certificates last 30 days and are renewed automatically from day 20. Keys that expired while no mesh ran are
+ *   renewed at the start, or the start fails with MESH_KEYS.
+ * - Threads sign with in-memory session keys, valid for an hour and renewed at half of that. Agents' own keys never
+ *   reach a worker.
+ * - A damaged batch is refused whole. Its messages count as sent but not accepted, so `mesh.stop` waits for them until
+ *   its deadline. A thread that was blocked for half an hour may refuse batches as `expired`.
+ * - A revoked agent's messages, including those already in mailboxes, become the dead letter `untrusted`, and messages
+ *   to it `revoked`. It gets only signals and probes, and the answer of an open turn counts as a failure. Its children
+ *   are revoked with it, and tokens that it held stay invalid after it gets new keys.
+ * - `keys rotate` lifts a revocation only when it names the revoked scope or a part of it (of a revoked sector, the
+ *   whole sector). `keys revoke` fails with MESH_KEYS on a mesh that was started without the key store.
+ * - Revocations and renewals reach all connected nodes within a second, and the later one wins. Each node keeps its own
+ *   copy of the key store: an agent renewed elsewhere gets no token or valid evidence there until `keys rotate` names
+ *   it there too.
+ */
 export interface Trust {
   status(): TrustStatus;
   /**
@@ -98,6 +115,10 @@ export interface Trust {
   /**
    * Waits for the next `tell` or `ask` from or to an actor that crosses a thread, and gives what proves it to an
    * outsider; undefined when there was none within `withinMs` (default 10,000).
+   *
+   * A message from another node is proved by the main thread of the node that received it. Evidence signed by a key
+   * that has been revoked since is invalid; `verify --data` has the current revocation list, and the file's own may be
+   * older.
    */
   evidence(
     address: string,

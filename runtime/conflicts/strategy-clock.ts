@@ -15,6 +15,8 @@ const MAX_AGENTS = 64;
  * CLOCK_RECONCILIATION: puts the events that the conflict names, and the messages that led to it, into the order of
  * their Lamport stamps, finds where clocks contradict it, names the clock that is off and by how much (measured by the
  * agent's probes where there are any), and sets the times right.
+ *
+ * It corrects the events' times only, and sets no clock.
  */
 export async function strategyClock(at: Case): Promise<Finding> {
   const { record, steps, ports } = at;

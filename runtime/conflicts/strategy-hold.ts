@@ -19,6 +19,9 @@ const OPERATION = /^operation (\d+)$/;
  * `resend`. When its hash is the one that was promised and the agent gets it, the conflict is resolved, which lets the
  * source go. Otherwise the source stays held, and a person decides. The payload of an operation is the orchestrator's:
  * the copy that was read is left alone, and it is asked for another.
+ *
+ * Each conflict holds its source separately, also across a restart. `route allow` does not release such a hold, and
+ * resolving a conflict does not release an operator's `route avoid`. A payload from outside the mesh goes to a person.
  */
 export async function strategyHold(at: Case): Promise<Finding> {
   const { record, steps, ports, source } = at;

@@ -25,6 +25,10 @@ export function isEnclosing(options: SendOptions | undefined): options is SendOp
  * Who may have whom do what: looked at by the sender's thread before a message is routed, by the rows that leads keep,
  * and again by the recipient's before its turn. A refusal is a CONFLICT, `CAPABILITY_MISMATCH`: an answer to who asked,
  * and recorded. Messages that require nothing, for agents that guard nothing, never come here.
+ *
+ * A refused `tell` is `dropped`, or completed without a turn. In the conflict, `expected` lists the capabilities that
+ * the recipient lacks, or is `{ token: names }`, and `received` says what was wrong. Messages from outside the mesh,
+ * and those that an agent sends itself, need no token.
  */
 export class Admittance {
   readonly #dispatcher: Dispatcher;

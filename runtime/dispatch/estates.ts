@@ -15,6 +15,8 @@ import { Part } from "./part.ts";
 /**
  * What another thread holds in custody of operations, read without its help: it may be dead, hang, or be too
  * late. Only what it has committed counts, so what is read is what its successor will go on from.
+ *
+ * Arrival times are lost with the thread, so these agents have an outcome but no arrival.
  */
 export class Estate {
   readonly #plan: MeshPlan;

@@ -59,7 +59,13 @@ export class StallLog {
   }
 }
 
-/** How much of the time from `fromMs` to `nowMs` the thread with this control block was stalled, ms. */
+/**
+ * How much of the time from `fromMs` to `nowMs` the thread with this control block was stalled, ms.
+ *
+ * Stalls are left out of an agent's processing time, missed heartbeats and self-reported times, and of the decision
+ * whether an unanswered message is its fault. They lengthen its lead time, but it is skipped only if its own delays do
+ * not fit before T. A thread keeps its last 64 stalls.
+ */
 export function stalledMs(control: Float64Array, fromMs: number, nowMs: number): number {
   const busyMs = control[CONTROL_BUSY_SINCE_F64];
   const pulseMs = control[CONTROL_PULSE_F64];

@@ -21,6 +21,9 @@ export interface Start {
 /**
  * `topology.growth` for a data folder: what the mesh has that it is of, for states and keys are counted by places; of a
  * new mesh a thirtieth of its agents. Of what a node has only its keys are those of all: without them it has none.
+ *
+ * The reserve is rounded up to whole clusters in every sector. Keys that were made for a mesh without a reserve leave
+ * it none.
  */
 export function reserveFor(size: StartingSize, dataDir: string, start: Start): number {
   const keyed = keyedReserve(size, dataDir);

@@ -31,7 +31,12 @@ export interface JournalExtent {
   readonly bytes: number;
 }
 
-/** The record of one data directory. */
+/**
+ * The record of one data directory.
+ *
+ * The newest segment's length is recorded only at a clean stop. After a crash, or for a journal that only 0.1.0 has
+ * written, bytes lost from its end cannot be told from a torn write.
+ */
 export class ExtentFile {
   readonly #path: string;
   readonly #folder: string;

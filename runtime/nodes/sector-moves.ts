@@ -65,7 +65,11 @@ export interface MovePorts {
   readonly listener?: () => SectorListener | undefined;
 }
 
-/** Brings sectors to this node and away from it while it runs. */
+/**
+ * Brings sectors to this node and away from it while it runs.
+ *
+ * A turn that outlasts the drain is cut off, and its message is handled again on the new node.
+ */
 export class SectorMoves {
   readonly #ports: MovePorts;
 

@@ -18,6 +18,9 @@ interface Damaged {
  * Payloads of operations that did not arrive as they were sent (HASH_MISMATCH): the copy in main's memory is left
  * alone, the payload is encoded anew, and when its hash is the one that was promised, those who had the damaged one get
  * the operation under the same id, once, with the time that is left.
+ *
+ * The result that the caller already has still says CONFLICT. A person decides when it is too late, the payload has
+ * changed since, or it is damaged twice.
  */
 export class Resends {
   readonly #dispatcher: Dispatcher;

@@ -29,7 +29,16 @@ export type ScoreAnswers = (
   elapsedMs: number,
 ) => void;
 
-/** Keeps the score of a mesh: what became of its operations, how available it was, how fast it recovered. */
+/**
+ * Keeps the score of a mesh: what became of its operations, how available it was, how fast it recovered.
+ *
+ * An arrival is a hit when the agent was READY by T or within the window, and accurate within 50 ms of T; for an agent
+ * that holds, the time of acting counts. A cascade's latency lasts until its quorum was READY and T had come. The
+ * conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
+ *
+ * `lastHour.missed` excuses hit rate and accuracy in a sector's first five operations with a T, and the part of a
+ * cascade's latency that was spent waiting for T.
+ */
 export class Scorekeeper {
   readonly #book = new KpiBook();
   /** Conflicts since the start, as of each of the last minutes; the oldest first. */
