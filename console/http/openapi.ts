@@ -51,7 +51,7 @@ export function openapiOf(commands: readonly MeshCommand[]): Json {
     "/v1/commands": { get: guarded("commands", "The commands and their arguments.", JSON_TYPE) },
     "/v1/feed": {
       get: {
-        ...guarded("feed", "The mesh live, over WebSocket: see docs/semantics.md.", JSON_TYPE),
+        ...guarded("feed", "Live mesh data over WebSocket (mesh30k.feed.1).", JSON_TYPE),
         responses: { "101": { description: "The WebSocket is open." }, ...failures() },
       },
     },
