@@ -1,27 +1,30 @@
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
-/** Days of a baseline. */
+/** Days that a baseline covers. */
 const BASELINE_DAYS = 30;
-/** Those, and today. */
+/** Slots: the baseline's days plus today. */
 const PLACES = BASELINE_DAYS + 1;
 
-/** A baseline as it is kept: the last day of which something is known, and for each of 31 days what was done. */
+/** A baseline in stored form: the last day with data, and the counts for each of 31 days. */
 export interface KeptBaseline {
-  /** Since 1970. */
+  /** Days since 1970. */
   readonly day: number;
-  /** Acts, and minutes in which there were any; a day's place is its number modulo 31. */
+  /** Actions per day; `minutes` counts the minutes with any action. Both are indexed by day number modulo 31. */
   readonly acts: readonly number[];
   readonly minutes: readonly number[];
 }
 
-/** Acts a minute in which there were any, over the 30 days before this one: a storm is not usual while it lasts. */
+/**
+ * An operator's usual rate: actions per active minute over the 30 days before today. Today is excluded so that an
+ * ongoing burst does not raise the baseline.
+ */
 export class ActBaseline {
   readonly #acts: Float64Array;
   readonly #minutes: Float64Array;
   #day: number;
   #minute = -1;
 
-  /** Goes on from what was kept; what is no baseline counts as none. */
+  /** Resumes from a stored baseline; an invalid one is ignored. */
   constructor(kept?: KeptBaseline) {
     const isOne = isBaseline(kept);
     this.#acts = Float64Array.from(isOne ? kept.acts : new Float64Array(PLACES));
@@ -38,7 +41,7 @@ export class ActBaseline {
     this.#acts[at]++;
   }
 
-  /** As of before today; 0 while nothing was done. */
+  /** Actions per active minute, excluding today; 0 if there were none. */
   aMinute(nowMs: number): number {
     this.#turn(nowMs);
     const today = this.#day % PLACES;

@@ -1,7 +1,7 @@
-/** Entries of a window; what is older than the oldest of them is forgotten early. */
+/** Most entries in a window. Beyond this, the oldest is dropped early. */
 const MOST_ENTRIES = 1024;
 
-/** Weights within the last so many ms, by what they are of; the last word about each counts. */
+/** A sliding time window of weights by key. Only the latest weight of each key counts. */
 export class ActWindow {
   readonly #lengthMs: number;
   readonly #entries = new Map<string, { atMs: number; weight: number }>();
@@ -10,7 +10,7 @@ export class ActWindow {
     this.#lengthMs = lengthMs;
   }
 
-  /** Sets the weight of `what`, as of now; in the order of time, so that what is old is found first. */
+  /** Sets the weight of key `what`. Entries stay in time order, so that pruning finds the oldest first. */
   put(what: string, weight: number, atMs: number): void {
     this.#entries.delete(what);
     this.#entries.set(what, { atMs, weight });
@@ -33,13 +33,13 @@ export class ActWindow {
     return sum;
   }
 
-  /** All weights that are not 0. */
+  /** All positive weights. */
   weights(nowMs: number): readonly number[] {
     this.#prune(nowMs);
     return [...this.#entries.values()].flatMap(({ weight }) => (weight > 0 ? [weight] : []));
   }
 
-  /** Whether there was a word about `what`, of whatever weight. */
+  /** Whether the window has an entry for `what`, even with weight 0. */
   has(what: string, nowMs: number): boolean {
     this.#prune(nowMs);
     return this.#entries.has(what);

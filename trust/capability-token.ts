@@ -3,11 +3,11 @@ import { KEY_ID_BYTES, keyIdOf, MESH_ID_BYTES } from "./certificate.ts";
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES, type Signer } from "./signatures.ts";
 
 /**
- * One link of a capability token: whose key signed it lets the holder of another key have agents of a run of rows do
- * what these capabilities name, for a time. A token is a chain of links (`token-chain.ts`), each at most what the one
- * before it is.
+ * One link of a capability token. Its signer allows the holder of another key to use the named capabilities on the
+ * agents in a range of rows, for a limited time. A token is a chain of links (`token-chain.ts`), each granting no more
+ * than the previous one.
  *
- * Big-endian; there is one way to write each link, names in rising order of their bytes and each once.
+ * The encoding is big-endian and canonical: names are unique and in ascending byte order.
  *
  *   byte 0       4         5       6       8      24       32       40           72     76     80   84     88
  *        ├ magic ┼ version ┼ depth ┼ names ┼ mesh ┼ serial ┼ issuer ┼ holder key ┼ row ──┼ from ┼ to ┼ zero ┤
@@ -17,8 +17,8 @@ import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES, type Signer } from "./signatures.ts"
  *        ├ not before ┼ not after ┼ parent ┼ names: length u8, UTF-8 each ┼ signature (64) ┤
  *          u64 ms       u64 ms      32
  *
- * `issuer` is the beginning of the SHA-256 of the key that signed; `row` the holder's; `from` to `to` (not included)
- * the rows that may be asked; `parent` the SHA-256 of the link before, zero in the first.
+ * `issuer` is the start of the SHA-256 of the signing key, and `row` is the holder's row. `from` to `to` (exclusive)
+ * are the rows that may be called. `parent` is the SHA-256 of the previous link, or zero in the first.
  */
 const HEAD_BYTES = 136;
 const PARENT_BYTES = 32;
@@ -26,59 +26,59 @@ const MAGIC = 0x4d334b54;
 const VERSION = 1;
 const DOMAIN: Uint8Array = Buffer.from("mesh30k/token/1\0", "latin1");
 const NO_PARENT: Uint8Array = new Uint8Array(PARENT_BYTES);
-/** Links of a token: root or sector, and three who pass it on. */
+/** Most links in a token: the grant by the root or a sector, and three delegations. */
 export const MAX_TOKEN_LINKS = 4;
-/** Names in a link: as many as a mesh has capabilities. */
+/** Most names in a link; equal to the most capabilities in a mesh. */
 export const MAX_TOKEN_NAMES = 64;
-/** Bytes of a name, UTF-8. */
+/** Longest name, in UTF-8 bytes. */
 export const MAX_NAME_BYTES = 255;
-/** Longest life of a token, ms: who holds one asks for the next in time. */
+/** Longest lifetime of a token, ms. The holder must request a new one before it expires. */
 export const TOKEN_LIFETIME_MS: number = 15 * 60_000;
 
-/** What a link says, without its signature. */
+/** The fields of a link, without its signature. */
 export interface TokenBody {
   /** 16 bytes. */
   readonly meshId: Uint8Array;
-  /** The issuer's own number of it, 1 to 2^53 − 1. */
+  /** The issuer's serial number for this link, 1 to 2^53 − 1. */
   readonly serial: number;
-  /** Place in its chain, from 0 to 3. */
+  /** Position in the chain, 0 to 3. */
   readonly depth: number;
-  /** 32 bytes: only who has its secret can pass it on. */
+  /** The holder's public key, 32 bytes. Delegating the token requires the matching private key. */
   readonly holderKey: Uint8Array;
-  /** Row of the holder: only what this row sends may bring it. */
+  /** The holder's row. Only messages from this row may present the token. */
   readonly holderRow: number;
-  /** First row that may be asked with it. */
+  /** First row that may be called with the token. */
   readonly from: number;
-  /** Behind the last of these. */
+  /** End of that range, exclusive. */
   readonly to: number;
   /** Names of capabilities, in any order. */
   readonly capabilities: readonly string[];
-  /** Ms since 1970, whole. */
+  /** Integer ms since 1970. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** {@link tokenHash} of the link before; absent in the first. */
+  /** {@link tokenHash} of the previous link; absent in the first. */
   readonly parent?: Uint8Array;
 }
 
-/** A link as it was read; nothing of it has been verified but its form. */
+/** A parsed link. Only its form has been checked, not its signature. */
 export interface TokenLink extends Required<TokenBody> {
   readonly issuerId: Uint8Array;
-  /** All of its bytes, a copy. */
+  /** A copy of the link's bytes. */
   readonly bytes: Uint8Array;
   readonly signature: Uint8Array;
-  /** What the signature is over. */
+  /** The bytes that the signature covers. */
   readonly signedBytes: Uint8Array;
 }
 
-/** Why bytes are no link. */
+/** Why bytes could not be parsed as a link. */
 export type TokenFormFault = "length" | "magic" | "version" | "form";
 
-/** SHA-256 of a link, by which the next one names it. */
+/** SHA-256 of a link, which the next link stores as its parent. */
 export function tokenHash(link: Uint8Array): Uint8Array {
   return new Uint8Array(createHash("sha256").update(link).digest());
 }
 
-/** Writes and signs a link; RangeError names a field that does not fit. */
+/** Encodes and signs a link. Throws a RangeError that names any invalid field. */
 export function writeTokenLink(body: TokenBody, issuer: Signer): Uint8Array {
   const names = sorted(body.capabilities);
   const length = HEAD_BYTES + names.reduce((sum, name) => sum + 1 + name.length, 0);
@@ -110,10 +110,10 @@ export function writeTokenLink(body: TokenBody, issuer: Signer): Uint8Array {
   return bytes;
 }
 
-/** Reads a link; a {@link TokenFormFault} when it is none, or is written in another way than the one. Never throws. */
+/** Parses a link; returns a {@link TokenFormFault} if it is malformed or not canonical. Never throws. */
 export function readTokenLink(given: Uint8Array): TokenLink | TokenFormFault {
   if (given.length < HEAD_BYTES + SIGNATURE_BYTES) return "length";
-  // A copy: whoever gave the bytes may still change them.
+  // Copy first: the caller may still change the bytes.
   const bytes = new Uint8Array(given);
   const view = new DataView(bytes.buffer);
   if (view.getUint32(0) !== MAGIC) return "magic";
@@ -161,7 +161,7 @@ function readNames(bytes: Uint8Array, count: number, end: number): string[] | un
     const name = bytes.subarray(at + 1, at + 1 + length);
     if (before !== undefined && Buffer.compare(before, name) >= 0) return undefined;
     const text = Buffer.from(name).toString("utf8");
-    // Of bytes that are no UTF-8 two would read alike.
+    // Reject invalid UTF-8, since different byte strings could decode to the same name.
     if (Buffer.compare(Buffer.from(text, "utf8"), name) !== 0) return undefined;
     names.push(text);
     before = name;

@@ -11,7 +11,7 @@ import type { Signatures, Verifier } from "./signatures.ts";
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** Longest life of a certificate by kind, ms. */
+/** Longest lifetime of a certificate by kind, ms. */
 export const LIFETIME_MS: Readonly<Record<CertificateKind, number>> = Object.freeze({
   root: 3_653 * DAY_MS,
   sector: 30 * DAY_MS,
@@ -20,7 +20,7 @@ export const LIFETIME_MS: Readonly<Record<CertificateKind, number>> = Object.fre
   session: HOUR_MS,
 });
 
-/** Who may issue what. */
+/** For each certificate kind, the kinds that may issue it. */
 const ISSUERS: Readonly<Record<CertificateKind, readonly CertificateKind[]>> = {
   root: ["root"],
   sector: ["root"],
@@ -28,10 +28,10 @@ const ISSUERS: Readonly<Record<CertificateKind, readonly CertificateKind[]>> = {
   agent: ["sector"],
   session: ["agent", "conductor"],
 };
-/** Root, sector, agent, session. */
+/** Longest chain: root, sector, agent, session. */
 export const MAX_CHAIN = 4;
 
-/** Why a chain of certificates is refused; the order of the checks. */
+/** Why a certificate chain is rejected, in the order of the checks. */
 export type ChainFault =
   | FormFault
   | "chain-length"
@@ -52,15 +52,15 @@ export type ChainFault =
 export interface ChainPolicy {
   readonly signatures: Signatures;
   readonly meshId: Uint8Array;
-  /** The key that all trust begins at. */
+  /** The trust anchor: the root's public key. */
   readonly rootKey: Uint8Array;
   readonly nowMs: number;
   readonly revoked: RevocationList;
-  /** Least epoch that a session of this thread may have; nothing is below it when absent. */
+  /** Lowest epoch accepted for a session of this thread. If absent, every epoch is accepted. */
   readonly epochFloor?: (thread: number) => number;
 }
 
-/** A chain that holds: its certificates from the root on, and the key that the last one is about. */
+/** A verified chain: its certificates, root first, and a verifier for the last certificate's key. */
 export interface TrustedChain {
   readonly certificates: readonly Certificate[];
   readonly last: Certificate;
@@ -68,8 +68,8 @@ export interface TrustedChain {
 }
 
 /**
- * Checks certificates from the root's own to the last, cheap checks first: nothing is verified of a chain that fails
- * one of them. Answers what it found at fault, or the chain.
+ * Verifies a chain that begins with the root's certificate, and returns the chain or the first fault. Cheap checks run
+ * first, so no signature is verified if one of them fails.
  */
 export function checkChain(
   chain: readonly Uint8Array[],
@@ -129,7 +129,7 @@ function relationFault(
   if (nowMs >= notAfterMs) return "expired";
   if (kind === "session" && certificate.epoch < (epochFloor?.(certificate.thread) ?? 0))
     return "epoch";
-  // Serials of sessions are not the store's: who is revoked is found by the one that delegates.
+  // Session serials do not come from the key store. A revocation is detected at the delegating certificate.
   if (kind !== "session" && isRevoked(revoked, certificate)) return "revoked";
   return undefined;
 }

@@ -2,12 +2,12 @@ import { createHash } from "node:crypto";
 import { PUBLIC_KEY_BYTES, type Signer } from "./signatures.ts";
 
 /**
- * A certificate: who signed it says that a key may speak for a run of rows of one mesh, for a time.
+ * Length of a certificate, in which the signer authorizes a key to act for a range of a mesh's rows for a limited time.
  *
- *     root ─┬─▶ sector ──▶ agent ──▶ session          an agent's word, provable to an outsider
- *           └─▶ conductor ─────────▶ session          a thread's word for all its rows
+ *     root ─┬─▶ sector ──▶ agent ──▶ session          proves an agent's message to an outsider
+ *           └─▶ conductor ─────────▶ session          lets a thread sign for all its rows
  *
- * Fixed, big-endian, 168 bytes; there is one way to write each certificate.
+ * The encoding is big-endian, canonical and always 168 bytes.
  *
  *   byte 0       4         5      6        8      24       32     36   40      44     48           56          64
  *        ├ magic ┼ version ┼ kind ┼ thread ┼ mesh ┼ serial ┼ from ┼ to ┼ epoch ┼ zero ┼ not before ┼ not after ┤
@@ -16,40 +16,40 @@ import { PUBLIC_KEY_BYTES, type Signer } from "./signatures.ts";
  *   byte 64      96          104         168
  *        ├ key ──┼ issuer id ┼ signature ┤
  *
- * `from` to `to` (not included) are the rows that the key speaks for. `thread` and `epoch` name the incarnation of a
- * thread in a session, and are 65535 and 0 in all others. `issuer id` is the beginning of the SHA-256 of the issuer's
- * key. The signature is over a domain string and the first 104 bytes.
+ * `from` to `to` (exclusive) are the rows that the key may act for. In a session certificate, `thread` and `epoch`
+ * identify a thread's incarnation; in all others they are 65535 and 0. `issuer id` is the start of the SHA-256 of the
+ * issuer's key. The signature covers a domain string and the first 104 bytes.
  */
 export const CERTIFICATE_BYTES = 168;
 const BODY_BYTES = 104;
 const MAGIC = 0x4d334b43;
 const VERSION = 1;
 const DOMAIN: Uint8Array = Buffer.from("mesh30k/certificate/1\0", "latin1");
-/** `thread` of what is no session. */
+/** The `thread` of every certificate that is not a session's. */
 export const NO_THREAD = 0xffff;
 export const MESH_ID_BYTES = 16;
 export const KEY_ID_BYTES = 8;
 
-/** What a certificate makes of a key; the order is that of the wire, from 1. */
+/** The role that a certificate gives a key. Encoded in this order, from 1. */
 export type CertificateKind = "root" | "sector" | "agent" | "session" | "conductor";
 const KINDS: readonly CertificateKind[] = ["root", "sector", "agent", "session", "conductor"];
 
-/** What a certificate says, without its signature. */
+/** The fields of a certificate, without its signature. */
 export interface CertificateBody {
   readonly kind: CertificateKind;
   /** 16 bytes. */
   readonly meshId: Uint8Array;
-  /** Grows with each certificate that one key store issues; 1 to 2^53 − 1. */
+  /** Increases with each certificate that a key store issues; 1 to 2^53 − 1. */
   readonly serial: number;
   /** First row, 0 to 2^32 − 2. */
   readonly from: number;
-  /** Behind the last row. */
+  /** End of the row range, exclusive. */
   readonly to: number;
-  /** Of a session: 0 to 65534. {@link NO_THREAD} otherwise. */
+  /** 0 to 65534 in a session certificate; otherwise {@link NO_THREAD}. */
   readonly thread: number;
-  /** Of a session: incarnation of the thread, from 1. 0 otherwise. */
+  /** In a session certificate, the thread's incarnation, from 1; otherwise 0. */
   readonly epoch: number;
-  /** Ms since 1970, whole. */
+  /** Integer ms since 1970. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
   /** 32 bytes. */
@@ -58,14 +58,14 @@ export interface CertificateBody {
   readonly issuerId: Uint8Array;
 }
 
-/** A certificate as it was read; nothing of it has been verified but its form. */
+/** A parsed certificate. Only its form has been checked, not its signature. */
 export interface Certificate extends CertificateBody {
   readonly signature: Uint8Array;
-  /** What the signature is over. */
+  /** The bytes that the signature covers. */
   readonly signedBytes: Uint8Array;
 }
 
-/** Why bytes are no certificate. */
+/** Why bytes could not be parsed as a certificate. */
 export type FormFault = "length" | "magic" | "version" | "kind" | "form";
 
 /** The first 8 bytes of the SHA-256 of a public key. */
@@ -73,7 +73,7 @@ export function keyIdOf(publicKey: Uint8Array): Uint8Array {
   return new Uint8Array(createHash("sha256").update(publicKey).digest().subarray(0, KEY_ID_BYTES));
 }
 
-/** Writes and signs a certificate; RangeError names a field that does not fit. */
+/** Encodes and signs a certificate. Throws a RangeError that names any invalid field. */
 export function issueCertificate(
   body: Omit<CertificateBody, "issuerId">,
   issuer: Signer,
@@ -102,10 +102,10 @@ export function issueCertificate(
   return bytes;
 }
 
-/** Reads a certificate; a {@link FormFault} when it is none, or is written in another way than the one. */
+/** Parses a certificate; returns a {@link FormFault} if it is malformed or not canonical. */
 export function readCertificate(bytes: Uint8Array): Certificate | FormFault {
   if (bytes.length !== CERTIFICATE_BYTES) return "length";
-  // A copy: whoever gave the bytes may still change them.
+  // Copy first: the caller may still change the bytes.
   const own = new Uint8Array(bytes);
   const view = new DataView(own.buffer);
   if (view.getUint32(0) !== MAGIC) return "magic";
@@ -117,7 +117,7 @@ export function readCertificate(bytes: Uint8Array): Certificate | FormFault {
   return { ...body, signature, signedBytes: signedBytesOf(own) };
 }
 
-/** Serial and end of a certificate that whoever asks has written: nothing of it is looked at but these. */
+/** Reads only the serial and expiry, without validation. For certificates that the caller issued itself. */
 export function termsOf(bytes: Uint8Array): Pick<CertificateBody, "serial" | "notAfterMs"> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return { serial: Number(view.getBigUint64(24)), notAfterMs: Number(view.getBigUint64(56)) };
@@ -140,7 +140,7 @@ function readFields(bytes: Uint8Array): CertificateBody {
   };
 }
 
-/** True when fields contradict each other or leave their ranges. */
+/** True if fields contradict each other or are out of range. */
 function formFault(body: CertificateBody): boolean {
   const { kind, thread, epoch, from, to, serial, notBeforeMs, notAfterMs } = body;
   const session = kind === "session";

@@ -1,10 +1,10 @@
 /**
- * Evidence: what proves to somebody outside that an agent sent a message, years later, with nothing but the key of the
- * mesh's root.
+ * Format id of evidence: proof that an agent sent a message, which an outsider can verify years later with only the
+ * mesh's root key.
  *
- *     message ── proof ──▶ root of its batch ── signature ──▶ key of the session
+ *     message ── proof ──▶ root of its batch ── signature ──▶ session key
  *     root's certificate ─▶ conductor ─▶ session              the thread that the batch came from
- *     root's certificate ─▶ sector ─▶ agent ─▶ the same key   the agent, where the mesh has identities
+ *     root's certificate ─▶ sector ─▶ agent ─▶ the same key   the agent, if the mesh has identities
  */
 import { createHash } from "node:crypto";
 import {
@@ -49,20 +49,20 @@ import type { Signatures } from "./signatures.ts";
 import { SignedBatch } from "./signed-batch.ts";
 
 export const EVIDENCE_FORMAT = "mesh-30k/evidence/1";
-/** Hexadecimal digits of one piece; longer ones are no evidence. */
+/** Most hexadecimal digits in one field. Evidence with a longer field is rejected. */
 const MAX_DIGITS = 4 * 1024 * 1024;
 const MAX_PIECES = 16;
 
-/** Evidence as it is written to a file: JSON, bytes in hexadecimal. */
+/** The evidence file format: JSON, with bytes in hexadecimal. */
 export interface Evidence {
   readonly format: typeof EVIDENCE_FORMAT;
   /** The message as it was on the lane, header and payload. */
   readonly frame: string;
   /** The header of its batch, with root and signature. */
   readonly header: string;
-  /** Place of the message in its batch, from 0. */
+  /** Index of the message in its batch, from 0. */
   readonly index: number;
-  /** Children of the nodes from the leaf up. */
+  /** The Merkle proof: the children of each node from the leaf up. */
   readonly proof: readonly string[];
   /** The lane that the batch was for. */
   readonly lane: { readonly target: number; readonly urgent: boolean };
@@ -70,11 +70,11 @@ export interface Evidence {
   readonly session: readonly string[];
   /** Certificates of root, sector, agent, and its delegation to the session; empty without identities. */
   readonly identity: readonly string[];
-  /** The root's list of what was revoked when this was written; empty when nothing was. */
+  /** The root's revocation list when the evidence was written; empty if nothing was revoked. */
   readonly revoked: string;
 }
 
-/** Why evidence does not hold. */
+/** Why evidence is rejected. */
 export type EvidenceFault =
   | "format"
   | "header"
@@ -90,11 +90,11 @@ export type EvidenceFault =
 
 /** What evidence proves. */
 export interface Proven {
-  /** Fingerprint of the root that all of it hangs on. */
+  /** Fingerprint of the root key that anchors the evidence. */
   readonly root: string;
   readonly meshId: string;
   readonly kind: "tell" | "ask";
-  /** Row of the sender; −1 for somebody outside the mesh. */
+  /** Row of the sender; −1 for a sender outside the mesh. */
   readonly sender: number;
   readonly target: number;
   readonly priority: number;
@@ -102,24 +102,24 @@ export interface Proven {
   readonly createdMs: number;
   readonly thread: number;
   readonly epoch: number;
-  /** Bytes of the payload, hexadecimal (msgpack); absent when there is none, or it is a number. */
+  /** The msgpack payload in hexadecimal; absent if there is no payload or it is a number. */
   readonly payload?: string;
   readonly number?: number;
   readonly payloadSha256: string;
-  /** True when the sender's own identity delegated to the session; otherwise it is the thread's word. */
+  /** True if the sender's own identity delegated to the session. Otherwise only the thread vouches for the sender. */
   readonly agentProven: boolean;
 }
 
-/** What an outsider brings. */
+/** What the verifying party supplies. */
 export interface EvidenceCheck {
   readonly signatures: Signatures;
-  /** Fingerprint of the root that is believed; absent: the one that the evidence brings. */
+  /** Fingerprint of the trusted root. If absent, the root in the evidence is used. */
   readonly root?: string | undefined;
-  /** What this root has revoked, as the outsider knows it: whoever hands evidence over can leave a later list out. */
+  /** The verifier's own copy of the revocation list, because the supplier of the evidence could omit a newer one. */
   readonly revoked?: RevocationList | undefined;
 }
 
-/** Verifies evidence; what it proves, or why it does not hold. Never throws, whatever it is given. */
+/** Verifies evidence and returns what it proves, or why it is rejected. Never throws, for any input. */
 export function verifyEvidence(given: unknown, check: EvidenceCheck): Proven | EvidenceFault {
   const evidence = readEvidence(given);
   if (evidence === undefined) return "format";
@@ -127,7 +127,7 @@ export function verifyEvidence(given: unknown, check: EvidenceCheck): Proven | E
   const frame = bytesOf(evidence.frame);
   if (header.length !== BATCH_BYTES) return "header";
   const head = wordsOf(header);
-  // The leaves of such a batch are no messages.
+  // In such a batch the leaves are runs of frames, not single messages.
   if ((head.words[FRAME_TYPE] & BATCH_IN_RUNS) !== 0) return "header";
   const message = wordsOf(frame);
   const kind = message.words[FRAME_TYPE] & 0xff;
@@ -185,7 +185,7 @@ function checkChains(
   const last = readCertificate(bytesOf(evidence.session.at(-1) ?? ""));
   if (typeof last === "string") return `session: ${last}`;
   if (last.kind !== "session") return "thread";
-  // It was signed while its session lasted, and made no later; a message may have waited for a new session.
+  // The message was signed during the session, but may have been created earlier and waited for it.
   const nowMs = Math.max(createdMs, last.notBeforeMs);
   const policy = { signatures, meshId: anchor.meshId, rootKey: anchor.publicKey, nowMs };
   const check = (chain: readonly string[]): TrustedChain | ChainFault =>
@@ -193,8 +193,8 @@ function checkChains(
   const session = check(evidence.session);
   if (typeof session === "string") return `session: ${session}`;
   if (evidence.identity.length === 0) {
-    // Only the identity says whether it spoke by the keys that were revoked or by later ones; and who hands evidence
-    // over can leave it out.
+    // Only the identity chain shows whether the sender used revoked keys or newer ones, and the supplier of the
+    // evidence could have omitted that chain.
     const wasRevoked = isRevoked(revoked, { from: sender, to: sender + 1, serial: 0 });
     return wasRevoked ? "identity: revoked" : { session, identity: undefined };
   }
@@ -257,7 +257,7 @@ function bytesOf(hex: string): Uint8Array {
   return new Uint8Array(Buffer.from(hex, "hex"));
 }
 
-/** The document, when it is one; undefined otherwise. */
+/** Returns `given` if it has the form of evidence, otherwise undefined. */
 function readEvidence(given: unknown): Evidence | undefined {
   if (typeof given !== "object" || given === null) return undefined;
   const { format, frame, header, index, proof, lane, session, identity, revoked } =

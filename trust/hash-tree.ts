@@ -1,26 +1,26 @@
 import { hash } from "node:crypto";
 
 /**
- * A tree of SHA-256 over the leaves of a batch, up to 16 children a node: one root stands for all of them, and a leaf
- * is proved to belong to it with its siblings alone. Leaves and nodes hash under different first bytes, so that neither
- * can be taken for the other.
+ * Hash length of the Merkle tree (SHA-256, up to 16 children per node) over a batch's leaves. The root commits to all
+ * leaves, and a leaf's membership is proved with only the siblings on its path. Leaves and nodes are hashed with
+ * different prefix bytes, so neither can pass for the other.
  *
  *     leaf = SHA-256(0x00 ‖ bytes)        node = SHA-256(0x01 ‖ children)
  *
- * How many leaves there are is not in the root: whoever signs it signs the count with it.
+ * The root does not commit to the number of leaves, so the signer must also sign the count.
  */
 export const HASH_BYTES = 32;
 const FANOUT = 16;
 const LEAF = 0;
 const NODE = 1;
 
-/** Hash of a leaf. `prefixed` begins with a byte for the domain, which is overwritten; the leaf's bytes follow. */
+/** Hashes a leaf. `prefixed` is one byte, which is overwritten with the domain prefix, then the leaf's bytes. */
 export function leafHash(prefixed: Uint8Array): Uint8Array {
   prefixed[0] = LEAF;
   return hash("sha256", prefixed, "buffer");
 }
 
-/** Grows by leaves, and gives its root; used again and again without allocating. */
+/** Builds a Merkle tree leaf by leaf. Reuses its buffers from one tree to the next. */
 export class HashTree {
   #hashes = Buffer.alloc(64 * HASH_BYTES);
   #level = Buffer.alloc(64 * HASH_BYTES);
@@ -36,7 +36,7 @@ export class HashTree {
     this.#count = 0;
   }
 
-  /** Appends a leaf of the bytes from `from` to `to`; the one before them is lent for the domain, and given back. */
+  /** Appends bytes `from` to `to` as a leaf. The preceding byte is borrowed for the domain prefix, then restored. */
   add(bytes: Uint8Array, from: number, to: number): void {
     const at = this.#count * HASH_BYTES;
     if (at === this.#hashes.length) {
@@ -52,12 +52,12 @@ export class HashTree {
     this.#count++;
   }
 
-  /** The root; RangeError for a tree without leaves. The view is good until the next call. */
+  /** The root hash, valid until the next call. Throws RangeError if the tree has no leaves. */
   root(): Uint8Array {
     return this.#climb(-1, []);
   }
 
-  /** What proves the leaf at `index` (from 0): for each level from the leaves up, all children of its node. */
+  /** The proof of the leaf at `index` (from 0): all children of each node on the path from the leaf up. */
   proof(index: number): readonly Uint8Array[] {
     if (!(Number.isInteger(index) && index >= 0 && index < this.#count))
       throw new RangeError(`index: expected 0 to ${this.#count - 1}, got ${index}`);
@@ -71,7 +71,7 @@ export class HashTree {
     if (count === 0) throw new RangeError("leaves: expected at least 1, got 0");
     this.#level.set(this.#hashes.subarray(0, count * HASH_BYTES));
     let place = index;
-    // A single leaf is hashed once more as well: a root is always a node.
+    // Even a single leaf is hashed once more, so that the root is always a node.
     do {
       const parents = Math.ceil(count / FANOUT);
       for (let parent = 0; parent < parents; parent++) {
@@ -80,7 +80,7 @@ export class HashTree {
         const children = this.#level.subarray(from, to);
         if (place >= 0 && Math.floor(place / FANOUT) === parent)
           levels.push(new Uint8Array(children));
-        // Written where children have been read already.
+        // Safe in place: this overwrites only children that were already read.
         writeHash(this.#level, parent * HASH_BYTES, nodeOf(this.#node, children));
       }
       count = parents;
@@ -91,8 +91,8 @@ export class HashTree {
 }
 
 /**
- * The root that a proof leads to from the hash of the leaf at `index` among `count`; undefined when the proof is not of
- * the shape that such a tree has, or does not contain the leaf.
+ * Computes the root from a proof and the hash of the leaf at `index` among `count` leaves. Returns undefined if the
+ * proof has the wrong shape for such a tree or does not contain the leaf.
  */
 export function rootOfProof(
   leaf: Uint8Array,
@@ -121,14 +121,14 @@ export function rootOfProof(
   return level === levels.length ? here : undefined;
 }
 
-/** What a node hashes, in `scratch`. */
+/** Builds a node's hash input in `scratch`. */
 function nodeOf(scratch: Uint8Array, children: Uint8Array): Uint8Array {
   scratch[0] = NODE;
   scratch.set(children, 1);
   return scratch.subarray(0, 1 + children.length);
 }
 
-/** By way of text: a buffer for each hash costs more than twice as much as the hash. */
+/** Goes through a string, because allocating a buffer per hash costs more than twice the hash itself. */
 function writeHash(to: Buffer, at: number, bytes: Uint8Array): void {
   to.write(hash("sha256", bytes, "binary"), at, HASH_BYTES, "binary");
 }

@@ -1,29 +1,29 @@
 /**
- * Where the keys of a mesh come from, and what its certificates say: everything follows from two secrets, the root's
- * seed and the issuers' seed, and from the serial number under which a certificate was issued.
+ * Key derivation and certificate issuance. All of a mesh's long-lived keys derive from two secrets, the root's seed and
+ * the issuers' seed, and from the serial number of each certificate.
  *
  *     issuers' seed ─┬─ conductor · serial
  *                    └─ sector · serial ── agent · row · serial
  *
- * So a store of 30,000 identities keeps 64 secret bytes, and a new serial is a new key. Who has a sector's seed can
- * make its agents' keys, and nobody else's.
+ * A store of 30,000 identities therefore holds 64 secret bytes, and a new serial gives a new key. A sector's seed
+ * derives the keys of that sector's agents only.
  */
 import { createHash, hkdfSync } from "node:crypto";
 import { issueCertificate, NO_THREAD } from "./certificate.ts";
 import { LIFETIME_MS } from "./certificate-chain.ts";
 import { SEED_BYTES, type Signatures, type Signer } from "./signatures.ts";
 
-/** Last row of all, not included: what the root and the conductor speak for. */
+/** Exclusive end of the widest row range, which the root and the conductor act for. */
 export const ALL_ROWS = 0xffffffff;
 /** Hexadecimal digits of a fingerprint. */
 const FINGERPRINT_DIGITS = 32;
 
-/** Seed of the conductor that was issued under `serial`. */
+/** Derives the seed of the conductor key issued under `serial`. */
 export function conductorSeed(issuers: Uint8Array, meshId: Uint8Array, serial: number): Uint8Array {
   return derive(issuers, meshId, `mesh30k/conductor/1/${serial}`);
 }
 
-/** Seed of a sector (from 0) that was issued under `serial`. */
+/** Derives the seed of the key issued to `sector` (from 0) under `serial`. */
 export function sectorSeed(
   issuers: Uint8Array,
   meshId: Uint8Array,
@@ -33,7 +33,7 @@ export function sectorSeed(
   return derive(issuers, meshId, `mesh30k/sector/1/${sector}/${serial}`);
 }
 
-/** Seed of the agent at `row` that was issued under `serial` by the sector of this seed. */
+/** Derives, from its sector's seed, the seed of the key issued to the agent at `row` under `serial`. */
 export function agentSeed(
   sector: Uint8Array,
   meshId: Uint8Array,
@@ -47,29 +47,29 @@ function derive(secret: Uint8Array, meshId: Uint8Array, purpose: string): Uint8A
   return new Uint8Array(hkdfSync("sha256", secret, meshId, purpose, SEED_BYTES));
 }
 
-/** The fingerprint of a key, by which people compare it: 32 hexadecimal digits of its SHA-256. */
+/** A key's fingerprint, for people to compare: the first 32 hexadecimal digits of its SHA-256. */
 export function fingerprintOf(publicKey: Uint8Array): string {
   return createHash("sha256").update(publicKey).digest("hex").slice(0, FINGERPRINT_DIGITS);
 }
 
-/** What an issued certificate is about. */
+/** The mesh, serial and time of a certificate to be issued. */
 export interface Issue {
   readonly meshId: Uint8Array;
   readonly serial: number;
   readonly nowMs: number;
 }
 
-/** The root's certificate, by itself. */
+/** Issues the root's self-signed certificate. */
 export function issueRoot(root: Signer, issue: Issue): Uint8Array {
   return issueLong("root", root.publicKey, root, 0, ALL_ROWS, issue);
 }
 
-/** Lets a key speak for threads. */
+/** Certifies a key to issue the sessions of threads. */
 export function issueConductor(publicKey: Uint8Array, root: Signer, issue: Issue): Uint8Array {
   return issueLong("conductor", publicKey, root, 0, ALL_ROWS, issue);
 }
 
-/** Lets a key issue the agents of the rows from…to. */
+/** Certifies a key to issue the certificates of the agents in rows `from` to `to` (exclusive). */
 export function issueSector(
   publicKey: Uint8Array,
   root: Signer,
@@ -80,7 +80,7 @@ export function issueSector(
   return issueLong("sector", publicKey, root, from, to, issue);
 }
 
-/** Makes a key the agent's at `row`. */
+/** Certifies a key as that of the agent at `row`. */
 export function issueAgent(
   publicKey: Uint8Array,
   sector: Signer,
@@ -105,13 +105,13 @@ function issueLong(
   return issueCertificate({ ...whose, ...times, thread: NO_THREAD, epoch: 0 }, issuer);
 }
 
-/** What a session is for: an incarnation of a thread, or the word of one agent on it. */
+/** The scope of a session: a thread's incarnation, or a single agent on that thread. */
 export interface SessionIssue extends Issue {
   readonly from: number;
   readonly to: number;
   readonly thread: number;
   readonly epoch: number;
-  /** Absent: the longest that a session may last. */
+  /** Default: the longest session lifetime from `nowMs`. */
   readonly notAfterMs?: number;
 }
 
@@ -127,7 +127,7 @@ export function issueSession(
   return issueCertificate({ ...body, notBeforeMs, notAfterMs: end }, issuer);
 }
 
-/** Signs and verifies by seeds: the signer of one. */
+/** Creates the signer for a seed, then zeroes the seed. */
 export function signerOf(signatures: Signatures, seed: Uint8Array): Signer {
   const signer = signatures.signer(seed);
   seed.fill(0);

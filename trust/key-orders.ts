@@ -1,10 +1,10 @@
 /**
- * What was ordered of a scope of keys, at whatever node: when they were revoked last, and when renewed, ms since 1970;
- * 0 never. Of two lists the later of each holds, so nodes agree in whatever order they hear of it.
+ * The latest key commands, from any node, for a range of rows: when its keys were last revoked and last renewed, in ms
+ * since 1970 (0: never). Merging keeps the later of each time, so nodes converge whatever order they receive them in.
  */
 export type KeyOrder = readonly [from: number, to: number, revokedMs: number, renewedMs: number];
 
-/** All that either list has: one for each scope, the narrower first. */
+/** Merges two lists into one entry per range, narrowest first. */
 export function joinKeyOrders(
   one: readonly KeyOrder[],
   other: readonly KeyOrder[],
@@ -18,12 +18,12 @@ export function joinKeyOrders(
   return [...joined.values()].sort((a, b) => a[1] - a[0] - (b[1] - b[0]) || a[0] - b[0]);
 }
 
-/** Whether a list has all of another; both are as {@link joinKeyOrders} makes them. */
+/** Whether `list` includes everything in `other`. Both must be in the form that {@link joinKeyOrders} returns. */
 export function hasKeyOrders(list: readonly KeyOrder[], other: readonly KeyOrder[]): boolean {
   return String(joinKeyOrders(list, other)) === String(list);
 }
 
-/** The time of the next order: later than all before it, also where the clock of who gave them is ahead. */
+/** Timestamp for the next key command: later than all earlier ones, even if another node's clock is ahead. */
 export function nextOrderMs(orders: readonly KeyOrder[], nowMs: number): number {
   return orders.reduce(
     (ms, [, , revokedMs, renewedMs]) => Math.max(ms, revokedMs + 1, renewedMs + 1),
@@ -32,9 +32,9 @@ export function nextOrderMs(orders: readonly KeyOrder[], nowMs: number): number 
 }
 
 /**
- * By row since when it is believed, ms since 1970: Infinity when it is revoked, 0 when it never was, else from behind
- * the millisecond in which that was ordered last. Who is revoked speaks again when that very scope is renewed, or a
- * part of it; of a sector or more, when whole sectors are.
+ * For each row, the time from which it is trusted, in ms since 1970: Infinity if it is revoked, 0 if it never was,
+ * otherwise 1 ms after its last revocation. A revocation is lifted for the rows renewed in the same range or a narrower
+ * one. Revoking a sector or more is lifted only by renewing whole sectors.
  */
 export function believedFromMs(
   orders: readonly KeyOrder[],

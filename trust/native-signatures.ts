@@ -14,19 +14,19 @@ import {
   type Verifier,
 } from "./signatures.ts";
 
-/** What stands before the seed in a PKCS #8 document of Ed25519. */
+/** The bytes that precede the seed in an Ed25519 PKCS #8 document. */
 const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
 
 const keyOfDocument = (seed: Uint8Array): KeyObject =>
   createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: "der", type: "pkcs8" });
 
-/** Without the public half, which Node 20 makes of `d` and does not look at. */
+/** Imports a JWK without the public half, which Node 20 ignores and derives from `d`. */
 const keyOfHalf = (seed: Uint8Array): KeyObject => {
   const d = Buffer.from(seed).toString("base64url");
   return createPrivateKey({ key: { kty: "OKP", crv: "Ed25519", x: "", d }, format: "jwk" });
 };
 
-/** Node 20 reads a JWK in a tenth of the time of a document; newer ones refuse half a JWK, and read documents fast. */
+/** Node 20 imports a JWK ten times faster than PKCS #8. Newer versions reject a partial JWK but read PKCS #8 fast. */
 const privateKeyOf = takesHalf() ? keyOfHalf : keyOfDocument;
 
 function takesHalf(): boolean {
@@ -48,7 +48,7 @@ export const nativeSignatures: Signatures = Object.freeze({
   },
   verifier(publicKey: Uint8Array): Verifier | undefined {
     if (isWeakKey(publicKey)) return undefined;
-    // A JWK is read in a tenth of the time of a DER document.
+    // Importing a JWK takes a tenth of the time of a DER document.
     const x = Buffer.from(publicKey).toString("base64url");
     const key = createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
     return new NativeVerifier(key, new Uint8Array(publicKey));

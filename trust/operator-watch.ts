@@ -1,94 +1,93 @@
 /**
- * Whether those who operate a mesh are who they say they are (spec 9.2 orchestrator_compromise): each act and each sign
- * of a login is held against rules, and the first that one breaks is the alarm. What an alarm is answered with is
- * decided elsewhere.
+ * Detects a compromised operator (the `orchestrator_compromise` threat). Each action and login event is checked against
+ * rules, and the first broken rule raises an alarm. The response to an alarm is decided elsewhere.
  *
- * Work is not operating: a program that gives a mesh ten thousand tasks a second does what a mesh is for. So tasks,
- * messages and looks count for no rule but for what they touch with keys or leave given just before. What counts is
- * done to the mesh: taking agents out of service, undoing safeguards, keys, decisions, and reading what agents hold.
+ * Submitting work is not administration: ten thousand tasks a second is normal use. Tasks, messages and status queries
+ * therefore count toward no limit, except wide-reaching work right after a grant. What counts is administration: taking
+ * agents out of service, disabling safeguards, changing keys, deciding conflicts, and reading agents' data.
  */
 
 import { ActBaseline, type KeptBaseline } from "./act-baseline.ts";
 import { ActWindow } from "./act-window.ts";
 
-/** Who acts, and from where. */
+/** An operator's identity and origin. */
 export interface Operator {
   /** Name of the person or of the credential. */
   readonly name: string;
-  /** Where they are, as their face names it: `local`, `http 10.0.0.7`, a client certificate's fingerprint. */
+  /** The origin as the front end reports it: `local`, `http 10.0.0.7`, or a client certificate's fingerprint. */
   readonly origin: string;
-  /** True for whoever can reach the control socket or the terminal: the owner of the process, without credential. */
+  /** True for access through the control socket or terminal: the process owner, who needs no credential. */
   readonly local: boolean;
 }
 
-/** What an act is, as far as the rules care. */
+/** The categories of action that the rules distinguish. */
 export type ActKind =
-  /** Reads figures. */
+  /** Reads status and metrics. */
   | "look"
-  /** Reads what agents hold: states, messages, evidence. */
+  /** Reads agents' data: states, messages, evidence. */
   | "read"
-  /** Gives the mesh something to do. */
+  /** Submits work to the mesh. */
   | "work"
-  /** Changes the mesh in a way that none of the others is. */
+  /** Changes the mesh in a way that no other category covers. */
   | "operate"
-  /** Takes agents out of service until somebody puts them back. */
+  /** Takes agents out of service until they are restored. */
   | "remove"
-  /** Puts back what was taken out. */
+  /** Returns removed agents to service. */
   | "restore"
-  /** Ends something that its supervisor begins anew. */
+  /** Kills something that its supervisor will restart. */
   | "kill"
-  /** Undoes what protects the mesh. */
+  /** Disables or overrides a safeguard. */
   | "unguard"
-  /** Gives keys or capabilities. */
+  /** Grants keys or capabilities. */
   | "grant"
-  /** Takes them away. */
+  /** Revokes keys or capabilities. */
   | "revoke"
-  /** Decides a conflict, or throws data away. */
+  /** Decides a conflict, or discards data. */
   | "decide"
   /** Stops the whole mesh, which is always allowed. */
   | "brake";
 
-/** One act of an operator, before it is done. */
+/** An operator's action, checked before it runs. */
 export interface OperatorAct {
   readonly who: Operator;
   readonly kind: ActKind;
-  /** For people: the command as it would be typed. */
+  /** The command as it would be typed, for display. */
   readonly command: string;
-  /** What it is done to: an address, an id. */
+  /** The action's target: an address or an id. */
   readonly target: string;
-  /** Share of the agents of the mesh that it touches, 0 to 1; of a grant, to whom it gives something. */
+  /** Share of the mesh's agents that it affects, 0 to 1. For a grant, the share that receives something. */
   readonly share: number;
-  /** How much it undoes of what protects the mesh, from 1; of `unguard` only. Default 1. */
+  /** For `unguard` only: how much protection it removes, from 1. Default 1. */
   readonly weight?: number;
-  /** Other targets that it puts back too; of `restore` only. */
+  /** For `restore` only: other targets that it also restores. */
   readonly alsoBack?: readonly string[];
-  /** Acts that one word of the operator ordered have the same; up to ten of them are one towards the rate. */
+  /** Shared by the actions of one operator command. Up to ten of them count as one toward the rate limit. */
   readonly order?: string;
-  /** Whether it only puts back what was before a change, by `undo`. */
+  /** True if it only reverts an earlier change through `undo`. */
   readonly takesBack?: boolean;
 }
 
-/** What whoever checks credentials has seen. */
+/** An authentication event. */
 export interface OperatorSign {
   readonly who: Operator;
   readonly sign: /** A valid credential opened a session. */
     | "login"
     | "logout"
-    /** A session was alive until now, when a later login of the same credential ended it; that login is told next. */
+    /** A later login with the same credential ended a live session. That login is reported next. */
     | "replaced"
-    /** A signature of a command, or a second factor within a session, did not hold. A failed login is none. */
+    /** A command's signature, or a second factor within a session, was invalid. A failed login does not count. */
     | "bad-signature";
 }
 
-/** What an operator is known for; what is not given is not held against them. */
+/** An operator's expected behavior. An omitted field is not checked. */
 export interface Enrolment {
-  /** Origins that they come from. */
+  /** Allowed origins. */
   readonly origins?: readonly string[];
-  /** Hours of the day, UTC, within which they do what cannot be taken back: from the first to before the second. */
+  /** UTC hours in which destructive actions are expected; `to` is exclusive. */
   readonly hours?: readonly [from: number, to: number];
 }
 
-/** The rules by name, in the order in which they are looked at. */
+/** The rule names, in the order in which they are checked. */
 export const OPERATOR_RULES = [
   "origin",
   "signatures",
@@ -108,9 +107,9 @@ export type OperatorRule = (typeof OPERATOR_RULES)[number];
 /** A rule that was broken. */
 export interface OperatorAlarm {
   readonly rule: OperatorRule;
-  /** In words, with the figures. */
+  /** A readable explanation, with the figures. */
   readonly why: string;
-  /** Whether the mesh is to be frozen; else it is only told. */
+  /** True if the mesh is to be frozen; otherwise the alarm is only reported. */
   readonly freezes: boolean;
 }
 
@@ -142,25 +141,28 @@ type LimitName =
   | "reads"
   | "readsMs";
 
-/** Figures of the rules: what is more than this within the window breaks them. Counts, shares, ms. */
+/** The rules' thresholds and windows, as counts, shares and ms. Exceeding one within its window breaks the rule. */
 export const OPERATOR_LIMITS: Readonly<Record<LimitName, number>> = Object.freeze({
   badSignatures: 3,
   badSignaturesMs: 15 * MINUTE_MS,
-  /** A session without a sign of life for longer is over, whether or not anybody said so. */
+  /** A session that is idle for longer has ended, even without a logout. */
   sessionMs: 15 * MINUTE_MS,
-  /** A grant and an act that touches more than this share are one story within that time. */
+  /** A grant and an action on more than this share of the mesh, within `grantMs` of each other, raise an alarm. */
   wideShare: 0.5,
   grantMs: MINUTE_MS,
-  /** Acts a minute: so many times the baseline of 30 days, but never fewer than the floor. */
+  /** Allowed actions per minute: this multiple of the 30-day baseline, clamped to `rateFloor`…`rateMost`. */
   rateFactor: 10,
   rateFloor: 20,
   rateMost: 600,
-  /** Acts of one order that count as one towards the rate: more than a person is offered at once would hide a storm. */
+  /** Actions of one command that count as one toward the rate. A higher value could hide a burst. */
   orderedActs: 10,
   removedShare: 0.25,
-  /** So many places at least: one order to isolate all of a mesh is a brake, and a small mesh has few sectors. */
+  /**
+   * Fewest removed targets for an alarm. Isolating everything at once is an emergency stop; small meshes have few
+   * sectors.
+   */
   removedPlaces: 3,
-  /** And so much besides the widest of them: less is what one brake is accompanied by. */
+  /** Share that must be removed besides the largest target. Less than that is normal alongside one emergency stop. */
   removedBesides: 0.125,
   removedMs: 10 * MINUTE_MS,
   kills: 20,
@@ -200,14 +202,14 @@ const COUNTED: ReadonlySet<ActKind> = new Set<ActKind>([
   "revoke",
   "decide",
 ]);
-/** Kinds that cannot be taken back. */
+/** Kinds that cannot be undone. */
 const DESTRUCTIVE: ReadonlySet<ActKind> = new Set<ActKind>(["remove", "kill", "revoke", "grant"]);
-/** Operators that are followed; whoever has been quiet for longest is forgotten. */
+/** Most operators tracked. Beyond this, the least recently active is dropped. */
 const MOST_OPERATORS = 64;
-/** A safeguard that is undone for the first time counts for so much, and each time more for 1. */
+/** Weight of disabling a safeguard for the first time. Each repeat weighs 1. */
 const FIRST_UNGUARDED = 0.25;
 
-/** What is known of one operator, from wherever they act. */
+/** One operator's recent activity, across all origins. */
 class Known {
   enrolment: Enrolment = {};
   readonly baseline: ActBaseline;
@@ -247,24 +249,24 @@ class Known {
   }
 }
 
-/** Follows all operators; reads no clock. Its memory is bounded whatever they do. */
+/** Checks all operators against the rules. Reads no clock, and uses bounded memory for any input. */
 export class OperatorWatch {
   readonly #operators = new Map<string, Known>();
-  /** Numbers what must not be taken for a repetition. */
+  /** Provides unique window keys for events that must each be counted. */
   #serial = 0;
 
-  /** Goes on from what {@link usual} gave once. */
+  /** Resumes from baselines saved from {@link usual}. */
   constructor(usual: readonly (readonly [name: string, usual: KeptBaseline])[] = []) {
     for (const [name, kept] of usual.slice(-MOST_OPERATORS))
       this.#operators.set(String(name), new Known(kept));
   }
 
-  /** What is usual for each operator, by name. */
+  /** Each operator's baseline, by name. */
   get usual(): readonly (readonly [name: string, usual: KeptBaseline])[] {
     return [...this.#operators].map(([name, { baseline }]) => [name, baseline.kept]);
   }
 
-  /** Says what an operator is known for; replaces what was said before. */
+  /** Sets an operator's expected behavior, replacing any earlier enrolment. */
   enrol(name: string, enrolment: Enrolment): void {
     const [from, to] = enrolment.hours ?? [0, 24];
     if (!(from >= 0 && from < 24 && to > 0 && to <= 24))
@@ -272,12 +274,12 @@ export class OperatorWatch {
     this.#known(name).enrolment = enrolment;
   }
 
-  /** Forgets what an operator did lately: a person has looked at it. What is usual for them stays known. */
+  /** Clears an operator's recent activity after a person has reviewed it. The baseline is kept. */
   forgive(name: string): void {
     this.#operators.get(name)?.forgive();
   }
 
-  /** Holds an act against the rules, before it is done. */
+  /** Checks an action against the rules before it runs. */
   act(act: OperatorAct, nowMs: number): OperatorAlarm | undefined {
     const known = this.#known(act.who.name);
     if (act.kind === "brake") return undefined;
@@ -288,7 +290,7 @@ export class OperatorWatch {
     return broken && alarmOf(broken.rule, broken.why, act.who);
   }
 
-  /** Holds a sign of whoever checks credentials against the rules. */
+  /** Checks an authentication event against the rules. */
   sign({ who, sign }: OperatorSign, nowMs: number): OperatorAlarm | undefined {
     const known = this.#known(who.name);
     if (sign === "logout") {
@@ -296,7 +298,7 @@ export class OperatorWatch {
       return undefined;
     }
     if (sign === "replaced") {
-      // As if it went on: the owner's, when the later login is a thief's.
+      // Keep counting the replaced session: it may be the owner's, and the later login an attacker's.
       known.sessions.put(who.origin, 1, nowMs);
       return undefined;
     }
@@ -343,7 +345,7 @@ export class OperatorWatch {
     return { rule: "hours", why: `${act.command}, outside of the hours from ${from} to ${to} UTC` };
   }
 
-  /** Adds the act to what was done lately, and looks whether that is too much. */
+  /** Adds the action to the operator's recent activity and checks the limits. */
   #count(known: Known, act: OperatorAct, nowMs: number): Broken | undefined {
     if (act.kind === "look") return undefined;
     if (!act.who.local) this.#refreshSession(known, act.who, nowMs);
@@ -352,11 +354,11 @@ export class OperatorWatch {
       this.#rate(known, act, nowMs),
       this.#kind(known, act, nowMs),
     ].filter((each) => each !== undefined);
-    // What is only told must not hide what is not.
+    // A report-only alarm must not hide one that freezes the mesh.
     return broken.find(({ rule }) => !(act.who.local && TOLD_LOCALLY.has(rule))) ?? broken[0];
   }
 
-  /** A session that acts is alive; one that was never announced is none. */
+  /** An action keeps its session alive, but does not create a session that had no login. */
   #refreshSession({ sessions }: Known, { origin }: Operator, nowMs: number): void {
     if (sessions.weightOf(origin, nowMs) > 0) sessions.put(origin, 1, nowMs);
   }
@@ -370,7 +372,7 @@ export class OperatorWatch {
     return { rule: "grant", why: `${why}: ${act.command}` };
   }
 
-  /** Work uses what agents were given before it, and no login of somebody else; what changes the mesh may use both. */
+  /** Work can use only rights already granted to agents. Administration can also use a newly granted login. */
   #usesRights({ grants }: Known, { kind }: OperatorAct, nowMs: number): boolean {
     return kind === "work" ? grants.sum(nowMs) > 0 : kind !== "read";
   }
@@ -381,13 +383,13 @@ export class OperatorWatch {
     const most = Math.min(LIMITS.rateMost, Math.max(LIMITS.rateFloor, LIMITS.rateFactor * usual));
     known.acts.put(`${this.#serial++}`, 1, nowMs);
     const acts = known.acts.count(nowMs);
-    // What is too much must not become what is usual.
+    // An excessive rate must not raise the baseline.
     if (acts <= most) known.baseline.note(nowMs);
     else return { rule: "rate", why: `${acts} acts within a minute, usually ${usual.toFixed(1)}` };
     return undefined;
   }
 
-  /** Whether another act of the same order stands for this one. */
+  /** Whether this action is already counted through another action of the same command. */
   #isCounted({ orders }: Known, { order }: OperatorAct, nowMs: number): boolean {
     if (order === undefined) return false;
     const before = orders.weightOf(order, nowMs);
@@ -399,7 +401,7 @@ export class OperatorWatch {
     const { target, share, weight = 1 } = act;
     switch (act.kind) {
       case "remove": {
-        // Who is taken out twice serves nobody the second time, and is out all the same.
+        // A second removal of a target may affect no agents, but the target is still out of service.
         const out = Math.max(share, known.removed.weightOf(target, nowMs));
         known.removed.put(target, out, nowMs);
         const weights = known.removed.weights(nowMs);
@@ -428,7 +430,7 @@ export class OperatorWatch {
           "keys revoked",
         );
       case "unguard": {
-        // Whoever takes their own word back leaves every safeguard as it was.
+        // An operator who undoes their own removal leaves every safeguard as it was.
         if (act.takesBack === true && known.removed.has(target, nowMs)) {
           known.removed.drop(target);
           return undefined;
@@ -436,7 +438,7 @@ export class OperatorWatch {
         const before = known.unguarded.weightOf(target, nowMs);
         const first = before === 0 && weight === 1 ? FIRST_UNGUARDED : weight;
         known.unguarded.put(target, before + first, nowMs);
-        // What was taken out by this operator and is put back is no safeguard undone.
+        // The target is back in service, so it no longer counts as removed.
         known.removed.drop(target);
         return over(
           "safeguards",

@@ -9,11 +9,11 @@ import {
 } from "./signatures.ts";
 
 /**
- * Ed25519 in JavaScript, for places without `node:crypto`: a browser, an agent elsewhere, and as the second opinion of
- * the tests. `sha512` is the platform's; it must be synchronous.
+ * Ed25519 in JavaScript, for environments without `node:crypto` (a browser, a remote agent) and as a cross-check in
+ * tests. `sha512` is the platform's implementation and must be synchronous.
  *
- * Of keys that have a part of small order, which nobody who makes keys from seeds can have, the two implementations may
- * think differently (this one multiplies by the cofactor): within a mesh one of them verifies everything.
+ * The two implementations may disagree on keys with a small-order component, because this one multiplies by the
+ * cofactor. Keys derived from seeds never have one, and a mesh verifies everything with a single implementation.
  */
 export function portableSignatures(sha512: (message: Uint8Array) => Uint8Array): Signatures {
   hashes.sha512 = (message) => new Uint8Array(sha512(message));
@@ -31,7 +31,7 @@ export function portableSignatures(sha512: (message: Uint8Array) => Uint8Array):
         verify(message, signature) {
           if (signature.length !== SIGNATURE_BYTES) return false;
           try {
-            // RFC 8032 to the letter, as Node has it; the default takes more.
+            // Strict RFC 8032, as in Node. The default accepts more signatures.
             return verify(plain(signature), plain(message), key, { zip215: false });
           } catch {
             return false;
@@ -42,7 +42,7 @@ export function portableSignatures(sha512: (message: Uint8Array) => Uint8Array):
   });
 }
 
-/** A copy that is no Buffer: a slice of one shares its memory, and what is reversed in a slice is reversed in it. */
+/** Copies to a plain Uint8Array. A Buffer's `slice` shares memory, so reversing a slice would alter the original. */
 function plain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }

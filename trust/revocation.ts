@@ -3,36 +3,36 @@ import { MESH_ID_BYTES } from "./certificate.ts";
 import { SIGNATURE_BYTES, type Signer, type Verifier } from "./signatures.ts";
 
 /**
- * The list of what is revoked, signed by the root, in one way of writing; big-endian.
+ * The revocation list, signed by the root. The encoding is big-endian and canonical.
  *
  *   byte 0       4         5      8      24       32      36        36 + 24 n
  *        ├ magic ┼ version ┼ zero ┼ mesh ┼ number ┼ count ┼ entries ┼ signature (64) ┤
  *          "M3KR"  u8        3      16     u64      u32     24 each
  *
- * An entry is `from` u32, `to` u32, `before` u64, `at` u64 ms: certificates whose rows all lie in from…to and whose
- * serial is less than `before` are dead since `at`. Entries are in the order of `from`, then `to`, and no two have
- * both. `number` only grows.
+ * An entry is `from` u32, `to` u32, `before` u64, `at` u64 ms. As of `at`, it revokes the certificates whose rows are
+ * all within from…to and whose serial is less than `before`. Entries are sorted by `from`, then `to`, and each range
+ * occurs once. `number` only increases.
  */
 const HEAD_BYTES = 36;
 const ENTRY_BYTES = 24;
 const MAGIC = 0x4d334b52;
 const VERSION = 2;
 const DOMAIN: Uint8Array = Buffer.from("mesh30k/revoked/2\0", "latin1");
-/** Entries that a list can have: enough to name each agent of a large mesh by itself. */
+/** Most entries in a list: enough to revoke each agent of a large mesh individually. */
 export const MAX_REVOCATIONS = 65_536;
 
-/** Certificates of these rows that were issued before a serial are dead. */
+/** Revokes the certificates of these rows that have a serial below `before`. */
 export interface Revocation {
   readonly from: number;
   readonly to: number;
   readonly before: number;
-  /** When that was said, ms since 1970. */
+  /** Time of the revocation, ms since 1970. */
   readonly atMs: number;
 }
 
-/** What was revoked, as of `number`. */
+/** Version `number` of a revocation list. */
 export interface RevocationList {
-  /** From 1; 0 is the list of a mesh in which nothing was ever revoked, and is not written. */
+  /** From 1. Version 0 is the empty list of a mesh that never revoked anything, and is not written. */
   readonly number: number;
   readonly entries: readonly Revocation[];
 }
@@ -42,7 +42,7 @@ export const NOTHING_REVOKED: RevocationList = Object.freeze({
   entries: Object.freeze([]),
 });
 
-/** True when the list says that a certificate is dead. */
+/** True if the list revokes the certificate. */
 export function isRevoked(
   list: RevocationList,
   { from, to, serial }: Pick<CertificateBody, "from" | "to" | "serial">,
@@ -53,7 +53,7 @@ export function isRevoked(
   return false;
 }
 
-/** By row the serial before which its certificates are dead: for whoever asks for many. */
+/** For each row, the serial below which its certificates are revoked. For bulk lookups. */
 export function revokedByRow({ entries }: RevocationList, rows: number): Float64Array {
   const before = new Float64Array(rows);
   for (const entry of entries)
@@ -62,7 +62,7 @@ export function revokedByRow({ entries }: RevocationList, rows: number): Float64
   return before;
 }
 
-/** What either list says is dead. Nodes count their lists by themselves, so that neither need have all of the other. */
+/** The union of two lists. Nodes number their lists independently, so neither need include the other. */
 export function eitherList(one: RevocationList, other: RevocationList): RevocationList {
   return {
     number: Math.max(one.number, other.number),
@@ -70,7 +70,7 @@ export function eitherList(one: RevocationList, other: RevocationList): Revocati
   };
 }
 
-/** The entries that name only a part of these rows. */
+/** The entries whose range is a proper subset of `rows`. */
 export function narrowerThan(
   rows: Pick<Revocation, "from" | "to">,
   list: RevocationList,
@@ -80,9 +80,9 @@ export function narrowerThan(
   return { ...list, entries: list.entries.filter(isNarrower) };
 }
 
-/** The next list, with one more entry; RangeError when it would be longer than {@link MAX_REVOCATIONS}. */
+/** Returns the next version with `entry` added. Throws RangeError beyond {@link MAX_REVOCATIONS} entries. */
 export function revoke(list: RevocationList, entry: Revocation): RevocationList {
-  // One of a part of these rows stays: when the whole is let speak again, that part is not.
+  // Keep narrower entries: they must still apply after the wider range is renewed.
   const kept = list.entries.filter((old) => inOrder(old, entry) !== 0);
   const entries = [...kept, entry].sort(inOrder);
   if (entries.length > MAX_REVOCATIONS)
@@ -115,7 +115,7 @@ export function writeRevocations(
   return bytes;
 }
 
-/** Why bytes are not a list of this root. */
+/** Why a revocation list is rejected. */
 export type RevocationFault = "length" | "magic" | "version" | "mesh" | "form" | "signature";
 
 /** Reads a list and verifies that the root of this mesh signed it. */

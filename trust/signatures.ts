@@ -1,9 +1,9 @@
 /**
- * Ed25519 (RFC 8032) behind one port, so that the hot path takes Node's own and a browser takes a portable one: the
- * same seed gives the same key and the same bytes of signature from both.
+ * A port for Ed25519 (RFC 8032), so that the hot path can use Node's implementation and a browser a portable one. Both
+ * produce the same key and the same signatures from the same seed.
  */
 
-/** Bytes of a seed, which is all there is of a private key. */
+/** Bytes in a seed, which is the entire private key. */
 export const SEED_BYTES = 32;
 export const PUBLIC_KEY_BYTES = 32;
 export const SIGNATURE_BYTES = 64;
@@ -11,27 +11,27 @@ export const SIGNATURE_BYTES = 64;
 /** Holds a private key. */
 export interface Signer {
   readonly publicKey: Uint8Array;
-  /** 64 bytes; the same for the same message, always. */
+  /** Returns a deterministic 64-byte signature. */
   sign(message: Uint8Array): Uint8Array;
 }
 
 /** Holds a public key. */
 export interface Verifier {
   readonly publicKey: Uint8Array;
-  /** Never throws: whatever is no signature of this message by this key is false. */
+  /** False for anything but a valid signature of this message by this key. Never throws. */
   verify(message: Uint8Array, signature: Uint8Array): boolean;
 }
 
 /** One implementation of Ed25519. */
 export interface Signatures {
   readonly name: "native" | "portable";
-  /** `seed`: 32 bytes of good randomness; RangeError for any other length. */
+  /** `seed` is 32 cryptographically random bytes. Throws RangeError for any other length. */
   signer(seed: Uint8Array): Signer;
-  /** Undefined for a key under which signatures prove nothing: see {@link isWeakKey}. */
+  /** Returns undefined for a weak key, whose signatures prove nothing: see {@link isWeakKey}. */
   verifier(publicKey: Uint8Array): Verifier | undefined;
 }
 
-/** y of the points of small order that are written canonically, without the sign of x; little-endian. */
+/** Canonical y coordinates of the small-order points, little-endian, without the sign bit of x. */
 const SMALL_ORDER: ReadonlySet<string> = new Set([
   "0000000000000000000000000000000000000000000000000000000000000000",
   "0100000000000000000000000000000000000000000000000000000000000000",
@@ -41,8 +41,8 @@ const SMALL_ORDER: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * True for a public key that nobody has honestly made: of another length, of small order (one signature holds for many
- * messages), or written in a second way (y ≥ 2^255 − 19), about which implementations disagree.
+ * True for a public key that honest key generation cannot produce: it has the wrong length, has small order (one
+ * signature is valid for many messages), or is non-canonical (y ≥ 2^255 − 19), on which implementations disagree.
  */
 export function isWeakKey(publicKey: Uint8Array): boolean {
   if (publicKey.length !== PUBLIC_KEY_BYTES) return true;
@@ -58,7 +58,7 @@ export function isWeakKey(publicKey: Uint8Array): boolean {
   return SMALL_ORDER.has(text);
 }
 
-/** Checks a seed; RangeError says its length, never the seed. */
+/** Checks a seed's length. The RangeError reports the length, never the seed. */
 export function checkSeed(seed: Uint8Array): Uint8Array {
   if (seed.length === SEED_BYTES) return seed;
   throw new RangeError(`seed: expected ${SEED_BYTES} bytes, got ${seed.length}`);

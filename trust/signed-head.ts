@@ -1,6 +1,6 @@
 /**
- * How long a log was, signed: whoever has the key says that its chain had this many entries and this hash. All entries
- * up to there are under that one signature, as each hash covers the one before.
+ * A signed log head: the signer states that the log's hash chain had this entry count and this hash. Since each hash
+ * covers the previous one, the signature covers all entries up to that point.
  *
  *     KEY:SIGNATURE      hexadecimal, 64 and 128 digits, over the log's name, count and hash
  */
@@ -8,15 +8,15 @@ import type { ChainHead } from "../coordination/log-chain.ts";
 import { fingerprintOf } from "./identity.ts";
 import type { Signatures, Signer } from "./signatures.ts";
 
-/** Characters of a signature as it is written. */
+/** Characters in an encoded signature. */
 export const HEAD_SIGNATURE_LENGTH = 193;
 
-/** Signs a head of the log of this name. */
+/** Signs a head of the log named `log`. */
 export function signHead(signer: Signer, log: string, head: ChainHead): string {
   return `${hex(signer.publicKey)}:${hex(signer.sign(statementOf(log, head)))}`;
 }
 
-/** Fingerprint of the key that signed this head of this log; undefined when what is given is no signature of it. */
+/** Fingerprint of the key that signed this head of this log; undefined if the signature is invalid. */
 export function headSigner(
   signatures: Signatures,
   log: string,

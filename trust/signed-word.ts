@@ -3,15 +3,15 @@ import { CERTIFICATE_BYTES, MESH_ID_BYTES } from "./certificate.ts";
 import { SIGNATURE_BYTES, type Signer, type Verifier } from "./signatures.ts";
 
 /**
- * A word from one node to others, signed. It brings the certificates of its key, so that whoever knows the root of the
- * mesh can verify it. Big-endian:
+ * A signed message ("word") from one node to others. It includes its key's certificates, so the mesh's root key is
+ * enough to verify it. Big-endian:
  *
  *   byte 0       4         5              6      8        16          80
  *        ├ magic ┼ version ┼ certificates ┼ zero ┼ number ┼ signature ┼ certificates ┼ bytes ┤
  *          "M3KW"  u8        u8             2      u64      64          168 each
  *
- * The signature is over a domain string, the mesh, the number, the SHA-256 of the bytes, and what the word is about:
- * the subject or the name under which it is found. So it holds nowhere else.
+ * The signature covers a domain string, the mesh id, the number, the SHA-256 of the bytes, and the subject or name
+ * under which the message is published. It is therefore invalid anywhere else.
  */
 const MAGIC = 0x4d334b57;
 const VERSION = 1;
@@ -20,28 +20,28 @@ const SIGNATURE_AT = 16;
 const CERTIFICATES_AT = SIGNATURE_AT + SIGNATURE_BYTES;
 const DOMAIN: Uint8Array = Buffer.from("mesh30k/word/1\0", "latin1");
 
-/** What a node signs with: a key, and its certificates from below the root on. */
+/** A node's signing key and its certificate chain, without the root's certificate. */
 export interface WordKey {
   readonly signer: Signer;
   readonly certificates: readonly Uint8Array[];
 }
 
-/** What is signed: `number` is unlike that of any other word under its key about the same. */
+/** The content to sign. `number` is unique among the messages with the same key and the same `about`. */
 export interface Word {
   readonly about: string;
   readonly number: number;
   readonly bytes: Uint8Array;
 }
 
-/** A word as it was read; nothing of it has been verified but its form. */
+/** A parsed message. Only its form has been checked, not its signature. */
 export interface SignedWord extends Word {
   readonly certificates: readonly Uint8Array[];
   readonly signature: Uint8Array;
 }
 
 /**
- * Signs a word for a mesh. What it says stands at the end: its bytes, and what `join` has behind them, which puts the
- * parts one behind the other.
+ * Signs a message for a mesh. `join` concatenates the parts. The signed content is `bytes` plus anything that `join`
+ * appends after them.
  */
 export function signWord(
   { signer, certificates }: WordKey,
@@ -60,7 +60,7 @@ export function signWord(
   return signed;
 }
 
-/** Reads a word that was found at `about`; undefined when it is none. */
+/** Parses a message received under the subject or name `about`; undefined if it is malformed. */
 export function readWord(signed: Uint8Array, about: string): SignedWord | undefined {
   if (signed.length < CERTIFICATES_AT) return undefined;
   const view = new DataView(signed.buffer, signed.byteOffset, signed.byteLength);
@@ -76,7 +76,7 @@ export function readWord(signed: Uint8Array, about: string): SignedWord | undefi
   return { about, number, bytes: signed.subarray(end), certificates, signature };
 }
 
-/** Whether the holder of the key has said this word, in this mesh. */
+/** Whether `key` signed this message for this mesh. */
 export function isSignedBy(key: Verifier, meshId: Uint8Array, word: SignedWord): boolean {
   return key.verify(statementOf(meshId, word), word.signature);
 }
@@ -84,7 +84,7 @@ export function isSignedBy(key: Verifier, meshId: Uint8Array, word: SignedWord):
 function statementOf(meshId: Uint8Array, { about, number, bytes }: Word): Uint8Array {
   const numbered = Buffer.alloc(8);
   numbered.writeBigUInt64BE(BigInt(number));
-  // All but the last is of fixed length.
+  // Unambiguous, because every part but the last has a fixed length.
   const fixed = [
     DOMAIN,
     meshId.subarray(0, MESH_ID_BYTES),

@@ -19,14 +19,14 @@ import { type ChainFault, type ChainPolicy, checkChain } from "./certificate-cha
 import type { Signer } from "./signatures.ts";
 
 /**
- * A capability token: root or a sector grants, who holds it passes on a part of it.
+ * A capability token: the root or a sector grants it, and each holder may delegate part of it.
  *
  *     root ──────────────┐
  *     root ─▶ sector ────┴▶ link 0 ─▶ link 1 ─▶ … at most four
- *                            holder    holder of less, whom the first holder's key named
+ *                            holder    next holder, with the same or fewer rights
  *
- * Every link names fewer or the same capabilities, rows and moments as the one before, is signed by the key that the
- * one before was given to, and is worth something only to its own holder. So it can be shown to everybody.
+ * Each link has at most the capabilities, rows and lifetime of the previous link and is signed by the previous holder's
+ * key. Only its own holder can use a link, so a token need not be kept secret.
  *
  *   byte 0       4         5              6       7      8
  *        ├ magic ┼ version ┼ certificates ┼ links ┼ zero ┼ certificates behind the root's, 168 each ┼ links ┤
@@ -38,7 +38,7 @@ const VERSION = 1;
 /** Longest token, bytes: four links that name 64 capabilities of 255 bytes each. */
 export const MAX_TOKEN_BYTES: number = HEAD_BYTES + CERTIFICATE_BYTES + 4 * (2 + 136 + 64 + 16_384);
 
-/** Why a token is refused; in the order of the checks. */
+/** Why a token is rejected, in the order of the checks. */
 export type TokenFault =
   | TokenFormFault
   | `issuer: ${ChainFault | FormFault}`
@@ -58,11 +58,11 @@ export type TokenFault =
 export interface TokenPolicy extends ChainPolicy {
   /** The root's own certificate, which tokens do not carry. */
   readonly root: Uint8Array;
-  /** True when what was given to this row at that moment, ms, is void: it is revoked, or has been since. */
+  /** True if a grant made to this row at `givenMs` is void, because the row is revoked or has been since then. */
   readonly isVoid: (row: number, givenMs: number) => boolean;
 }
 
-/** A token that holds. */
+/** A verified token. */
 export interface TrustedToken {
   readonly capabilities: readonly string[];
   readonly holderRow: number;
@@ -71,15 +71,15 @@ export interface TrustedToken {
   readonly to: number;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** Rows of all who held it, the first one first. */
+  /** Rows of all its holders, in delegation order. */
   readonly holders: readonly number[];
   /** Rows of the root or sector that granted it. */
   readonly issuer: { readonly kind: "root" | "sector"; readonly from: number; readonly to: number };
 }
 
-/** What a message asks for, and who sends it to whom. */
+/** A message's sender, target and required capabilities. */
 export interface TokenUse {
-  /** Rows. */
+  /** Sender and target are row indices. */
   readonly sender: number;
   readonly target: number;
   /** Names of capabilities. */
@@ -87,10 +87,10 @@ export interface TokenUse {
   readonly nowMs: number;
 }
 
-/** Why a token that holds does not serve a message. */
+/** Why a valid token does not authorize a message. */
 export type TokenUseFault = "not-yet" | "expired" | "holder" | "audience" | "capability";
 
-/** Whether a token that was found to hold serves this message: undefined when it does. */
+/** Checks that a verified token authorizes a message. Returns the fault, or undefined if it does. */
 export function useFault(token: TrustedToken, use: TokenUse): TokenUseFault | undefined {
   if (use.nowMs < token.notBeforeMs) return "not-yet";
   if (use.nowMs >= token.notAfterMs) return "expired";
@@ -99,10 +99,10 @@ export function useFault(token: TrustedToken, use: TokenUse): TokenUseFault | un
   return use.needs.every((name) => token.capabilities.includes(name)) ? undefined : "capability";
 }
 
-/** What a new link is to be. */
+/** The content of a new link. */
 export type TokenGrant = Omit<TokenBody, "depth" | "parent">;
 
-/** A token by the root (no certificates) or by a sector (its own). RangeError names a field that does not fit. */
+/** Issues a token as the root (no certificates) or a sector (its own). A RangeError names any invalid field. */
 export function issueToken(
   grant: TokenGrant,
   issuer: Signer,
@@ -112,8 +112,8 @@ export function issueToken(
 }
 
 /**
- * Passes a part of a token on. Signed by `holder`, whose key the token names: by another key it holds nowhere. Nothing
- * is checked but the form and the depth; whoever is given what is no part will be refused.
+ * Delegates part of a token by appending a link. `holder` must have the key that the token names, or the result is
+ * invalid. Only form and depth are checked here: a token that exceeds its parent is rejected when it is used.
  */
 export function attenuateToken(
   token: Uint8Array,
@@ -129,15 +129,15 @@ export function attenuateToken(
   return packed(certificates, [...links, next]);
 }
 
-/** Who grants: the root, without certificates, or a sector with its own. */
+/** A token issuer: the root, without certificates, or a sector with its certificate. */
 export interface TokenGranter {
   readonly signer: Signer;
   readonly certificates: readonly Uint8Array[];
 }
 
 /**
- * The same token by the keys that its granter and its holders have by now, for whoever has all of them. Only of one
- * that was found to hold: what it says is signed as it is.
+ * Re-signs a token with the current keys of its issuer and holders; the caller needs all those keys. Call it only on a
+ * verified token, because the content is signed unchecked.
  */
 export function renewToken(
   token: Uint8Array,
@@ -148,7 +148,7 @@ export function renewToken(
   if (typeof parts === "string") return parts;
   const issuer = certificates.length === 0 ? undefined : readCertificate(certificates[0]);
   if (typeof issuer === "string") return "form";
-  // Nothing is granted before its granter's certificate begins.
+  // A link cannot be valid before its issuer's certificate is.
   const leastMs = issuer?.notBeforeMs ?? 0;
   const links: Uint8Array[] = [];
   let signer = granter;
@@ -167,9 +167,8 @@ export function renewToken(
 }
 
 /**
- * Checks a token, cheap checks first: nothing is verified of one that fails one of them. Answers what it found at
- * fault, or what the token grants. Never throws. Whether it is its holder who brings it, and whom it is brought to, is
- * for the caller to see.
+ * Verifies a token and returns what it grants, or the first fault. Never throws. Cheap checks run first, so no
+ * signature is verified if one of them fails. The caller must check the sender and target (see {@link useFault}).
  */
 export function checkToken(token: Uint8Array, policy: TokenPolicy): TrustedToken | TokenFault {
   const parts = unpacked(token);
@@ -192,7 +191,7 @@ export function checkToken(token: Uint8Array, policy: TokenPolicy): TrustedToken
   return verified(links, chain.last, policy);
 }
 
-/** A sector is revoked with all that it has issued, and only then are all of its rows. */
+/** A sector counts as revoked, with everything it issued, only if all its rows are void. */
 function isVoidSector(
   { from, to }: Certificate,
   { notBeforeMs }: TokenLink,
@@ -202,7 +201,7 @@ function isVoidSector(
   return true;
 }
 
-/** The certificate of who granted, unverified; the cheap checks come before those of signatures. */
+/** Parses the issuer's certificate without verifying it, since cheap checks come before signatures. */
 function issuerOf(
   certificates: readonly Uint8Array[],
   { root }: TokenPolicy,
@@ -256,7 +255,7 @@ function verified(
   return { capabilities, holderRow, holderKey, from, to, notBeforeMs, notAfterMs, holders, issuer };
 }
 
-/** The last link of a token, of which nothing has been verified; undefined when the bytes are no token. */
+/** Parses a token's last link without verifying it; undefined if the token is malformed. */
 export function lastLinkOf(token: Uint8Array): TokenLink | undefined {
   const parts = unpacked(token);
   if (typeof parts === "string") return undefined;
@@ -277,7 +276,7 @@ function unpacked(
   token: Uint8Array,
 ): { certificates: readonly Uint8Array[]; links: readonly Uint8Array[] } | TokenFormFault {
   if (token.length < HEAD_BYTES || token.length > MAX_TOKEN_BYTES) return "length";
-  // A copy: whoever gave the bytes may still change them.
+  // Copy first: the caller may still change the bytes.
   const bytes = Buffer.from(token);
   if (bytes.readUInt32BE(0) !== MAGIC) return "magic";
   if (bytes[4] !== VERSION) return "version";

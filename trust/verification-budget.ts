@@ -1,41 +1,41 @@
 /**
- * How many verifications of one peer may fail: a signature that does not hold costs its reader as much as one that
- * does, and whoever sends nothing else could keep a thread busy with it.
+ * Limits a peer's failed verifications. An invalid signature costs as much to check as a valid one, so a peer that
+ * sends only invalid ones could keep a thread busy.
  *
- *     open ──▶ slowed: one verification a while, and the peer waits ──▶ refused: none, what comes is thrown away
- *       ▲          a time without failures                               │ unverified, for a minute
- *       └────────────────────────────────────────────────────────────────┘ then one more try at a time
+ *     open ──▶ slowed: verifications are rate-limited, the peer waits ──▶ refused: input is dropped
+ *       ▲          after a time without failures                           │ unverified for a minute,
+ *       └──────────────────────────────────────────────────────────────────┘ then one try at a time
  */
 
-/** Failures that cost a peer nothing: batches that a memory error has damaged, or that a dying thread left behind. */
+/** Failures allowed without slowing a peer, for batches damaged by a memory error or left by a dying thread. */
 const FREE_FAILURES = 32;
-/** One of these is forgiven in this time, ms: a peer that only fails gets a hundred verifications a second. */
+/** One failure is forgiven per this many ms, so a peer that always fails gets 100 verifications a second. */
 const FORGIVEN_MS = 10;
-/** Failures without a success between them, after which a peer is refused. */
+/** Consecutive failures after which a peer is refused. */
 const REFUSED_AFTER = 1_000;
-/** How long it is refused, ms. */
+/** How long a peer is refused, ms. */
 const REFUSED_MS = 60_000;
 
 export type PeerState = "open" | "slowed" | "refused";
 
-/** The budget of one peer; five numbers, whatever the peer does. */
+/** One peer's budget of failed verifications. Uses constant memory. */
 export class VerificationBudget {
   #left = FREE_FAILURES;
   #sinceMs = 0;
   #inRow = 0;
   #refusedUntilMs = 0;
   readonly #refusedAfter: number;
-  /** Failures of all time. */
+  /** Total failures since creation. */
   failures = 0;
 
-  /** Infinity for what many peers share: one that fails is then no reason to refuse the others. */
+  /** Pass Infinity for a budget that many peers share, so that one failing peer cannot get the others refused. */
   constructor(refusedAfter: number = REFUSED_AFTER) {
     this.#refusedAfter = refusedAfter;
   }
 
-  /** Whether something of this peer may be verified now; reading the state takes nothing from the budget. */
+  /** Whether this peer's input may be verified now. Reading the state uses no budget. */
   state(nowMs: number): PeerState {
-    // Of an honest peer there is nothing to reckon.
+    // Fast path for a peer without failures.
     if (this.#left === FREE_FAILURES && this.#refusedUntilMs === 0) return "open";
     if (nowMs < this.#refusedUntilMs) return "refused";
     this.#forgive(nowMs);

@@ -1,17 +1,17 @@
 import type { TrustMemory } from "./trust-plan.ts";
 
-/** So much that does not hold within that time is no accident. */
+/** This many verification failures within `WITHIN_MS` are not accidental. */
 const MOST = 3;
 const WITHIN_MS = 60_000;
 
-/** A thread of which too much did not hold. */
+/** A thread with too many verification failures. */
 export interface Accused {
   readonly thread: number;
-  /** Batches and messages that did not, lately. */
+  /** Its batches and messages that recently failed verification. */
   readonly count: number;
 }
 
-/** Finds threads whose batches do not hold, by what their readers count; each at most once a minute. */
+/** Detects threads that forge batches, from their readers' failure counts. Reports each at most once a minute. */
 export class AccusedThreads {
   readonly #memory: TrustMemory;
   readonly #windows: { from: number; sinceMs: number; toldMs: number }[];
@@ -25,7 +25,7 @@ export class AccusedThreads {
     }));
   }
 
-  /** Those that are found now. */
+  /** Returns the threads to report now. */
   look(nowMs: number): readonly Accused[] {
     const found: Accused[] = [];
     for (const [thread, window] of this.#windows.entries()) {

@@ -3,8 +3,8 @@ import { hasKeys, type KeyEnvironment } from "./key-files.ts";
 import { KeyStore } from "./key-store.ts";
 
 /**
- * Renews the identities of a data folder when they have ended while no mesh ran: by them no thread would believe
- * another, and all that is sent would be lost. MESH_KEYS says why they cannot be.
+ * Renews a data directory's identities if they expired while no mesh was running. With expired keys no thread would
+ * trust another, and every message would be lost. Throws MESH_KEYS if they cannot be renewed.
  */
 export async function renewEndedKeys(
   dataDir: string,

@@ -1,12 +1,12 @@
 import { BATCH_BYTES } from "../../mailbox/batch.ts";
 
 /**
- * Where a thread that has verified a batch leaves what main asked for: one message from or to an actor, with its proof.
+ * Shared memory in which a verifying thread hands evidence to main: one message from or to an actor, with its proof.
  *
  *   word 0       1     2        3       4       5        6      8
  *        ├ state ┼ row ┼ thread ┼ index ┼ frame ┼ levels ┼ lane ┼ header (128) ┼ frame ┼ levels by length ┤
  *
- * Main writes `row` and then WANTED; whoever has such a message claims it, fills the rest, and says READY.
+ * Main writes `row`, then sets WANTED. A thread that has such a message claims the tap, fills it in, and sets READY.
  */
 const STATE = 0;
 const ROW = 1;
@@ -17,12 +17,12 @@ const LEVELS = 5;
 const TARGET = 6;
 const URGENT = 7;
 const DATA_WORDS = 8;
-/** Longest message that can be had, with its proof, bytes. */
+/** Most bytes for a message and its proof. */
 const CAPACITY_BYTES = 256 * 1024;
 
 const State = { IDLE: 0, WANTED: 1, CLAIMED: 2, READY: 3 } as const;
 
-/** A message and what proves it, copied. */
+/** A copy of a message and its proof. */
 export interface Testimony {
   /** Thread that sent it. */
   readonly thread: number;
@@ -44,23 +44,23 @@ export class EvidenceTap {
     this.#bytes = new Uint8Array(memory, DATA_WORDS * 4);
   }
 
-  /** Asks for the next message from or to this row; main's call, one at a time. */
+  /** Requests the next message from or to this row. Main only, one request at a time. */
   want(row: number): void {
     this.#words[ROW] = row;
     Atomics.store(this.#words, STATE, State.WANTED);
   }
 
-  /** Wants nothing any more. */
+  /** Cancels the request. */
   cancel(): void {
     Atomics.store(this.#words, STATE, State.IDLE);
   }
 
-  /** The row that is wanted, −1 for none. */
+  /** The requested row, or −1. */
   get wanted(): number {
     return Atomics.load(this.#words, STATE) === State.WANTED ? this.#words[ROW] : -1;
   }
 
-  /** Leaves what was asked for; nothing happens when another thread was quicker, or it is too long. */
+  /** Stores the requested message. Does nothing if another thread was first or the message is too long. */
   leave({ thread, index, target, urgent, header, frame, levels }: Testimony): void {
     const proof = levels.reduce((sum, level) => sum + 4 + level.length, 0);
     if (BATCH_BYTES + rounded(frame.length) + proof > CAPACITY_BYTES) return;
@@ -83,7 +83,7 @@ export class EvidenceTap {
     Atomics.store(words, STATE, State.READY);
   }
 
-  /** What was left, once; undefined while nothing is. */
+  /** Takes the stored message out of the tap; undefined if there is none yet. */
   take(): Testimony | undefined {
     const words = this.#words;
     if (Atomics.load(words, STATE) !== State.READY) return undefined;

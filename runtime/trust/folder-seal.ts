@@ -1,4 +1,4 @@
-/** What lies sealed in a data folder, each file opened by what sealed it, and the change to a passphrase. */
+/** Opens a data directory's sealed (encrypted) files, and migrates them from key files to a passphrase. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "../machine/replaced-file.ts";
@@ -6,19 +6,18 @@ import { type KeyEnvironment, keyFileOf, openingSecret, readKeys } from "./key-f
 import { isSealedByPassphrase, type SealSecret, seal, unseal } from "./sealed-file.ts";
 
 /**
- * What a signer is sealed for says whether the log of conflicts of its folder is under its signature. Only who can open
- * the seal can make that unsaid, so that a log whose signatures were taken off is not taken for one of before there
- * were any.
+ * The purpose for which the log signer is sealed records whether the directory's conflict log must be signed. Changing
+ * the purpose requires the seal's secret, so a log with its signatures stripped cannot pass as a never-signed log.
  */
 export const AUDIT_ALONE = "audit.sealed";
 export const CONFLICTS_TOO = "logs.sealed";
 
 interface SealedFile {
-  /** From the data folder on. */
+  /** Relative to the data directory. */
   readonly path: readonly [folder: string, name: string];
-  /** Where its key file lies by default. */
+  /** The directory that holds its key file by default. */
   readonly keys: "keys" | "audit";
-  /** What it may be sealed for. */
+  /** The purposes that it may be sealed for. */
   readonly purposes: readonly string[];
 }
 
@@ -34,14 +33,14 @@ const SEALED: readonly SealedFile[] = [
   { path: ["audit", "signer.sealed"], keys: "audit", purposes: [CONFLICTS_TOO, AUDIT_ALONE] },
 ];
 
-/** What a sealed file held, what opened it, and what it was sealed for. */
+/** A sealed file's plaintext, the secret that opened it, and its purpose. */
 export interface Unsealed {
   readonly plain: Uint8Array;
   readonly secret: SealSecret;
   readonly purpose: string;
 }
 
-/** Opens what was sealed for one of these purposes; MESH_KEYS_SEALED says why it cannot be. */
+/** Opens a file sealed for one of these purposes. Throws MESH_KEYS_SEALED with the reason if it cannot. */
 export function unsealFor(
   sealed: Uint8Array,
   secret: SealSecret,
@@ -55,15 +54,16 @@ export function unsealFor(
   }
 }
 
-/** What opens the signer of the logs: the key file beside it, where there is one, whatever file opens the keys. */
+/** The secret that opens the log signer. A key file next to the signer takes precedence over MESH_KEYS_FILE. */
 export function signerSecret(folder: string, sealed: Uint8Array, env: KeyEnvironment): SealSecret {
   const isBeside = existsSync(keyFileOf(folder, {}));
   return openingSecret(folder, sealed, isBeside ? { ...env, MESH_KEYS_FILE: undefined } : env);
 }
 
 /**
- * Who sets a passphrase later does not want a file to open the same: all that key files have sealed is sealed by it,
- * and the files beside are removed. Nothing is changed when any of it cannot be opened, by this passphrase or its file.
+ * If a passphrase is set, reseals with it everything that key files have sealed, then deletes the default key files so
+ * that only the passphrase gives access. Changes nothing if any file opens with neither the passphrase nor its key
+ * file.
  */
 export function sealByPassphrase(dataDir: string, env: KeyEnvironment): void {
   const { MESH_KEYS_PASSPHRASE: passphrase } = env;
@@ -85,7 +85,7 @@ export function sealByPassphrase(dataDir: string, env: KeyEnvironment): void {
     .filter(({ secret }) => "key" in secret)
     .map(({ at, plain, purpose }) => ({ at, sealed: seal(plain, { passphrase }, purpose) }));
   for (const { at, sealed } of next) replaceFile(at, sealed);
-  // Last, for until then they may be needed; and the root's may be, when it is kept elsewhere.
+  // Delete last, since the key files are needed until here. Keep the root's if the sealed root is stored elsewhere.
   const hasRoot = existsSync(join(dataDir, ...ROOT.path));
   for (const folder of hasRoot ? ["keys", "audit"] : ["audit"])
     rmSync(keyFileOf(join(dataDir, folder), {}), { force: true });

@@ -2,8 +2,8 @@ import { MeshError } from "../../actors/errors.ts";
 import { CERTIFICATE_BYTES, type Certificate, readCertificate } from "../../trust/certificate.ts";
 
 /**
- * The public part of a key store, one file that is replaced as a whole: the root's certificate, the conductor's, then
- * those of all sectors and all agents in the order of their rows. Big-endian.
+ * The public part of a key store, in one file that is replaced atomically. It holds the root's certificate, the
+ * conductor's, then those of all sectors and all agents in row order. Big-endian.
  *
  *   byte 0       4         5      8      24        28         32       36      44
  *        ├ magic ┼ version ┼ zero ┼ mesh ┼ sectors ┼ clusters ┼ agents ┼ next ┼ certificates, 168 each
@@ -15,7 +15,7 @@ const HEAD_BYTES = 44;
 const MAGIC = 0x4d334b49;
 const VERSION = 1;
 
-/** How many there are of each, as the mesh has them. */
+/** The topology that the identities were issued for. */
 export interface IdentityShape {
   readonly sectors: number;
   readonly clustersPerSector: number;
@@ -35,7 +35,7 @@ export interface Identities {
   agents: Uint8Array[];
 }
 
-/** A certificate of a store; MESH_KEYS when it is none. */
+/** Parses a certificate from a key store. Throws MESH_KEYS if it is malformed. */
 export function certificateOf(bytes: Uint8Array): Certificate {
   const certificate = readCertificate(bytes);
   if (typeof certificate !== "string") return certificate;
@@ -45,7 +45,7 @@ export function certificateOf(bytes: Uint8Array): Certificate {
   );
 }
 
-/** Agents of a mesh of this shape. */
+/** Number of agents in a mesh of this shape. */
 export function agentsOf(shape: IdentityShape): number {
   return shape.sectors * shape.clustersPerSector * shape.agentsPerCluster;
 }

@@ -8,21 +8,21 @@ import {
 } from "../../trust/revocation.ts";
 import { certificateOf, type Identities } from "./identity-file.ts";
 
-/** An identity is renewed from this long before its end, ms: a third of its life. */
+/** How long before expiry an identity becomes due for renewal, ms: a third of its lifetime. */
 export const RENEW_MS: number = LIFETIME_MS.agent / 3;
 
-/** What an identity is worth at a moment. */
+/** An identity's status at a given time. */
 export type IdentityWorth = "valid" | "due" | "expired" | "revoked";
 
-/** What the identities of a mesh are worth by a list of what is revoked: each is asked for by itself, and quickly. */
+/** Fast per-identity status lookups for a mesh's certificates and revocation list. */
 export class IdentityStates {
   readonly #revoked: RevocationList;
   readonly #sectors: readonly Uint8Array[];
   readonly #agents: readonly Uint8Array[];
   readonly #conductor: Uint8Array;
-  /** By row: certificates with a lesser serial are dead. */
+  /** For each row, the serial below which its certificates are revoked. */
   readonly #deadBefore: Float64Array;
-  /** By sector: when its own certificate ends, ms; 0 when it is revoked. */
+  /** For each sector, its certificate's expiry in ms; 0 if it is revoked. */
   readonly #sectorEnds: readonly number[];
 
   constructor({ conductor, sectors, agents }: Identities, revoked: RevocationList) {
@@ -37,7 +37,7 @@ export class IdentityStates {
     });
   }
 
-  /** Whether it was made of these: they are replaced, and never changed. */
+  /** Whether it was built from these objects. Identity comparison suffices: they are replaced, never mutated. */
   isOf({ sectors, agents }: Identities, revoked: RevocationList): boolean {
     return this.#sectors === sectors && this.#agents === agents && this.#revoked === revoked;
   }
@@ -46,7 +46,7 @@ export class IdentityStates {
     return this.#sectorEnds[sector] === 0;
   }
 
-  /** An agent is revoked with its sector. */
+  /** An agent is also revoked if its sector is. */
   isRevoked(row: number): boolean {
     return (
       termsOf(this.#agents[row]).serial < this.#deadBefore[row] ||
@@ -54,7 +54,7 @@ export class IdentityStates {
     );
   }
 
-  /** The entries of the list by which something is revoked that is in use: others have been followed by new keys. */
+  /** The revocation entries that still apply to a current certificate. The others were superseded by new keys. */
   holding(): readonly Revocation[] {
     const isDead = (bytes: Uint8Array, { before }: Revocation): boolean =>
       termsOf(bytes).serial < before;
@@ -77,8 +77,8 @@ export class IdentityStates {
   }
 
   /**
-   * When something is due next, ms since 1970: the first to end of conductor, sectors and agents, less a third of a
-   * life. What is revoked is renewed by order only.
+   * When the next renewal is due, ms since 1970: the earliest expiry among conductor, sectors and agents, minus a third
+   * of a lifetime. Revoked identities are excluded, since only an operator's command renews them.
    */
   get nextRotationMs(): number {
     let endMs = termsOf(this.#conductor).notAfterMs;

@@ -1,19 +1,19 @@
-/** The secrets that keys of conductor and sectors, by these of agents, are made of: a new one with each rotation. */
+/** The secrets from which conductor, sector and agent keys are derived. Each full rotation adds a new one. */
 import { MeshError } from "../../actors/errors.ts";
 
-/** A secret of the issuers, and the first serial that comes from it. */
+/** An issuer secret and the first serial derived from it. */
 export interface Issuer {
   readonly from: number;
   readonly seed: Uint8Array;
 }
 
-/** What they are sealed for, and their file. */
+/** The file name of the issuer secrets, and the purpose they are sealed for. */
 export const ISSUERS = "issuers.sealed";
-/** The last ones are kept, for a mesh that has not read its store again for some rotations. */
+/** Recent secrets to keep, for a mesh that has not reread its key store for several rotations. */
 const KEPT_ISSUERS = 31;
 const ISSUER_BYTES = 40;
 
-/** Of the secrets before a new one: the last, and those of certificates in use, as of a sector that stays revoked. */
+/** The secrets to keep at a rotation: the recent ones, and those still in use, such as a revoked sector's. */
 export function keptIssuers(
   issuers: readonly Issuer[],
   serials: readonly number[],
@@ -23,7 +23,7 @@ export function keptIssuers(
   return issuers.filter(({ seed }, place) => place >= recent || inUse.has(seed));
 }
 
-/** As they are sealed; {@link readIssuers} reads them. */
+/** Encodes the secrets for sealing; the inverse of {@link readIssuers}. */
 export function issuersBytes(issuers: readonly Issuer[]): Uint8Array {
   const bytes = new Uint8Array(issuers.length * ISSUER_BYTES);
   const view = new DataView(bytes.buffer);
@@ -43,7 +43,7 @@ export function readIssuers(bytes: Uint8Array): readonly Issuer[] {
   }));
 }
 
-/** The secret that the key of this serial is made of; MESH_KEYS when it is not kept. */
+/** The secret from which this serial's key is derived. Throws MESH_KEYS if it is no longer kept. */
 export function issuerOf(issuers: readonly Issuer[], serial: number): Uint8Array {
   const found = issuers.findLast(({ from }) => from <= serial);
   if (found !== undefined) return found.seed;

@@ -13,17 +13,17 @@ import type { KeyEnvironment } from "./key-files.ts";
 import { randomSecret, readOwnFile } from "./sealed-file.ts";
 import type { PassingRoot } from "./session-office.ts";
 
-/** Of randomness: whoever can read what the nodes say can try secrets as fast as they like. */
+/** Shortest secret, in random characters. An eavesdropper on node traffic can guess offline without a rate limit. */
 const LEAST_CHARACTERS = 32;
 
-/** The file of a user's nodes: all that run on one machine find it, others get a copy. */
+/** Path of the user's join secret. All nodes on this machine share the file; other machines need a copy. */
 export function joinSecretFile(): string {
   return join(homedir(), ".mesh-30k", "join.secret");
 }
 
 /**
- * The root of a mesh of several nodes. Each makes the same one of the secret that they share: the option, or
- * MESH_JOIN_SECRET, or a file in the user's home, which the first node makes.
+ * Derives the root key of a multi-node mesh from the nodes' shared secret. The secret comes from the option, from
+ * MESH_JOIN_SECRET, or from a file in the user's home directory, which the first node creates.
  */
 export function joinedRoot(nodes: NodeOptions, env: KeyEnvironment): PassingRoot {
   const secret = (nodes.secret ?? env.MESH_JOIN_SECRET) || secretOfUser(joinSecretFile());

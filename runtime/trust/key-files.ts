@@ -4,28 +4,28 @@ import { MeshError } from "../../actors/errors.ts";
 import { makeFile } from "../machine/replaced-file.ts";
 import { isSealedByPassphrase, randomSecret, readKeyFile, type SealSecret } from "./sealed-file.ts";
 
-/** Where the files of a key store lie in a data folder. */
+/** The paths of a key store's files in a data directory. */
 export interface KeyPaths {
   readonly folder: string;
-  /** The root's seed, sealed. Needed to issue sectors and to revoke; it may be kept elsewhere between times. */
+  /** The root's seed, sealed. Needed to issue sector keys and to revoke; it may be stored offline otherwise. */
   readonly root: string;
   /** The issuers' seeds, sealed. */
   readonly issuers: string;
   /** All certificates; public. */
   readonly identities: string;
-  /** The list of what is revoked; public, and signed. */
+  /** The revocation list; public and signed. */
   readonly revoked: string;
-  /** What was ordered about keys, also at other nodes; public, and signed. */
+  /** Key revocations and renewals, including those of other nodes; public and signed. */
   readonly orders: string;
   /** Held while identities are issued, which can take seconds. */
   readonly lock: string;
-  /** Held while the list of what is revoked is written. */
+  /** Held while the revocation list is written. */
   readonly revokedLock: string;
-  /** Held while orders are added. */
+  /** Held while the `orders` file is updated. */
   readonly ordersLock: string;
 }
 
-/** What the surroundings say of the secret that seals. */
+/** The environment variables that supply the sealing secret. */
 export type KeyEnvironment = Readonly<Record<string, string | undefined>>;
 
 export function keyPaths(dataDir: string): KeyPaths {
@@ -44,12 +44,12 @@ export function keyPaths(dataDir: string): KeyPaths {
   };
 }
 
-/** True when a data folder has a key store. */
+/** True if a data directory has a key store. */
 export function hasKeys(dataDir: string): boolean {
   return existsSync(keyPaths(dataDir).identities);
 }
 
-/** Another text after each change of who has which identity or is revoked: files are replaced, never written to. */
+/** A string that changes whenever identities or revocations do. The files are replaced, never modified in place. */
 export function keysVersion(dataDir: string): string {
   const { identities, revoked, orders } = keyPaths(dataDir);
   const versionOf = (path: string): string => {
@@ -59,12 +59,12 @@ export function keysVersion(dataDir: string): string {
   return [identities, revoked, orders].map(versionOf).join(", ");
 }
 
-/** Where the key file is: MESH_KEYS_FILE, or beside what it seals. */
+/** The key file's path: MESH_KEYS_FILE, or by default next to the files that it seals. */
 export function keyFileOf(folder: string, env: KeyEnvironment): string {
   return env.MESH_KEYS_FILE || join(folder, "seal.key");
 }
 
-/** What opens a sealed file of this store: the passphrase in MESH_KEYS_PASSPHRASE or the key file, as it was sealed. */
+/** The secret that opens a sealed file: MESH_KEYS_PASSPHRASE or the key file, whichever sealed it. */
 export function openingSecret(folder: string, sealed: Uint8Array, env: KeyEnvironment): SealSecret {
   if (!isSealedByPassphrase(sealed)) return { key: readKeyFile(keyFileOf(folder, env)) };
   const { MESH_KEYS_PASSPHRASE: passphrase } = env;
@@ -75,7 +75,7 @@ export function openingSecret(folder: string, sealed: Uint8Array, env: KeyEnviro
   );
 }
 
-/** What seals a new store: the passphrase, or else the key file, which is made when there is none. */
+/** The secret that seals a new store: the passphrase if set, otherwise the key file, which is created if missing. */
 export function newSealSecret(folder: string, env: KeyEnvironment): SealSecret {
   const { MESH_KEYS_PASSPHRASE: passphrase } = env;
   if (passphrase) return { passphrase };
@@ -84,7 +84,7 @@ export function newSealSecret(folder: string, env: KeyEnvironment): SealSecret {
   return { key: readKeyFile(path) };
 }
 
-/** Reads a file of a store; MESH_KEYS says which is missing. */
+/** Reads a key store file. Throws MESH_KEYS with the path if it is missing. */
 export function readKeys(path: string): Uint8Array {
   try {
     return new Uint8Array(readFileSync(path));

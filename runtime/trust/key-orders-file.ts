@@ -1,4 +1,4 @@
-/** What a node has heard of orders about keys, on its own disk: it obeys them also when it is the only one left. */
+/** A node's on-disk record of key revocations and renewals, so that it enforces them even as the last node left. */
 import { existsSync } from "node:fs";
 import { MeshError } from "../../actors/errors.ts";
 import { type Certificate, readCertificate } from "../../trust/certificate.ts";
@@ -16,7 +16,7 @@ const ABOUT = "keys/orders";
 
 type OfMesh = Pick<Identities, "meshId" | "root">;
 
-/** Reads them; MESH_KEYS unless a conductor of this mesh signed them. */
+/** Reads the recorded key commands. Throws MESH_KEYS unless a conductor of this mesh signed them. */
 export function readKeyOrders({ orders: path }: KeyPaths, mesh: OfMesh): readonly KeyOrder[] {
   if (!existsSync(path)) return [];
   const bytes = signedBytes(readKeys(path), mesh);
@@ -24,7 +24,7 @@ export function readKeyOrders({ orders: path }: KeyPaths, mesh: OfMesh): readonl
   throw new MeshError("MESH_KEYS", `${path}: expected orders that a node of this mesh signed`);
 }
 
-/** Adds orders to those of the file. */
+/** Merges key commands into the file. */
 export function addKeyOrders(
   paths: KeyPaths,
   mesh: OfMesh,
@@ -49,7 +49,7 @@ function signedBytes(signed: Uint8Array, { meshId, root }: OfMesh): Uint8Array |
     signatures: nativeSignatures,
     meshId,
     rootKey: (readCertificate(root) as Certificate).publicKey,
-    // The conductor that signed it may have ended since.
+    // The signing conductor's certificate may have expired since.
     nowMs: last.notBeforeMs,
     revoked: NOTHING_REVOKED,
   });

@@ -58,22 +58,22 @@ import { readRevokedFile } from "./revoked-file.ts";
 import { SealKeys } from "./seal-keys.ts";
 import { randomSecret, seal } from "./sealed-file.ts";
 
-/** Keys made between two turns of the event loop: about two milliseconds, in which a mesh stands still. */
+/** Keys generated per turn of the event loop, which blocks the loop for about two milliseconds. */
 const KEYS_A_TURN = 24;
-/** What the root's seed is sealed for. */
+/** The purpose for which the root's seed is sealed. */
 export const ROOT = "root.sealed";
 
-/** Hears how many identities are made, of how many. */
+/** Progress callback: identities issued so far, and the total. */
 export type KeyProgress = (made: number, total: number) => void;
 
-/** What one agent's identity is. */
+/** One agent's certificate and its status. */
 export interface IdentityState {
   readonly row: number;
   readonly certificate: Certificate;
   readonly state: IdentityWorth;
 }
 
-/** The identities of a mesh: public certificates in the open, two secrets sealed. */
+/** A mesh's identities on disk: public certificates in the clear, and two sealed secrets. */
 export class KeyStore {
   readonly #paths: KeyPaths;
   readonly #env: KeyEnvironment;
@@ -95,7 +95,7 @@ export class KeyStore {
     this.revoked = this.#readRevoked();
   }
 
-  /** Makes the identities of a mesh; MESH_KEYS when there are any. */
+  /** Creates a mesh's identities. Throws MESH_KEYS if they already exist. */
   static async init(
     dataDir: string,
     shape: IdentityShape,
@@ -134,13 +134,13 @@ export class KeyStore {
   }
 
   /**
-   * Opens the store of a data folder: MESH_KEYS when there is none, or it is not whole. Whoever does so again and again
-   * hands in the same `sealKeys`.
+   * Opens a data directory's key store. Throws MESH_KEYS if it is missing or incomplete. A caller that opens it
+   * repeatedly should pass the same `sealKeys` cache.
    */
   static open(dataDir: string, env: KeyEnvironment, sealKeys?: SealKeys): KeyStore {
     const paths = keyPaths(dataDir);
     const identities = readIdentities(readKeys(paths.identities), paths.identities);
-    // What cannot be opened is found here, and not when the mesh needs it.
+    // Fail now if the sealing secret is missing, rather than when the mesh needs it.
     openingSecret(paths.folder, readKeys(paths.issuers), env);
     return new KeyStore(paths, env, identities, sealKeys);
   }
@@ -150,7 +150,7 @@ export class KeyStore {
     return certificateOf(this.identities.root).publicKey;
   }
 
-  /** The signed list of what is revoked as it is kept; empty when nothing ever was. */
+  /** The signed revocation list as stored; empty if nothing was ever revoked. */
   get revokedBytes(): Uint8Array {
     const { revoked } = this.#paths;
     return existsSync(revoked) ? readKeys(revoked) : new Uint8Array(0);
@@ -162,12 +162,12 @@ export class KeyStore {
     return [root, sectors[this.#sectorOf(row)], agents[row]];
   }
 
-  /** Holds the key of the agent at `row`. For the process that keeps the store; never for a worker. */
+  /** The signer of the agent at `row`. Only for the process that owns the store, never for a worker. */
   agentSigner(row: number): Signer {
     return this.agentSigners()(row);
   }
 
-  /** The same for several agents: what seals their keys is opened once. */
+  /** Like {@link agentSigner} for many agents: the issuer secrets are unsealed only once. */
   agentSigners(): (row: number) => Signer {
     const issuers = this.#issuers();
     return (row) => {
@@ -177,7 +177,7 @@ export class KeyStore {
     };
   }
 
-  /** Who grants tokens for these rows: their sector, or the root where they are of several. */
+  /** The token issuer for these rows: their sector, or the root if they span several sectors. */
   granter(rows: IndexRange): TokenGranter {
     const sector = this.#sectorOf(rows.from);
     if (this.#sectorOf(rows.to - 1) !== sector) return { signer: this.#root(), certificates: [] };
@@ -186,7 +186,7 @@ export class KeyStore {
     return { signer, certificates: [this.identities.sectors[sector]] };
   }
 
-  /** Holds the key that delegates to threads, and its chain from the root. */
+  /** The signer that delegates to threads, and its chain from the root. */
   conductor(): { readonly signer: Signer; readonly chain: readonly Uint8Array[] } {
     const { meshId, root, conductor } = this.identities;
     const { serial } = certificateOf(conductor);
@@ -195,25 +195,25 @@ export class KeyStore {
     return { signer: signerOf(nativeSignatures, seed), chain: [root, conductor] };
   }
 
-  /** What all identities are worth as they are now. */
+  /** The current status of all identities. */
   get states(): IdentityStates {
     if (this.#states?.isOf(this.identities, this.revoked) !== true)
       this.#states = new IdentityStates(this.identities, this.revoked);
     return this.#states;
   }
 
-  /** The identity of a row, as it is now. */
+  /** The current certificate and status of a row. */
   stateOf(row: number, nowMs: number): IdentityState {
     const certificate = certificateOf(this.identities.agents[row]);
     return { row, certificate, state: this.states.worthOf(row, nowMs) };
   }
 
-  /** When the conductor's certificate ends, ms since 1970: by a session that it delegates later nobody is believed. */
+  /** When the conductor's certificate expires, ms since 1970. Sessions that it delegates are invalid from then on. */
   get endMs(): number {
     return certificateOf(this.identities.conductor).notAfterMs;
   }
 
-  /** Rows that are due: all of them with the conductor, else those of the first sector in which something is. */
+  /** Rows due for renewal: all rows if the conductor is due, otherwise the first sector with a due identity. */
   due(nowMs: number): IndexRange | undefined {
     const { conductor, agents, shape } = this.identities;
     if (nowMs >= certificateOf(conductor).notAfterMs - RENEW_MS)
@@ -228,7 +228,7 @@ export class KeyStore {
     return undefined;
   }
 
-  /** True when the chain of `row` holds as the store has it: the check that an outsider would make. */
+  /** True if the stored chain of `row` is valid, by the same check that an outsider would make. */
   holds(row: number, nowMs: number): boolean {
     const policy = { meshId: this.identities.meshId, rootKey: this.rootKey, nowMs };
     const ways = { signatures: nativeSignatures, revoked: this.revoked };
@@ -236,37 +236,37 @@ export class KeyStore {
   }
 
   /**
-   * New keys for the agents of these rows, and for each sector that lies in them as a whole; for all rows also for the
-   * issuers and the conductor. The old certificates hold until they end or are revoked, so nothing is dropped. Who is
-   * revoked speaks again, but for whom a revocation names more closely than `rows` do.
+   * Issues new keys for the agents in `rows` and for each sector that `rows` fully covers. Rotating all rows also
+   * renews the issuer secret and the conductor. Old certificates stay valid until they expire or are revoked, so no
+   * message is dropped. Revoked agents are reinstated, unless their revocation names a narrower range than `rows`.
    */
   async rotate(rows: IndexRange, progress?: KeyProgress): Promise<void> {
     const nowMs = systemClock.nowMs();
-    // Who is revoked meanwhile is so by a later order.
+    // Taken first, so that a revocation during the rotation gets a later timestamp.
     const renewedMs = nextOrderMs(this.orders, nowMs);
     await this.#rotate(rows, progress, nowMs, () => this.#stayingRevoked(rows));
     this.keepOrders([[rows.from, rows.to, 0, renewedMs]]);
   }
 
-  /** What was ordered about keys, here and, as far as it was heard, at other nodes that have copies of them. */
+  /** All known revocations and renewals: local ones, and those received from nodes that have copies of the keys. */
   get orders(): readonly KeyOrder[] {
     const own = this.revoked.entries.map(({ from, to, atMs }): KeyOrder => [from, to, atMs, 0]);
     return joinKeyOrders(own, readKeyOrders(this.#paths, this.identities));
   }
 
-  /** Keeps orders beside the keys, also those of other nodes. */
+  /** Stores revocations and renewals, including other nodes', next to the keys. */
   keepOrders(orders: readonly KeyOrder[]): void {
     if (hasKeyOrders(this.orders, orders)) return;
     const { signer, chain } = this.conductor();
     addKeyOrders(this.#paths, this.identities, { signer, certificates: [chain[1]] }, orders);
   }
 
-  /** Whom {@link rotate} leaves revoked, and what was revoked with them: that scope lets them speak again. */
+  /** How many agents {@link rotate} would leave revoked, and the ranges to rotate to reinstate them. */
   staying(rows: IndexRange): { readonly agents: number; readonly by: readonly IndexRange[] } {
     const staying = this.#stayingRevoked(rows);
     const perSector = agentsPerSector(this.identities.shape);
     const first = rows.from - (rows.from % perSector);
-    // An agent or a cluster by itself gets no other sector.
+    // Rotating a single agent or cluster does not renew its revoked sector.
     if (rows.to - rows.from < perSector && this.states.isSectorRevoked(first / perSector)) {
       const isOfSector = (entry: IndexRange): boolean =>
         entry.from <= first && entry.to >= first + perSector;
@@ -281,7 +281,7 @@ export class KeyStore {
     return new IdentityStates(this.identities, narrowerThan(rows, this.revoked));
   }
 
-  /** The same by itself, because it is due: who is revoked stays so. */
+  /** Automatic rotation of due keys. Unlike {@link rotate}, it reinstates no revoked agent. */
   renew(rows: IndexRange, progress: KeyProgress, nowMs: number): Promise<void> {
     return this.#rotate(rows, progress, nowMs, () => this.states);
   }
@@ -300,7 +300,7 @@ export class KeyStore {
       const whole = rows.to - rows.from >= perSector;
       const root = whole ? this.#root() : undefined;
       if (rows.to - rows.from === this.identities.agents.length) this.#renewIssuers();
-      // Taken before the first is used: who is revoked meanwhile stays so, whatever is being made for them.
+      // Reserve the serials before using any, so that a concurrent revocation also covers the new keys.
       const serial = this.identities.nextSerial;
       this.identities.nextSerial += serialsOf(this.identities.shape);
       replaceFile(this.#paths.identities, writeIdentities(this.identities));
@@ -312,8 +312,8 @@ export class KeyStore {
   }
 
   /**
-   * Revokes all that was issued for these rows up to now, and what a rotation that is under way makes for them; the
-   * root signs it.
+   * Revokes everything issued for these rows so far, including the keys of a rotation in progress. The root signs the
+   * list.
    */
   revoke(rows: IndexRange): RevocationList {
     const lock = lockFolder(this.#paths.revokedLock);
@@ -329,7 +329,7 @@ export class KeyStore {
         const { meshId } = this.identities;
         replaceFile(this.#paths.revoked, writeRevocations(this.revoked, meshId, this.#root()));
         this.#reload();
-        // Another process may have begun to rotate just then.
+        // Retry if another process started a rotation meanwhile.
       } while (this.identities.nextSerial !== before);
       return this.revoked;
     } finally {
@@ -338,8 +338,8 @@ export class KeyStore {
   }
 
   /**
-   * Issues anew what lies in `rows`, with serials from `nextSerial` on; the file of identities is replaced as a whole
-   * when all is made. Who is revoked by `staying` gets nothing.
+   * Reissues the certificates in `rows` with serials from `nextSerial` on, then replaces the identity file atomically.
+   * Skips the identities that `staying` marks as revoked.
    */
   async #issue(
     root: Signer | undefined,
@@ -407,7 +407,7 @@ export class KeyStore {
     return readIssuers(this.#unseal(ISSUERS, this.#paths.issuers));
   }
 
-  /** Later serials come from a new secret; the old one stays as long as something of it is in use. */
+  /** Adds a new secret for later serials. An old secret is kept while any of its keys is in use. */
   #renewIssuers(): void {
     const { folder, issuers: path } = this.#paths;
     const { nextSerial: from, conductor, sectors } = this.identities;
@@ -436,7 +436,7 @@ export class KeyStore {
     return this.#sealKeys.unseal(sealed, secret, purpose);
   }
 
-  /** Another process may have issued since this one read. */
+  /** Rereads the identities, since another process may have issued some. */
   #reload(): void {
     const { identities: path } = this.#paths;
     Object.assign(this.identities, readIdentities(readKeys(path), path));
@@ -459,7 +459,7 @@ function allOf(shape: IdentityShape): IndexRange {
   return { from: 0, to: agentsOf(shape) };
 }
 
-/** Serials that a rotation can need: for the conductor, each sector and each agent. */
+/** Most serials that a rotation can need: one for the conductor, each sector and each agent. */
 function serialsOf(shape: IdentityShape): number {
   return 1 + shape.sectors + agentsOf(shape);
 }

@@ -43,9 +43,7 @@ import {
 } from "./trust-plan.ts";
 
 const BATCH_CELLS = BATCH_BYTES / CELL_BYTES;
-/**
- * What a peer that has its keys and its memory to itself never does; the others an honest one may have to answer for.
- */
+/** Rejections that an honest peer with intact keys and memory never causes. The other rejections can happen to it. */
 const FAILURES: ReadonlySet<Refusal> = new Set<Refusal>([
   "form",
   "source",
@@ -53,38 +51,37 @@ const FAILURES: ReadonlySet<Refusal> = new Set<Refusal>([
   "replay",
   "signature",
   "moved",
-  // Signed, and not true.
+  // Validly signed, but for a sender that the thread may not act for.
   "not-delegated",
 ]);
-/** What a thread tells main: of itself, and of whatever it had in its hands. */
+/** Frame kinds that a thread may send to main about itself or about any message that it handled. */
 const OF_THREADS: ReadonlySet<number> = new Set<number>([
   FrameKind.ACK,
   FrameKind.INCIDENT,
   FrameKind.DEAD_LETTER,
   FrameKind.RECEIPTS,
 ]);
-/** Room before the copy, bytes: the last of them is lent to the first leaf. */
+/** Bytes reserved before the copy. The first leaf borrows the last of them for its hash prefix. */
 const BEFORE_BYTES = 8;
 
-/** Takes verified frames; what {@link LaneGuard} hands on. */
+/** Receives the frames that {@link LaneGuard} has verified. */
 export interface GuardedReader {
-  /** As in `FrameReader`, of the copy. */
+  /** Like `FrameReader.onFrame`, but reads the verified copy. */
   onVerified(memory: FrameMemory, word: number, end: number): boolean;
-  /** The same of a message that is signed, and whose sender may not send it: it ends here. */
+  /** Receives a validly signed message whose sender is not allowed to send it. It must not be delivered. */
   onUntrusted(memory: FrameMemory, word: number, end: number): boolean;
   onRefused(refusal: Refusal, frames: number): void;
-  /** A batch before this one did not come. */
+  /** An earlier batch is missing. */
   onGap(): void;
 }
 
 /**
- * Lets nothing from a lane into its thread that the sending thread's session did not sign. A batch is copied out of
- * shared memory first, and what was verified is the copy: whoever writes to the ring meanwhile, or later, changes
- * nothing that is delivered. The ring keeps the batch until the last of it is taken, so that a successor of this thread
- * can verify it again.
+ * Admits from a lane only what the sending thread's session has signed. Each batch is copied out of shared memory and
+ * the copy is verified, so later writes to the ring cannot change what is delivered. The ring keeps the batch until its
+ * last frame is consumed, so that a successor of this thread can verify it again.
  */
 export class LaneGuard {
-  /** Of main's: whether the thread of an agent may hand over what others had sent to it, for it leaves this node. */
+  /** On main: whether an agent is leaving this node, so that its thread may forward messages that others sent it. */
   passes: (target: number) => boolean = () => false;
   readonly #lane: InLane;
   readonly #self: number;
@@ -99,22 +96,22 @@ export class LaneGuard {
   readonly #header = new Uint8Array(BATCH_BYTES);
   readonly #head = { words: new Int32Array(0), doubles: new Float64Array(0) };
   #copy = frameMemory(64 * 1024);
-  /** Words of the copied frames, their lengths, and where each ended in the ring. */
+  /** For each copied frame: its word offset, its length, and its end position in the ring. */
   #words = new Int32Array(256);
   #lengths = new Int32Array(256);
   #ends = new Int32Array(256);
   #count = 0;
-  /** How many of them stood before the end of the ring. */
+  /** Number of those frames before the ring wraps around. */
   #straight = 0;
   #taken = 0;
-  /** No batch is open: what comes is of the one that was refused last, this many frames, or of none. */
+  /** True while no batch is open. The next `#toSkip` frames belong to the rejected batch, later ones to no batch. */
   #refusing = true;
   #toSkip = 0;
   #epoch: number;
   #sequence: number;
   #nowMs = 0;
 
-  /** `placement`: thread of each row, a copy of this thread's own. */
+  /** `placement` is this thread's private copy of each row's thread. */
   constructor(
     plan: TrustPlan,
     memory: TrustMemory,
@@ -137,8 +134,8 @@ export class LaneGuard {
   }
 
   /**
-   * What `FrameReader.onFrame` is for a lane that is guarded. A batch of a peer whose batches have failed too often
-   * stays on the lane, for a while.
+   * `FrameReader.onFrame` for a guarded lane. If the peer's batches have failed too often, the next batch is left on
+   * the lane for a while.
    */
   onFrame(word: number, end: number, nowMs: number, reader: GuardedReader): boolean {
     const { ring } = this.#lane;
@@ -150,13 +147,13 @@ export class LaneGuard {
       return true;
     }
     if (this.#refusing) {
-      // Counted with its batch, or a frame that has none.
+      // Either already counted with its rejected batch, or a frame without a batch.
       if (this.#toSkip > 0) this.#toSkip--;
       else this.#report("form", 1, reader);
       return true;
     }
     if (this.#taken === this.#count) {
-      // A frame behind the last of its batch: nobody signed it.
+      // A frame after the last one of its batch is unsigned.
       this.#refuse("form", 1, reader);
       return true;
     }
@@ -168,7 +165,7 @@ export class LaneGuard {
     const at = this.#words[this.#taken];
     const refusal = this.#refusalOf(at);
     if (refusal !== undefined) {
-      // What is no message is taken at once or never: it is only left out.
+      // A rejected frame that is not a message is simply dropped.
       if (this.#isMessage(at) && !reader.onUntrusted(this.#copy, at, end)) return false;
       this.#report(refusal, 1, reader);
     } else if (!reader.onVerified(this.#copy, at, end)) return false;
@@ -177,8 +174,8 @@ export class LaneGuard {
   }
 
   /**
-   * Goes on where a predecessor got to, `accepted`: the batch of which it took a part is verified once more. Called
-   * before the ring is told, on the ring as it was found.
+   * Resumes at a predecessor's position `accepted` and verifies its partly consumed batch again. Call on the ring as it
+   * was found, before recovering the ring's consumer.
    */
   resume(accepted: number, nowMs: number, reader: GuardedReader): void {
     const { ring } = this.#lane;
@@ -198,7 +195,7 @@ export class LaneGuard {
     this.#taken = Math.min(taken, this.#count);
   }
 
-  /** Gives a batch back of which all is taken. Called after each drain: the ring has been told of its last frame. */
+  /** Releases a fully consumed batch. Call after each drain, once the ring has recorded the batch's last frame. */
   settle(): void {
     if (!this.#isTaken) return;
     const { ring } = this.#lane;
@@ -211,12 +208,12 @@ export class LaneGuard {
   }
 
   /**
-   * Only now does a successor take the batch for seen: had this thread died before, it would have had to come again,
-   * for the ring is told of a frame after it was handed on.
+   * Marks the batch as seen for a successor. This cannot happen earlier: the ring records a frame only after delivery,
+   * so after an earlier crash the batch must be accepted again.
    */
   #close(): void {
     const { ring } = this.#lane;
-    // The sequence first: of a thread that dies in between, the old epoch lets the next batch of the new one in.
+    // Write the sequence first. After a crash between the stores, the old epoch still admits the new one's batch.
     ring.doubles[RING_SEEN_SEQUENCE_F64] = this.#sequence;
     ring.doubles[RING_SEEN_EPOCH_F64] = this.#epoch;
     this.#count = 0;
@@ -257,7 +254,7 @@ export class LaneGuard {
     this.#memory.counts[this.#self * TRUST_COUNT_WORDS + COUNT_VERIFIED]++;
   }
 
-  /** Leaves the first message of the batch that is from or to `row`, with its proof. */
+  /** Gives the evidence tap the batch's first message from or to `row`, with its proof. */
   #testify(row: number): void {
     const { words, bytes } = this.#copy;
     for (let index = 0; index < this.#count; index++) {
@@ -278,13 +275,13 @@ export class LaneGuard {
     }
   }
 
-  /** Copies a batch out of the ring; nothing of the ring is looked at again. */
+  /** Copies a batch out of the ring. Only the copy is read afterward. */
   #copyOut(word: number, position: number): Refusal | undefined {
     const { ring } = this.#lane;
     this.#header.set(ring.bytes.subarray(word * 4, word * 4 + BATCH_BYTES));
     const count = this.#head.words[BATCH_COUNT];
     const cells = ring.capacityBytes / CELL_BYTES;
-    // Whoever has the ring's memory has its tail too: there cannot be more than the ring holds.
+    // An attacker who can write the ring can also forge its tail, so cap it at the capacity.
     const published = Math.min(cells, (ring.tail - position) | 0);
     if (this.#head.words[FRAME_LENGTH] !== BATCH_BYTES) return "form";
     if (count < 1 || count > published - BATCH_CELLS) return "form";
@@ -304,7 +301,7 @@ export class LaneGuard {
       const taken = (length + CELL_BYTES - 1) >>> 6;
       const left = cells - cell;
       if (length < CELL_BYTES || taken > left || used + taken > published) return "form";
-      // Padding is not signed: it may only be where a writer has to leave the rest of the ring.
+      // Padding is unsigned, so it is allowed only where it fills the rest of the ring.
       if (isPadding && taken !== left) return "form";
       const place = used - BATCH_CELLS;
       used += taken;
@@ -316,13 +313,13 @@ export class LaneGuard {
     }
     this.#count = count;
     this.#copyCells(ring, first & (cells - 1), used - BATCH_CELLS);
-    // They were read before: in the ring there may be others by now, and it is these that frames are read by.
+    // Use the lengths validated above: the ring may have been changed before the copy was made.
     for (let i = 0; i < count; i++)
       this.#copy.words[this.#words[i] + FRAME_LENGTH] = this.#lengths[i];
     return undefined;
   }
 
-  /** Copies so many cells from `cell` on, over the end of the ring. */
+  /** Copies `count` cells starting at `cell`, wrapping around the end of the ring. */
   #copyCells(ring: Ring, cell: number, count: number): void {
     const bytes = count * CELL_BYTES;
     if (BEFORE_BYTES + bytes > this.#copy.bytes.length)
@@ -356,7 +353,7 @@ export class LaneGuard {
     return session.verifier.verify(signed, signature) ? undefined : "signature";
   }
 
-  /** From the copy, by the leaves that its header names. */
+  /** Builds the hash tree of the copy, by runs or by single frames as its header specifies. */
   #growTree(): void {
     const { bytes } = this.#copy;
     this.#tree.clear();
@@ -385,7 +382,7 @@ export class LaneGuard {
     return kind === FrameKind.TELL || kind === FrameKind.ASK || kind === FrameKind.SIGNAL;
   }
 
-  /** Whether the frame's sender may speak by this lane. Main keeps the identities: it speaks for all. */
+  /** Checks that the frame's sender may use this lane. Main holds the identities, so it may act for any sender. */
   #refusalOf(at: number): Refusal | undefined {
     const { words } = this.#copy;
     const kind = words[at + FRAME_TYPE] & 0xff;
@@ -398,12 +395,12 @@ export class LaneGuard {
     return this.#memory.isRevoked(sender) ? "revoked" : undefined;
   }
 
-  /** Of all but tells and asks: a worker orders nothing, and speaks for its own agents. */
+  /** Checks frames other than tells and asks: a worker may not issue operations, and acts only for its own agents. */
   #refusalOfWord(at: number, kind: number): Refusal | undefined {
     if (this.#source === 0 || OF_THREADS.has(kind)) return undefined;
     const sender = this.#copy.words[at + FRAME_SOURCE];
     if (kind === FrameKind.OPERATION || sender < 0) return "not-delegated";
-    // Its last words may come when its sector is another node's already.
+    // An agent's last frames may arrive after its sector has moved to another node.
     const isIts = this.#placement[sender] === this.#source || this.passes(sender);
     return isIts ? undefined : "not-delegated";
   }

@@ -17,9 +17,9 @@ import {
 } from "./trust-plan.ts";
 
 /**
- * Signs the batches of one thread with the key of its session, which may be renewed between two of them. Frames are
- * hashed together, for a hash of one alone costs more to begin than to do; each by itself while evidence is wanted,
- * which is to show one message without its neighbours.
+ * Signs a thread's batches with its session key, which may be renewed between batches. Frames are normally hashed in
+ * runs, because starting a hash costs more than hashing one frame. While evidence is requested, each frame is hashed
+ * separately, so that one message can be proved without revealing its neighbors.
  */
 export class LaneSigner implements BatchSigner {
   readonly #memory: TrustMemory;
@@ -39,7 +39,7 @@ export class LaneSigner implements BatchSigner {
     this.#number = session.number;
   }
 
-  /** Goes on with another key. */
+  /** Switches to a new session key. */
   renew(session: Session): void {
     this.#signer = nativeSignatures.signer(session.seed);
     this.#number = session.number;
@@ -70,7 +70,7 @@ export class LaneSigner implements BatchSigner {
   }
 }
 
-/** The word of the frame behind the one at `word`, over the end of the ring and past padding. */
+/** Word offset of the frame after the one at `word`, skipping padding and wrapping around the ring. */
 export function nextFrame(ring: DraftMemory, word: number): number {
   const cells = (ring.words[word + FRAME_LENGTH] + (CELL_BYTES - 1)) >>> 6;
   const end = RING_CELLS + (ring.capacityBytes / CELL_BYTES) * CELL_WORDS;

@@ -1,4 +1,4 @@
-/** What signs the logs of a data folder: a key of its own, whose seed lies sealed beside the audit log. */
+/** The files of a data directory's log signer: a dedicated key whose sealed seed is stored next to the audit log. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../actors/errors.ts";
@@ -32,31 +32,31 @@ function pathsIn(dataDir: string): SignerPaths {
   };
 }
 
-/** A signer, and what it has been for. */
+/** The log signer, and whether it has signed the conflict log. */
 export interface OpenedSigner {
   readonly signer: Signer;
-  /** Whether the log of conflicts has to be under its signature. */
+  /** Whether the conflict log must carry its signature. */
   readonly hasConflicts: boolean;
 }
 
-/** The signer of a folder's logs, made when there is none; MESH_KEYS_SEALED says why it cannot be opened. */
+/** Opens a directory's log signer, creating it if missing. Throws MESH_KEYS_SEALED if it cannot be opened. */
 export function logSigner(dataDir: string, env: KeyEnvironment): Signer {
   return openLogSigner(dataDir, env).signer;
 }
 
-/** The same, for the log of conflicts. */
+/** Like {@link logSigner}, and also reports whether the conflict log must be signed. */
 export function openLogSigner(dataDir: string, env: KeyEnvironment): OpenedSigner {
   makeLogSigner(dataDir, env);
   const paths = pathsIn(dataDir);
   const { plain, purpose } = openSeed(paths, env);
   const signer = signerOf(nativeSignatures, plain);
-  // Whoever can write the folder can put another key there, and must not have it believed.
+  // Restore the public key: an attacker with write access to the directory could have replaced it.
   if (logSignerName(dataDir) !== fingerprintOf(signer.publicKey))
     replaceFile(paths.publicKey, signer.publicKey);
   return { signer, hasConflicts: purpose === CONFLICTS_TOO };
 }
 
-/** From now on the log of conflicts has to be under this folder's signature. */
+/** Records that the conflict log must be signed by this directory's signer from now on. */
 export function sealForConflicts(dataDir: string, env: KeyEnvironment): void {
   const paths = pathsIn(dataDir);
   const { plain, secret } = openSeed(paths, env);
@@ -78,8 +78,8 @@ function openSeed({ folder, sealed: path }: SignerPaths, env: KeyEnvironment): U
 }
 
 /**
- * Makes the signer where there is none. Of several who do so at once one succeeds, and its signer is everybody's. With
- * a passphrase that is set since, it and all else that is sealed in the folder is sealed by that.
+ * Creates the signer if it is missing. Among concurrent callers one succeeds, and all use its signer. If a passphrase
+ * has been set since, the signer and all other sealed files in the directory are resealed with it.
  */
 export function makeLogSigner(dataDir: string, env: KeyEnvironment): void {
   const { folder, sealed } = pathsIn(dataDir);
@@ -88,7 +88,7 @@ export function makeLogSigner(dataDir: string, env: KeyEnvironment): void {
     makeFile(sealed, seal(randomSecret(), newSealSecret(folder, env), AUDIT_ALONE));
 }
 
-/** The key that is written beside the signer; undefined when there is none, or it is no key. */
+/** The public key stored next to the signer; undefined if it is missing or has the wrong length. */
 export function logSignerKey(dataDir: string): Uint8Array | undefined {
   const { publicKey } = pathsIn(dataDir);
   if (!existsSync(publicKey)) return undefined;
@@ -96,7 +96,7 @@ export function logSignerKey(dataDir: string): Uint8Array | undefined {
   return bytes.length === PUBLIC_KEY_BYTES ? bytes : undefined;
 }
 
-/** Its fingerprint. */
+/** The fingerprint of {@link logSignerKey}. */
 export function logSignerName(dataDir: string): string | undefined {
   const key = logSignerKey(dataDir);
   return key && fingerprintOf(key);

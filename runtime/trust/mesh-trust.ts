@@ -40,18 +40,18 @@ import {
   type TrustPlan,
 } from "./trust-plan.ts";
 
-/** How often main looks whether a message has come that is waited for, ms. */
+/** How often main polls the evidence tap while it waits for a message, ms. */
 const LOOK_MS = 5;
 
-/** How often main looks whether identities are due, ms; and how long it waits after a rotation that failed. */
+/** How often main checks for due identities, and how long it waits after a failed rotation, ms. */
 const LOOK_FOR_DUE_MS = 60_000;
 const AFTER_FAILURE_MS = 3_600_000;
-/** How long main waits before it tries again to write down what other nodes have ordered, ms. */
+/** Delay before main retries storing other nodes' revocations and renewals, ms. */
 const KEEP_AGAIN_MS = 5_000;
-/** A conductor without a key store is followed by another after this time, ms: two thirds of its life. */
+/** Without a key store, the conductor is replaced after this many ms: two thirds of its lifetime. */
 const RENEW_CONDUCTOR_MS = (LIFETIME_MS.conductor / 3) * 2;
 
-/** What a mesh is asked for. */
+/** Options of {@link MeshTrust}. */
 export interface MeshTrustOptions {
   readonly level: TrustPlan["level"];
   readonly topology: Topology;
@@ -59,12 +59,12 @@ export interface MeshTrustOptions {
   readonly threads: number;
   readonly dataDir: string | undefined;
   readonly env: KeyEnvironment;
-  /** The root where there is no key store; by default one that lives as long as the process. */
+  /** Supplies the root when there is no key store. Default: an ephemeral root that lasts as long as the process. */
   readonly root?: (() => PassingRoot) | undefined;
   readonly nowMs: number;
 }
 
-/** Has a thread sign with another session's key. */
+/** Gives a thread a new session key to sign with. */
 export type SessionHand = (thread: number, session: Session) => void;
 
 /** A session that is in use. */
@@ -74,8 +74,8 @@ interface Open {
 }
 
 /**
- * Main's side of trust: opens and renews the sessions of threads, and tells all of them whom they no longer believe.
- * Its keys come from the key store of the data folder, where there is one.
+ * The main thread's side of trust: opens and renews thread sessions, and tells all threads which agents are revoked.
+ * Its keys come from the data directory's key store, if there is one.
  */
 export class MeshTrust {
   readonly plan: TrustPlan;
@@ -86,21 +86,21 @@ export class MeshTrust {
   readonly #tap: EvidenceTap;
   readonly #open = new Map<number, Open>();
   readonly #tokens: TokenOffice;
-  /** What this node is to others, and they to it. */
+  /** Signs this node's messages to other nodes and verifies theirs. */
   readonly nodes: NodeTrust;
   readonly #revoked: RevokedRows;
-  /** Without a key store. */
+  /** Set only when there is no key store. */
   readonly #root: PassingRoot | undefined;
   #conductorMs: number;
   readonly #accused: AccusedThreads;
   #checks: TokenChecks | undefined;
   readonly #sealKeys = new SealKeys();
-  /** For tokens: as it was read last, and what its files were then. */
+  /** The key store cached for tokens, and the version of its files when it was read. */
   #keyStore: KeyStore | undefined;
   #keyStoreVersion = "";
-  /** What the files of the key store were when all threads were told last. */
+  /** The version of the key store's files that threads were last told about. */
   #toldVersion = "";
-  /** Those that are beside the keys on disk. */
+  /** The revocations and renewals that are already stored on disk. */
   #keptOrders: readonly KeyOrder[] | undefined;
   #keepMs = 0;
   #tapped = false;
@@ -139,13 +139,13 @@ export class MeshTrust {
     if (store !== undefined) this.#mark(store, nowMs);
   }
 
-  /** The session of a thread's new incarnation. */
+  /** Opens the session of a thread's new incarnation. */
   open(thread: number, epoch: number, nowMs: number): Session {
     this.#open.set(thread, { epoch, sinceMs: nowMs });
     return this.#office.open(thread, epoch, nowMs);
   }
 
-  /** Hands a new session to each thread whose own is half over. */
+  /** Gives a new session to each thread whose session has passed half its lifetime. */
   renew(nowMs: number, hand: SessionHand): void {
     if (this.#root !== undefined && nowMs - this.#conductorMs >= RENEW_CONDUCTOR_MS) {
       this.#conductorMs = nowMs;
@@ -155,12 +155,12 @@ export class MeshTrust {
       if (nowMs - sinceMs >= RENEW_SESSION_MS) hand(thread, this.open(thread, epoch, nowMs));
   }
 
-  /** Threads of which more did not hold lately than by accident; each at most once a minute. */
+  /** Threads with too many recent verification failures to be accidental. Each is reported at most once a minute. */
   accused(nowMs: number): readonly Accused[] {
     return this.#accused.look(nowMs);
   }
 
-  /** Called twice a second: hears of what others have changed in the keys, and renews what is due. */
+  /** Called twice a second: picks up external changes to the keys, and renews what is due. */
   tick(nowMs: number, hand: SessionHand, log: Log): void {
     try {
       this.#look(nowMs, hand);
@@ -179,9 +179,9 @@ export class MeshTrust {
   }
 
   /**
-   * Renews what is due, in pieces between two turns of the event loop: nothing is dropped, for what was issued before
-   * holds for another ten days. Resolves to what was renewed, null when nothing was; rejects, and tries again in an
-   * hour, when it cannot be: the root may have been moved away.
+   * Renews due identities in small steps between turns of the event loop. No message is dropped, because the old
+   * certificates stay valid for another ten days. Resolves to the number renewed, or null if none. Rejects if renewal
+   * fails, for example because the root is stored offline, and retries after an hour.
    */
   async rotateDue(nowMs: number, hand: SessionHand): Promise<{ readonly renewed: number } | null> {
     if (!this.#kept || this.#rotation !== undefined || nowMs < this.#lookMs) return null;
@@ -202,7 +202,7 @@ export class MeshTrust {
       this.refresh(nowMs, hand);
       this.#rotationError = undefined;
       if (rows === undefined) return null;
-      // The next sector, if there is one.
+      // Check again at the next tick, since another sector may be due.
       this.#lookMs = nowMs;
       return { renewed: rows.to - rows.from };
     } catch (error) {
@@ -214,7 +214,7 @@ export class MeshTrust {
     }
   }
 
-  /** Whoever revokes or renews from another process may have no way to tell this one. */
+  /** Polls the key store, since another process that revokes or renews keys may be unable to notify this one. */
   #look(nowMs: number, hand: SessionHand): void {
     if (!this.#kept) return;
     if (keysVersion(this.#options.dataDir as string) !== this.#toldVersion)
@@ -222,7 +222,7 @@ export class MeshTrust {
     this.#keepOrders(nowMs);
   }
 
-  /** What was ordered at other nodes holds here also when this one is the only one left. */
+  /** Stores other nodes' revocations and renewals, so that they still apply if this is the last node left. */
   #keepOrders(nowMs: number): void {
     const { orders } = this.#revoked;
     if (orders === this.#keptOrders || nowMs < this.#keepMs) return;
@@ -232,10 +232,10 @@ export class MeshTrust {
     this.#keepMs = 0;
   }
 
-  /** Reads the key store again, and tells all threads; MESH_KEYS when it is another mesh's by now. */
+  /** Rereads the key store and updates all threads. Throws MESH_KEYS if the store now belongs to another mesh. */
   refresh(nowMs: number, hand: SessionHand): void {
     if (!this.#kept) return;
-    // Before it is read: what changes meanwhile is found by the next look. What cannot be read is so until it changes.
+    // Record the version first: the next poll then sees a concurrent change, and skips a store that stays unreadable.
     this.#toldVersion = keysVersion(this.#options.dataDir as string);
     const store = this.#store();
     const { root, conductor } = store.identities;
@@ -247,8 +247,8 @@ export class MeshTrust {
   }
 
   /**
-   * All threads get sessions by the next conductor, but one whose next would push out what others may still verify by:
-   * its own holds until then, unless the last conductor's time is over before.
+   * Switches to a new conductor and gives the threads new sessions. A thread keeps its session if a new one would evict
+   * a session that readers may still need, unless the old conductor expires within a session lifetime.
    */
   #succeed(conductor: Conductor, nowMs: number, hand: SessionHand): void {
     const { notAfterMs } = certificateOf(this.#office.conductor.chain[1]);
@@ -259,17 +259,17 @@ export class MeshTrust {
         hand(thread, this.open(thread, epoch, nowMs));
   }
 
-  /** A token for an agent; see `Trust.grant`. */
+  /** Issues a token to an agent; see `Trust.grant`. */
   grant(wish: TokenWish, nowMs: number): Uint8Array {
     return this.#tokens.grant(wish, nowMs);
   }
 
-  /** What an agent of a thread passes on. */
+  /** Delegates a token at the request of an agent on some thread. */
   passOn(request: PassOnRequest, livesThere: (row: number) => boolean, nowMs: number): Uint8Array {
     return this.#tokens.passOn(request, livesThere, nowMs);
   }
 
-  /** A part of a token, signed for whoever holds it: the keys of all agents are here. */
+  /** Delegates part of a token on behalf of its holder. Main has the keys of all agents. */
   narrow(token: Uint8Array, wish: TokenWish, nowMs: number): Uint8Array {
     const holder = lastLinkOf(token)?.holderRow ?? -1;
     return this.#tokens.passOn({ kind: "pass-on", holder, token, wish }, () => true, nowMs);
@@ -301,7 +301,7 @@ export class MeshTrust {
     return this.#keyStore;
   }
 
-  /** The next message that crosses a thread from or to `row`; undefined when none did within that time, ms. */
+  /** Evidence for the next cross-thread message from or to `row`; undefined if there is none within `withinMs`. */
   async evidence(
     row: number,
     withinMs: number,
@@ -344,7 +344,7 @@ export class MeshTrust {
     };
   }
 
-  /** The sender's own chain down to its delegation to the session: its key, in the store, signs it now. */
+  /** The sender's chain down to its delegation to the session, which is signed now with the sender's stored key. */
   #identityOf(sender: number, session: Certificate): Pick<Evidence, "identity" | "revoked"> {
     const { agents } = this.#options.topology;
     if (!this.#kept || sender < 0 || sender >= agents) return { identity: [], revoked: "" };
@@ -380,7 +380,7 @@ export class MeshTrust {
   #sum(place: number): number {
     const { counts } = this.#memory;
     let sum = 0;
-    // A count goes on from 2^31 below 0.
+    // The counters are Int32 and turn negative at 2^31, so read them as unsigned.
     for (let at = place; at < counts.length; at += TRUST_COUNT_WORDS) sum += counts[at] >>> 0;
     return sum;
   }

@@ -18,16 +18,16 @@ import {
   type TrustPlan,
 } from "./trust-plan.ts";
 
-/** So far may the clock of another node be ahead: certificates that it issues now begin then, ms. */
+/** How far another node's clock may be ahead, ms. Its new certificates start that far in this node's future. */
 const CLOCKS_APART_MS = 600_000;
 
-/** A key of another node whose certificates hold up to the root. */
+/** Another node's key, with a valid certificate chain to the root. */
 export interface BelievedKey {
   readonly verifier: Verifier;
   readonly notAfterMs: number;
 }
 
-/** What a node signs with, and which other nodes it believes: those whose keys hang on the root of its own mesh. */
+/** A node's signing keys, and its check of other nodes: it trusts those whose keys chain to its mesh's root. */
 export class NodeTrust {
   readonly #plan: TrustPlan;
   readonly #memory: TrustMemory;
@@ -54,7 +54,7 @@ export class NodeTrust {
     return this.#plan.meshId;
   }
 
-  /** For words that are heard at once: the key of a session, another one each half an hour. */
+  /** The key for messages that are read immediately: a session key, renewed every half hour. */
   sessionKey(nowMs: number): WordKey {
     const conductor = this.#conductor();
     const isOld = nowMs - this.#sessionMs >= RENEW_SESSION_MS || nowMs < this.#sessionMs;
@@ -71,13 +71,13 @@ export class NodeTrust {
     return this.#session;
   }
 
-  /** For what is kept where others find it later: the conductor's own key. */
+  /** The key for stored records that other nodes read later: the conductor's key. */
   lastingKey(): WordKey {
     const { signer, chain } = this.#conductor();
     return { signer, certificates: [chain[1]] };
   }
 
-  /** The key that these certificates lead to from the root; `lasting`: it has to be a conductor's, else a session's. */
+  /** Verifies a chain from the root. The last certificate must be a conductor's if `lasting`, otherwise a session's. */
   believe(
     certificates: readonly Uint8Array[],
     lasting: boolean,
@@ -86,7 +86,7 @@ export class NodeTrust {
     const last = readCertificate(certificates[certificates.length - 1] ?? new Uint8Array(0));
     if (typeof last === "string") return "certificate";
     const { kind, thread, notBeforeMs, notAfterMs } = last;
-    // A worker's session is delegated by the same conductor, and speaks on lanes only.
+    // A worker's session comes from the same conductor, but is valid only on lanes.
     if (lasting ? kind !== "conductor" : kind !== "session" || thread !== 0) return "certificate";
     const chain = checkChain([this.#plan.root, ...certificates], {
       signatures: nativeSignatures,
@@ -99,7 +99,7 @@ export class NodeTrust {
     return TIMES.has(chain) ? "expired" : "certificate";
   }
 
-  /** One word more that was signed, or verified, or refused for a reason; counted with those of main's lanes. */
+  /** Counts a node message as signed, verified or rejected. The counters are shared with main's lanes. */
   count(what: "signed" | "verified" | Refusal): void {
     const place =
       what === "signed"

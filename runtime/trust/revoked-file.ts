@@ -6,7 +6,7 @@ import { NOTHING_REVOKED, type RevocationList, readRevocations } from "../../tru
 import type { Identities } from "./identity-file.ts";
 import { readKeys } from "./key-files.ts";
 
-/** The list of what is revoked, beside the identities that it is about; MESH_KEYS unless their root signed it. */
+/** Reads the revocation list of these identities. Throws MESH_KEYS unless their root signed it. */
 export function readRevokedFile(
   path: string,
   { meshId, root }: Pick<Identities, "meshId" | "root">,

@@ -10,19 +10,19 @@ import type { TrustMemory } from "./trust-plan.ts";
 const REVOKED = Number.POSITIVE_INFINITY;
 
 /**
- * Whose word counts no more, marked for all threads: where they verify, and among the routes, so that nobody is led
- * there and no turn is taken. It follows from what was ordered at this node and, as far as it has heard, at others.
+ * Tracks which agents are revoked, from key commands given at this node or received from others. It marks them for all
+ * threads in trust memory, for verification, and in the routes, so that they get no traffic and take no turns.
  */
 export class RevokedRows {
-  /** The other nodes lack something of what this one knows. */
+  /** Called when this node has key commands that the other nodes lack. */
   onChange: () => void = () => {};
   readonly #memory: TrustMemory;
   readonly #rowsPerSector: number;
-  /** By row, as `believedFromMs` says. */
+  /** For each row, the result of `believedFromMs`. */
   #believed: Float64Array;
   #routes: RouteMarks | undefined;
   #orders: readonly KeyOrder[] = [];
-  /** Those that all nodes have. */
+  /** The key commands that all nodes have. */
   #told: readonly KeyOrder[] = this.#orders;
 
   constructor(memory: TrustMemory, rows: number, rowsPerSector: number) {
@@ -31,45 +31,45 @@ export class RevokedRows {
     this.#believed = new Float64Array(rows);
   }
 
-  /** From now on the routes of the mesh have the marks, too. */
+  /** Also marks revoked rows in the mesh's routes from now on. */
   lead(routes: RouteMarks): void {
     this.#routes = routes;
     for (const [row, fromMs] of this.#believed.entries())
       if (fromMs !== 0) routes.setRevoked(row, fromMs === REVOKED);
   }
 
-  /** All that is known here. */
+  /** All key commands known to this node. */
   get orders(): readonly KeyOrder[] {
     return this.#orders;
   }
 
-  /** As the key store of this node has them by now. */
+  /** Merges the current key commands from this node's key store. */
   keep(orders: readonly KeyOrder[], nowMs: number): void {
     this.#learn(orders, nowMs);
-    // Keys may be others, whoever is revoked.
+    // The keys may have changed even if the revocations have not.
     this.#memory.revise();
     if (this.isUntold) this.onChange();
   }
 
-  /** Whether the list of all nodes lacks something of this one's. */
+  /** Whether the list shared by all nodes lacks any of this node's key commands. */
   get isUntold(): boolean {
     return this.#told !== this.#orders;
   }
 
-  /** A list with what it lacks. */
+  /** Returns `to` merged with this node's key commands. */
   added(to: readonly KeyOrder[]): readonly KeyOrder[] {
     return joinKeyOrders(to, this.#orders);
   }
 
-  /** The list that all nodes have by now. */
+  /** Applies the current list shared by all nodes. */
   obey(list: readonly KeyOrder[], nowMs: number): void {
     if (this.#learn(list, nowMs)) this.#memory.revise();
     this.#told = hasKeyOrders(list, this.#orders) ? this.#orders : list;
   }
 
   /**
-   * Whether that was news. Who was revoked and is not any more is believed from now on, by this node's clock: that of
-   * who ordered it may be ahead.
+   * Merges key commands and returns whether any were new. A reinstated row is trusted from now by this node's clock,
+   * because the clock of the node that gave the command may be ahead.
    */
   #learn(orders: readonly KeyOrder[], nowMs: number): boolean {
     if (hasKeyOrders(this.#orders, orders)) return false;

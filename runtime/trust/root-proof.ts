@@ -6,9 +6,9 @@ import { ROOT } from "./key-store.ts";
 import { isSealedByPassphrase, unseal } from "./sealed-file.ts";
 
 /**
- * Whether whoever shows these bytes has the root key of a data folder: they are the passphrase that opens its sealed
- * seed, as a line of text, or the key file that does, and the seed is that of the root whom the mesh believes.
- * MESH_KEYS when the sealed seed is kept elsewhere.
+ * Whether `shown` proves possession of a data directory's root key. It must be the passphrase (as a line of text) or
+ * the key file that opens the sealed seed, and the seed must match the mesh's root certificate. Throws MESH_KEYS if the
+ * sealed seed is stored elsewhere.
  */
 export function opensRoot(dataDir: string, shown: Uint8Array): boolean {
   const paths = keyPaths(dataDir);
@@ -26,7 +26,7 @@ export function opensRoot(dataDir: string, shown: Uint8Array): boolean {
   } catch {
     return false;
   }
-  // Somebody who can write the folder may have put a root of their own there.
+  // An attacker with write access to the directory could have substituted a different sealed root.
   const { root } = readIdentities(readKeys(paths.identities), paths.identities);
   const { publicKey } = signerOf(nativeSignatures, seed);
   return Buffer.compare(publicKey, certificateOf(root).publicKey) === 0;

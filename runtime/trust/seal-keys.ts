@@ -7,8 +7,8 @@ interface Kept {
 }
 
 /**
- * Keys that a passphrase has made, each for one sealed file: making one takes a tenth of a second, in which a mesh
- * stands still. It is kept until the file is sealed anew, and opens nothing where the file was moved away.
+ * Caches the keys derived from a passphrase, one per sealed file, because deriving one blocks the thread for a tenth of
+ * a second. A key is kept until its file is resealed, and is useless once the file has been moved away.
  */
 export class SealKeys {
   readonly #make: MakeSealKey;
@@ -19,7 +19,7 @@ export class SealKeys {
     this.#make = make;
   }
 
-  /** As {@link unseal} does. */
+  /** Like {@link unseal}, with the cached key. */
   unseal(sealed: Uint8Array, secret: SealSecret, purpose: string): Uint8Array {
     return unseal(sealed, secret, purpose, (_, head) => this.#keyOf(purpose, secret, head));
   }

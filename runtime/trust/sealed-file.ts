@@ -3,31 +3,31 @@ import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { MeshError } from "../../actors/errors.ts";
 
 /**
- * Secrets at rest: AES-256-GCM under a key that is made of a passphrase (scrypt) or of a key file (HKDF).
+ * Encryption of secrets at rest: AES-256-GCM with a key derived from a passphrase (scrypt) or a key file (HKDF).
  *
  *   byte 0       4         5        6      8      24      36
  *        ├ magic ┼ version ┼ secret ┼ zero ┼ salt ┼ nonce ┼ ciphertext … ┼ tag (16) ┤
  *          "M3KS"  u8        u8       2      16     12
  *
- * `secret` is 1 for a passphrase, 2 for a key file. All that stands before the ciphertext is authenticated, and so is
- * the purpose, so that one sealed file cannot be put in another's place.
+ * `secret` is 1 for a passphrase and 2 for a key file. The header and the purpose are authenticated, so one sealed file
+ * cannot be substituted for another.
  */
 const MAGIC = 0x4d334b53;
 const VERSION = 1;
 const HEAD_BYTES = 36;
 const TAG_BYTES = 16;
 const KEY_BYTES = 32;
-/** RFC 7914's parameters for a secret that is asked for once: 64 MiB and about a tenth of a second. */
+/** scrypt (RFC 7914) parameters for a secret that is entered once: 64 MiB and about a tenth of a second. */
 const SCRYPT = { N: 2 ** 16, r: 8, p: 1, maxmem: 256 * 1024 * 1024 } as const;
 const LEAST_PASSPHRASE = 8;
 
-/** What a sealed file is opened with. */
+/** The secret that opens a sealed file. */
 export type SealSecret =
   | { readonly passphrase: string }
-  /** 32 bytes, of a file that only its owner can read. */
+  /** 32 bytes from a file that only its owner can read. */
   | { readonly key: Uint8Array };
 
-/** Seals bytes for a purpose. */
+/** Encrypts bytes and binds them to a purpose. */
 export function seal(plain: Uint8Array, secret: SealSecret, purpose: string): Uint8Array {
   const head = Buffer.alloc(HEAD_BYTES);
   head.writeUInt32BE(MAGIC, 0);
@@ -44,15 +44,15 @@ export function seal(plain: Uint8Array, secret: SealSecret, purpose: string): Ui
   return Buffer.concat([head, sealed, cipher.getAuthTag()]);
 }
 
-/** Whether a passphrase opens it; else a key file does. */
+/** True if a passphrase sealed it, false if a key file did. */
 export function isSealedByPassphrase(sealed: Uint8Array): boolean {
   return sealed[5] === 1;
 }
 
-/** Makes the key of a sealed file of a secret and of the file's head, which has the salt. */
+/** Derives a sealed file's key from a secret and the file's header, which holds the salt. */
 export type MakeSealKey = (secret: SealSecret, head: Uint8Array) => Uint8Array;
 
-/** Opens what was sealed for this purpose; MESH_KEYS_SEALED says why it cannot be. */
+/** Decrypts a file sealed for this purpose. Throws MESH_KEYS_SEALED with the reason if it cannot. */
 export function unseal(
   sealed: Uint8Array,
   secret: SealSecret,
@@ -90,7 +90,7 @@ export function unseal(
   }
 }
 
-/** Of a passphrase it takes a tenth of a second. */
+/** Derives a sealed file's key. With a passphrase this takes a tenth of a second. */
 export const sealKeyOf: MakeSealKey = (secret, head) => {
   const salt = saltOf(head);
   if ("passphrase" in secret) {
@@ -105,24 +105,24 @@ export const sealKeyOf: MakeSealKey = (secret, head) => {
   return new Uint8Array(hkdfSync("sha256", secret.key, salt, "mesh30k/seal/1", KEY_BYTES));
 };
 
-/** Unlike that of any other sealed file. */
+/** The salt in a sealed file's header, which is unique to that file. */
 export function saltOf(head: Uint8Array): Uint8Array {
   return head.subarray(8, 24);
 }
 
-/** 32 bytes of the system's randomness: a seed, or what a key file holds. */
+/** 32 cryptographically random bytes, for a seed or a key file. */
 export function randomSecret(): Uint8Array {
   return new Uint8Array(randomBytes(KEY_BYTES));
 }
 
-/** Reads a key file; MESH_KEYS_SEALED unless it is its owner's alone and holds 32 bytes. */
+/** Reads a key file. Throws MESH_KEYS_SEALED unless it is private to its owner and holds 32 bytes. */
 export function readKeyFile(path: string): Uint8Array {
   const key = readOwnFile(path);
   if (key.length === KEY_BYTES) return key;
   throw new MeshError("MESH_KEYS_SEALED", `${path}: expected 32 bytes, got ${key.length}`);
 }
 
-/** Reads a file of secrets; MESH_KEYS_SEALED unless nobody but its owner can. */
+/** Reads a secret file. Throws MESH_KEYS_SEALED if it is missing, open to other users, or owned by another user. */
 export function readOwnFile(path: string): Uint8Array {
   let file: number;
   try {

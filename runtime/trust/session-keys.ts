@@ -5,7 +5,7 @@ import { NOTHING_REVOKED } from "../../trust/revocation.ts";
 import type { Verifier } from "../../trust/signatures.ts";
 import type { Refusal, TrustMemory, TrustPlan } from "./trust-plan.ts";
 
-/** A session whose certificates hold up to the root. */
+/** A session with a valid certificate chain to the root. */
 export interface KnownSession {
   readonly number: number;
   readonly epoch: number;
@@ -14,10 +14,10 @@ export interface KnownSession {
   readonly verifier: Verifier;
 }
 
-/** Sessions of one thread kept verified: batches of the last incarnation may come while those of the next begin. */
+/** Verified sessions cached per thread. Batches of one incarnation may still arrive after the next has begun. */
 const MOST_KEPT = 4;
 
-/** The sessions of one thread, as another one verified them; each is verified once. */
+/** A reader's cache of another thread's verified sessions, so that each is verified once. */
 export class SessionKeys {
   readonly #plan: TrustPlan;
   readonly #memory: TrustMemory;
@@ -30,7 +30,7 @@ export class SessionKeys {
     this.#thread = thread;
   }
 
-  /** The session of this number in this incarnation of the thread, or why there is none. */
+  /** Returns the thread's session with this number and epoch, or the reason to reject it. */
   find(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
     let session = this.#known.find((known) => known.number === number && known.epoch === epoch);
     if (session === undefined) {

@@ -13,7 +13,7 @@ import type { Signer } from "../../trust/signatures.ts";
 import { randomSecret } from "./sealed-file.ts";
 import { SESSION_NUMBERS, SESSION_SLOTS, type Session, type TrustMemory } from "./trust-plan.ts";
 
-/** Who delegates to threads: the conductor of a key store, or one that lives as long as the process. */
+/** The key that delegates to threads: a key store's conductor, or an ephemeral one. */
 export interface Conductor {
   readonly meshId: Uint8Array;
   readonly signer: Signer;
@@ -27,13 +27,13 @@ export interface PassingRoot {
   readonly signer: Signer;
 }
 
-/** One that lives as long as the process. */
+/** Creates an ephemeral root that lasts as long as the process. */
 export function passingRoot(): PassingRoot {
   const meshId = new Uint8Array(randomBytes(MESH_ID_BYTES));
   return { meshId, signer: signerOf(nativeSignatures, randomSecret()) };
 }
 
-/** A conductor of a mesh without a key store. */
+/** Creates a conductor for a mesh without a key store. */
 export function passingConductor(
   nowMs: number,
   { meshId, signer: root }: PassingRoot = passingRoot(),
@@ -45,15 +45,15 @@ export function passingConductor(
 }
 
 /**
- * Makes the sessions of threads: a key of the system's randomness, delegated by the conductor for an hour at most,
- * posted for those who verify, and handed to the thread alone.
+ * Issues thread sessions. Each is a random key that the conductor certifies for at most an hour. The certificates are
+ * published in shared memory for verifiers, and the secret goes only to the session's thread.
  */
 export class SessionOffice {
   readonly #memory: TrustMemory;
   #conductor: Conductor;
   #serial = 0;
   readonly #numbers = new Map<number, number>();
-  /** By thread and place in the memory, when the session that is there ends, ms since 1970. */
+  /** By thread and shared-memory slot, when that slot's session expires, ms since 1970. */
   readonly #endsMs = new Map<number, Float64Array>();
 
   constructor(memory: TrustMemory, conductor: Conductor) {
@@ -65,17 +65,17 @@ export class SessionOffice {
     return this.#conductor;
   }
 
-  /** Delegates by another conductor of the same root from now on. */
+  /** Switches to another conductor of the same root. */
   succeed(conductor: Conductor): void {
     this.#conductor = conductor;
   }
 
-  /** Whether the next session of a thread takes the place of none that still holds. */
+  /** Whether a thread's next session can be stored without evicting one that is still valid. */
   hasRoom(thread: number, nowMs: number): boolean {
     return this.#endsOf(thread)[this.#nextNumber(thread) % SESSION_SLOTS] <= nowMs;
   }
 
-  /** A session for an incarnation of a thread. */
+  /** Issues a session for a thread's incarnation. */
   open(thread: number, epoch: number, nowMs: number): Session {
     const { meshId, signer, chain } = this.#conductor;
     const number = this.#nextNumber(thread);
@@ -100,5 +100,5 @@ export class SessionOffice {
   }
 }
 
-/** Sessions are renewed at half of their life, ms. */
+/** Age at which a session is renewed, ms: half its lifetime. */
 export const RENEW_SESSION_MS: number = LIFETIME_MS.session / 2;

@@ -13,17 +13,17 @@ import {
   type TrustPlan,
 } from "./trust-plan.ts";
 
-/** What of a thread its trust has to do with. */
+/** What {@link ThreadTrust} needs to know about its thread. */
 export interface TrustedThread {
   readonly thread: number;
   readonly threads: number;
   readonly topology: Topology;
   readonly lanes: Lanes;
-  /** As in the plan of the mesh. */
+  /** As in the mesh's plan. */
   readonly children?: readonly PlacedChild[] | undefined;
 }
 
-/** One thread's part in the trust of its mesh: it signs what it publishes, and guards what it takes. */
+/** One thread's side of trust: signs the batches that it publishes and verifies those that it receives. */
 export class ThreadTrust {
   readonly #signer: LaneSigner | undefined;
   /** By incoming lane; undefined where nothing is verified. */
@@ -39,8 +39,8 @@ export class ThreadTrust {
     this.#thread = thread;
     this.tokens = new TokenChecks(plan, memory);
     const guarded = (source: number): boolean => plan.level === "all" || source === 0;
-    // Reckoned here: that in shared memory says who is at this node now, and could be written by anybody. A sector that
-    // comes from another node is always run by the same thread.
+    // Computed locally, because the placement in shared memory lists only the agents now on this node and any thread
+    // could write it. A sector that arrives from another node always runs on the same thread.
     const placement = placeIndices(topology, threads - 1, children);
     if (guarded(thread)) this.#signer = new LaneSigner(plan, memory, thread, session);
     lanes.signer = this.#signer;
@@ -49,7 +49,7 @@ export class ThreadTrust {
     );
   }
 
-  /** The part of a thread; undefined where its mesh has no trust. RangeError when it has, and the thread no session. */
+  /** Creates a thread's trust; undefined if trust is off. Throws RangeError if trust is on but there is no session. */
   static of(
     plan: TrustPlan | undefined,
     session: Session | undefined,
@@ -65,23 +65,23 @@ export class ThreadTrust {
     return this.#signer !== undefined;
   }
 
-  /** Signs with another session's key from now on. */
+  /** Switches to a new session key. */
   renew(session: Session): void {
     this.#signer?.renew(session);
   }
 
-  /** Whether what an agent said at that moment, ms since 1970, counts no more: it is revoked, or was after that. */
+  /** Whether a message that an agent sent at `saidMs` (since 1970) is void: the agent is revoked, or was later. */
   isVoid(row: number, saidMs: number): boolean {
     return this.#memory.isVoid(row, saidMs);
   }
 
-  /** Counts a message that a revoked agent of this thread had sent, or was sent. */
+  /** Counts a rejected message from or to a revoked agent on this thread. */
   refusedRevoked(): void {
     const place = COUNT_REFUSED + REFUSALS.indexOf("revoked");
     this.#memory.counts[this.#thread * TRUST_COUNT_WORDS + place]++;
   }
 
-  /** Goes on with a lane that a predecessor read up to `accepted`. */
+  /** Resumes a lane that a predecessor read up to `accepted`. */
   resume(lane: number, accepted: number, nowMs: number, reader: GuardedReader): void {
     this.guards[lane]?.resume(accepted, nowMs, reader);
   }

@@ -10,18 +10,18 @@ import { type KeyEnvironment, newSealSecret, openingSecret, readKeys } from "./k
 import { seal, unseal } from "./sealed-file.ts";
 import { issueCertificate, type KeyPair, makeAuthority } from "./x509-issuer.ts";
 
-/** What a certificate is for: a server that takes connections, the orchestrator, or a node that hosts sectors. */
+/** The roles of a TLS certificate: a server that accepts connections, the orchestrator, or a node hosting sectors. */
 export const TIERS = ["server", "orchestrator", "node"] as const;
 export type Tier = (typeof TIERS)[number];
 
-/** Days of a certificate when nobody says how many: it is renewed every month. */
+/** Default lifetime of a certificate in days, for monthly renewal. */
 export const DEFAULT_DAYS = 30;
 export const MOST_DAYS = 825;
 const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3_653;
-/** Clocks of machines differ: a certificate holds from a little before it was made. */
+/** Certificates are backdated by this much to allow for clock skew. */
 const SKEW_MS = 300_000;
-/** A certificate is renewed from this share of its life before its end; till then the old and the new one hold. */
+/** A certificate is due for renewal when this share of its lifetime is left. Until expiry, old and new are valid. */
 const DUE_SHARE = 1 / 3;
 const NAME = /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/;
 const HOST = /^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$/i;
@@ -29,10 +29,10 @@ const AUTHORITY = "ca";
 const PURPOSE = "ca.key.sealed";
 const URI = "spiffe://mesh-30k/";
 
-/** A certificate as it lies in the folder. */
+/** A certificate in the `certs/` directory. */
 export interface TierCertificate {
   readonly name: string;
-  /** `ca` of an authority. */
+  /** `ca` for a certificate authority. */
   readonly tier: Tier | "ca";
   readonly hosts: readonly string[];
   readonly serial: string;
@@ -40,12 +40,12 @@ export interface TierCertificate {
   readonly fingerprint: string;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** `due`: less than a third of its life is left. */
+  /** `due` means that less than a third of its lifetime is left. */
   readonly state: "valid" | "due" | "expired";
   readonly file: string;
 }
 
-/** What is asked for. */
+/** A request for a certificate. */
 export interface TierRequest {
   readonly name: string;
   readonly tier: Tier;
@@ -54,20 +54,20 @@ export interface TierRequest {
   readonly days: number;
 }
 
-/** What is sealed: who signs, until when anything that it signed holds, and the same of those before it. */
+/** The sealed record: the CA's key pair, the latest expiry of anything it signed, and the same for earlier CAs. */
 interface Authority extends KeyPair {
   untilMs: number;
   readonly old: readonly { readonly fingerprint: string; readonly untilMs: number }[];
 }
 
 /**
- * The certificates of TLS between a mesh's machines, under `certs/` of a data folder:
+ * The TLS certificates of a mesh's machines, stored under `certs/` in a data directory:
  *
- *     ca.pem           the authorities that are trusted, the newest first: for everybody
- *     ca.key.sealed    the newest one with its key, sealed as those of `keys` are
- *     NAME.pem         certificate and key of one machine, its owner's alone; replaced as a whole
+ *     ca.pem           the trusted CAs, newest first; public
+ *     ca.key.sealed    the newest CA with its key, sealed like the files in `keys/`
+ *     NAME.pem         one machine's certificate and key; owner-only, replaced atomically
  *
- * An old certificate holds until it ends, so the new one can be handed out at any time before.
+ * An old certificate stays valid until it expires, so its replacement can be deployed at any time before that.
  */
 export class TierCertificates {
   readonly folder: string;
@@ -84,7 +84,7 @@ export class TierCertificates {
     return existsSync(this.#path(AUTHORITY));
   }
 
-  /** Makes the authority and these certificates; MESH_CERTS when there is one. */
+  /** Creates the CA and these certificates. Throws MESH_CERTS if a CA already exists. */
   async init(requests: readonly TierRequest[]): Promise<void> {
     for (const request of requests) mustBe(request);
     this.#mustBeNew();
@@ -92,12 +92,12 @@ export class TierCertificates {
       this.#mustBeNew();
       const made = await this.#newAuthority([]);
       for (const request of requests) await this.#issue(made, request);
-      // Last: a folder without it has no authority yet, whatever a crash left there.
+      // Write `ca.pem` last: until it exists the directory has no CA, whatever a crash left behind.
       this.#trust(made);
     });
   }
 
-  /** Issues a certificate; MESH_CERTS when the name has one: that is renewed, with `rotate`. */
+  /** Issues a certificate. Throws MESH_CERTS if the name already has one; use `rotate` to renew it. */
   async issue(request: TierRequest): Promise<void> {
     mustBe(request);
     await this.#locked(async () => {
@@ -107,7 +107,7 @@ export class TierCertificates {
     });
   }
 
-  /** What `rotate` of this would renew: those that are due, `all`, or one by its name. */
+  /** The certificates that `rotate` would renew for `which`: due ones (undefined), `all`, or one by name. */
   toRotate(which: string | undefined): readonly TierCertificate[] {
     const leaves = this.list().filter(({ tier }) => tier !== "ca");
     if (which === "all") return leaves;
@@ -118,7 +118,7 @@ export class TierCertificates {
     throw new InvalidOptionError("name", which, `all, ca, or one of ${names}`);
   }
 
-  /** New keys and certificates for these, as they were otherwise. */
+  /** Reissues the selected certificates with new keys, keeping their other settings. Returns their names. */
   async rotate(which: string | undefined, days: number | undefined): Promise<readonly string[]> {
     return this.#locked(async () => {
       const authority = this.#authority();
@@ -133,8 +133,8 @@ export class TierCertificates {
   }
 
   /**
-   * A new authority, which signs from now on. The old one stays trusted as long as anything that it signed holds: hand
-   * `ca.pem` out everywhere before the next `rotate all`.
+   * Creates a new CA, which signs from now on. The old CA stays trusted while anything it signed is valid. Distribute
+   * `ca.pem` to every machine before the next `rotate all`.
    */
   async rotateAuthority(): Promise<void> {
     await this.#locked(async () => {
@@ -145,7 +145,7 @@ export class TierCertificates {
     });
   }
 
-  /** Authorities first, then by name. MESH_CERTS when there are none. */
+  /** Lists the CAs, then the other certificates by name. Throws MESH_CERTS if there is no CA. */
   list(): readonly TierCertificate[] {
     const nowMs = systemClock.nowMs();
     const authorities = this.#authorities().map((one) =>
@@ -161,7 +161,7 @@ export class TierCertificates {
   async #issue(authority: Authority, request: TierRequest): Promise<void> {
     const { name, tier, hosts, days } = request;
     const lifetime = lifetimeOf(days);
-    // Nothing outlives the one who vouches for it.
+    // A certificate must not outlive its CA.
     const notAfterMs = Math.min(
       lifetime.notAfterMs,
       endOf(parsed(AUTHORITY, authority.certificate)),
@@ -175,7 +175,7 @@ export class TierCertificates {
       notAfterMs,
     });
     authority.untilMs = Math.max(authority.untilMs, notAfterMs);
-    // Before it is handed out: who vouches for it must stay trusted as long as it holds.
+    // Record the expiry before writing the certificate, so that its CA stays trusted as long as it is valid.
     this.#seal(authority);
     this.#write(name, `${certificate.trimEnd()}\n${key}`);
   }
@@ -200,7 +200,7 @@ export class TierCertificates {
     return JSON.parse(textOf(unseal(sealed, secret, PURPOSE))) as Authority;
   }
 
-  /** Writes whom all trust: this authority, and those before it of which something may be in use. */
+  /** Writes `ca.pem`: this CA, and the earlier ones whose certificates may still be in use. */
   #trust({ certificate, old }: Authority): void {
     const nowMs = systemClock.nowMs();
     const inUse = new Set(
@@ -278,7 +278,7 @@ function mustBe({ name, hosts, tier, days }: TierRequest): void {
     throw new InvalidOptionError("days", days, `a whole number from 1 to ${MOST_DAYS}`);
 }
 
-/** From now on, in whole seconds, which is what a certificate can say. */
+/** A validity period starting now, in whole seconds, which is the resolution of X.509. */
 function lifetimeOf(days: number): { readonly notBeforeMs: number; readonly notAfterMs: number } {
   const nowMs = Math.floor(systemClock.nowMs() / 1000) * 1000;
   return { notBeforeMs: nowMs - SKEW_MS, notAfterMs: nowMs + days * DAY_MS };

@@ -6,18 +6,18 @@ import { checkToken, type TokenPolicy, type TrustedToken } from "../../trust/tok
 import { VerificationBudget } from "../../trust/verification-budget.ts";
 import type { TrustMemory, TrustPlan } from "./trust-plan.ts";
 
-/** Verified tokens that are kept: each serves messages for minutes. */
+/** Most verified tokens cached. Each token authorizes messages for minutes. */
 const MOST_KEPT = 1_024;
-/** Senders whose failures are remembered. */
+/** Most senders whose failures are tracked. */
 const MOST_BUDGETS = 1_024;
 
-/** Why a token does not serve; a word or two for people. */
+/** A short, readable reason for rejecting a token. */
 export type TokenRefusal = string;
-/** That of a sender whose last ones were forged: it is not verified any more. */
+/** The reason given, without verifying, when the sender's recent tokens were forged. */
 const TOO_MANY_REFUSED = "too many that were forged";
 /**
- * Why a token is refused that somebody has forged; the other reasons an honest one meets as well, however often, and
- * they are found before any signature is verified.
+ * The rejection reasons that indicate forgery. An honest sender can meet the other reasons any number of times, and
+ * they are detected before any signature is verified.
  */
 const FORGED: ReadonlySet<TokenRefusal> = new Set([
   "widened",
@@ -31,14 +31,14 @@ const FORGED: ReadonlySet<TokenRefusal> = new Set([
   TOO_MANY_REFUSED,
 ]);
 
-/** Whether a token was refused for what no honest sender brings. */
+/** Whether the rejection reason indicates forgery. */
 export function isForged(fault: TokenRefusal): boolean {
   return FORGED.has(fault);
 }
 
 /**
- * What one thread has found of tokens: each is verified once, by its hash, until whom the mesh no longer believes has
- * changed. Who brings forged tokens has fewer and fewer of them verified.
+ * A thread's token verifier. It caches verified tokens by hash until the revocations change, and rate-limits
+ * verification for senders of forged tokens.
  */
 export class TokenChecks {
   readonly #policy: Omit<TokenPolicy, "nowMs">;
@@ -54,13 +54,13 @@ export class TokenChecks {
       meshId: plan.meshId,
       root: plan.root,
       rootKey: (readCertificate(plan.root) as Certificate).publicKey,
-      // Who is revoked stands in the memory that all threads share, by row.
+      // Revocations are read per row from shared memory instead.
       revoked: NOTHING_REVOKED,
       isVoid: (row, givenMs) => memory.isVoid(row, givenMs),
     };
   }
 
-  /** The token that `sender` has brought, or why it is none; in its time it was when it was first verified. */
+  /** Verifies a token from `sender`, or returns why not. A cached token's validity period is not checked again. */
   check(token: Uint8Array, sender: number, nowMs: number): TrustedToken | TokenRefusal {
     if (this.#revision !== this.#memory.revision) {
       this.#revision = this.#memory.revision;
@@ -83,7 +83,7 @@ export class TokenChecks {
     return found;
   }
 
-  /** What a token grants now, or why it does not hold; nothing is remembered of it. */
+  /** Verifies a token without the cache. Returns what it grants now, or why it is invalid. */
   verify(token: Uint8Array, nowMs: number): TrustedToken | TokenRefusal {
     return checkToken(token, { ...this.#policy, nowMs });
   }

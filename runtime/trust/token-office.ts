@@ -19,19 +19,19 @@ import type { KeyStore } from "./key-store.ts";
 
 const DEFAULT_TTL_MS = 5 * 60_000;
 
-/** What an agent asks main for: a part of a token that it holds, for another one. */
+/** An agent's request to main to delegate part of its token to another agent. */
 export interface PassOnRequest {
   readonly kind: "pass-on";
-  /** Row of who holds it, by its thread's word. */
+  /** The holder's row, as claimed by its thread. */
   readonly holder: number;
   readonly token: Uint8Array;
   readonly wish: TokenWish;
 }
 
-/** What a token grants at a moment, or why it does not hold. */
+/** Returns what a token grants at a given time, or why it is invalid. */
 type VerifyToken = (token: Uint8Array, nowMs: number) => TrustedToken | string;
 
-/** Main's side of tokens: grants them with the keys of the store, and signs for agents what they pass on. */
+/** Issues tokens on the main thread with the key store's keys, and signs delegations on behalf of agents. */
 export class TokenOffice {
   readonly #topology: Topology;
   readonly #store: () => KeyStore;
@@ -44,7 +44,7 @@ export class TokenOffice {
     this.#verify = verify;
   }
 
-  /** A token by the sector of those that may be asked, or by the root where these are of several. */
+  /** Issues a token, signed by the audience's sector, or by the root if the audience spans several sectors. */
   grant(wish: TokenWish, nowMs: number): Uint8Array {
     const rows = this.#audienceOf(wish.audience ?? "all");
     const store = this.#store();
@@ -59,7 +59,7 @@ export class TokenOffice {
     );
   }
 
-  /** For the holder, whose key is in the store; `livesThere` says whether it is on the thread that asks. */
+  /** Delegates with the holder's stored key. `livesThere` tells whether a row is on the requesting thread. */
   passOn(request: PassOnRequest, livesThere: (row: number) => boolean, nowMs: number): Uint8Array {
     const { holder, token, wish } = request;
     const held = lastLinkOf(token);
@@ -86,7 +86,7 @@ export class TokenOffice {
     throw new MeshError("MESH_TOKEN", `token: ${why}`);
   }
 
-  /** A token that names keys of before a rotation, or of another node's, which renews its own copy of the store. */
+  /** Re-signs a token whose keys predate a rotation, or come from a node that rotates its own copy of the store. */
   #renewed(
     token: Uint8Array,
     store: KeyStore,
@@ -100,7 +100,7 @@ export class TokenOffice {
     throw new MeshError("MESH_TOKEN", `token: ${renewed}`);
   }
 
-  /** What a token says of itself, by what was found when it was verified. */
+  /** Describes a token, given the result of verifying it. */
   read(token: Uint8Array, found: TrustedToken | string): ReadToken {
     const said = typeof found === "string" ? lastLinkOf(token) : found;
     if (said === undefined)
@@ -120,7 +120,7 @@ export class TokenOffice {
     return { ...about, from: [granter, ...before] };
   }
 
-  /** The address that stands for these rows, or their first and last. */
+  /** The address that covers exactly these rows, or else the addresses of the first and last. */
   #nameOf({ from, to }: IndexRange): string {
     const { agents, agentsPerCluster, agentsPerSector, leadBase, coordinatorBase } = this.#topology;
     if (from === 0 && to >= agents) return "all";
@@ -144,7 +144,7 @@ export class TokenOffice {
       throw new InvalidOptionError("to", to, "an agent of the mesh that has an identity");
     if (!isNames(capabilities))
       throw new InvalidOptionError("capabilities", capabilities, "1 to 64 names");
-    // Else it would hold with the agent's next keys.
+    // Otherwise the token would become valid with the agent's next keys.
     if (store.stateOf(row, nowMs).state === "revoked")
       throw new MeshError(
         "MESH_TOKEN",

@@ -1,4 +1,4 @@
-/** Between the offices of trust and the threads of a mesh: hands sessions out, and answers agents and people. */
+/** Connects trust to a running mesh: distributes sessions to threads, and serves agents and operators. */
 import { MeshError } from "../../actors/errors.ts";
 import type { Clock, Log } from "../../actors/ports.ts";
 import type { ActorRef } from "../../actors/ref.ts";
@@ -11,10 +11,10 @@ import type { NodeTrust } from "./node-trust.ts";
 import type { PassOnRequest } from "./token-office.ts";
 import type { Session, TrustPlan } from "./trust-plan.ts";
 
-/** Others may revoke keys without a word to this process, and it holds within a second. */
+/** Poll interval, ms. Another process may revoke keys without notice, and that must take effect within a second. */
 const TICK_MS = 500;
 
-/** What of the mesh it is for. */
+/** What the trust service needs from the mesh. */
 export interface TrustDeskPorts {
   readonly clock: Clock;
   /** Gives a thread, 0 for main, its new session. */
@@ -22,25 +22,25 @@ export interface TrustDeskPorts {
   /** The thread on which an actor lives, by its row. */
   threadOf(row: number): number;
   ref(address: string): ActorRef;
-  /** What a thread has signed does not hold, again and again. */
+  /** Called when a thread's batches repeatedly fail verification. */
   onForged(accused: Accused): void;
 }
 
-/** Answers an agent of a thread that asks for a token; MeshError MESH_TOKEN where none are given. */
+/** Handles an agent's request to delegate a token. Throws MESH_TOKEN if trust is off. */
 export function passOn(desk: TrustDesk | undefined, thread: number, request: unknown): Uint8Array {
   if (desk === undefined) throw new MeshError("MESH_TOKEN", "tokens need trust: all, got off");
   return desk.passOn(thread, request as PassOnRequest);
 }
 
-/** The desk of a mesh whose level of trust is not off. */
+/** The trust service of a mesh whose trust level is not `off`. */
 export class TrustDesk {
   readonly #trust: MeshTrust;
   readonly #ports: TrustDeskPorts;
-  /** What people and programs see. */
+  /** The public API. */
   readonly trust: Trust;
   #ticks: NodeJS.Timeout | undefined;
 
-  /** `nodes`: how it joins others, with which it then has one root. */
+  /** `nodes` holds the options for joining other nodes, with which this node then shares a root. */
   constructor(
     options: Omit<MeshTrustOptions, "nowMs" | "root">,
     nodes: NodeOptions | undefined,
@@ -62,21 +62,21 @@ export class TrustDesk {
     };
   }
 
-  /** What this node is to others. */
+  /** Trust between this node and others. */
   get nodes(): NodeTrust {
     return this.#trust.nodes;
   }
 
-  /** What all threads get. */
+  /** The plan that every thread receives. */
   get plan(): TrustPlan {
     return this.#trust.plan;
   }
 
-  /** A session for a thread's incarnation. */
+  /** Opens a session for a thread's incarnation. */
   readonly openSession = (thread: number, epoch: number): Session =>
     this.#trust.open(thread, epoch, this.#ports.clock.nowMs());
 
-  /** From now on renews what is due, hears of changed keys, and tells of threads that forge. */
+  /** Starts the timer that renews due keys, picks up key changes, and reports forging threads. */
   begin(log: Log): void {
     this.#ticks = setInterval(() => this.#tick(log), TICK_MS).unref();
   }
@@ -91,7 +91,7 @@ export class TrustDesk {
     for (const accused of this.#trust.accused(nowMs)) this.#ports.onForged(accused);
   }
 
-  /** A token narrowed for another holder, asked for by an agent of that thread. */
+  /** Delegates a token at the request of an agent on `thread`. */
   passOn(thread: number, request: PassOnRequest): Uint8Array {
     const livesThere = (row: number): boolean => this.#ports.threadOf(row) === thread;
     return this.#trust.passOn(request, livesThere, this.#ports.clock.nowMs());

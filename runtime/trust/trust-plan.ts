@@ -5,7 +5,7 @@ export type { Refusal, TrustLevel };
 
 export const TRUST_LEVELS: readonly TrustLevel[] = ["all", "boundary", "off"];
 
-/** Refusals in the order of the checks, which is that of their counts. */
+/** Rejection reasons, in the order of the checks and of their counters. */
 export const REFUSALS: readonly Refusal[] = [
   "form",
   "source",
@@ -21,7 +21,7 @@ export const REFUSALS: readonly Refusal[] = [
   "throttled",
 ];
 
-/** What all threads of a mesh know of its trust; cloneable. */
+/** The trust settings and memory that all threads of a mesh share; structured-cloneable. */
 export interface TrustPlan {
   readonly level: Exclude<TrustLevel, "off">;
   readonly meshId: Uint8Array;
@@ -39,24 +39,25 @@ export interface TrustPlan {
  *        ├ counts, 64 words a thread ┼ slots of sessions by thread ┼ a bit for each row: revoked ┼ ms for each row ┤
  *          signed verified refused…    32 of 344 bytes each
  *
- * A thread writes its own counts, but for what others say of it, and main all the rest. A slot holds the number of the
- * session, and its certificate behind the conductor's. The ms of a row say since when it is heard again. Nothing here
- * is believed: certificates are verified by who reads them, up to the root of its plan.
+ * Each thread writes its own counters, except its accusation count, which its readers write. Main writes everything
+ * else. A slot holds the session number, the conductor's certificate and the session's certificate. A row's ms value is
+ * the time from which the row is trusted again. Certificates found here are not trusted: each reader verifies them
+ * against the root in its plan.
  */
 export const TRUST_COUNT_WORDS = 64;
 export const COUNT_SIGNED = 0;
 export const COUNT_VERIFIED = 1;
-/** Then one for each of {@link REFUSALS}. */
+/** First of the rejection counters, one for each of {@link REFUSALS}. */
 export const COUNT_REFUSED = 2;
-/** What came of a thread that it answers for and that did not hold: its readers count it. */
+/** Verification failures that this thread is responsible for, counted by its readers. */
 const COUNT_ACCUSED = TRUST_COUNT_WORDS - 2;
-/** Of main's own counts: how often whom the mesh believes has changed. */
+/** In main's counters only: how often the revocations or keys have changed. */
 const REVISION = TRUST_COUNT_WORDS - 1;
-/** Sessions of one thread that can be looked up: of a thread that dies and dies again, and of hours of renewals. */
+/** Sessions kept per thread: enough for a crash loop or for hours of renewals. */
 export const SESSION_SLOTS = 32;
 const SLOT_WORDS = 2 + (2 * CERTIFICATE_BYTES) / 4;
 
-/** One view of it. */
+/** A view of the shared memory of trust. */
 export class TrustMemory {
   /** By thread. */
   readonly counts: Int32Array;
@@ -78,30 +79,30 @@ export class TrustMemory {
     return slots + (markWords(rows) + 2 * rows) * 4;
   }
 
-  /** Another number after each change of who is revoked. */
+  /** Changes whenever the revocations change. */
   get revision(): number {
     return Atomics.load(this.counts, REVISION);
   }
 
-  /** Says, behind the marks, that they have changed. */
+  /** Announces a change. Call after updating the revocation marks. */
   revise(): void {
     Atomics.add(this.counts, REVISION, 1);
   }
 
-  /** Says that something of this thread did not hold that an honest one never sends. */
+  /** Counts a verification failure from this thread that an honest thread would never cause. */
   accuse(thread: number): void {
     Atomics.add(this.counts, thread * TRUST_COUNT_WORDS + COUNT_ACCUSED, 1);
   }
 
-  /** How often that was said. */
+  /** The number of {@link accuse} calls against this thread. */
   accusations(thread: number): number {
     return Atomics.load(this.counts, thread * TRUST_COUNT_WORDS + COUNT_ACCUSED) >>> 0;
   }
 
-  /** Puts a session's certificates where its readers look. */
+  /** Publishes a session's certificates for its readers. */
   post(thread: number, number: number, conductor: Uint8Array, session: Uint8Array): void {
     const word = this.#slotOf(thread, number);
-    // Not to be found while half of it is another's; and if it were, its signature would not hold.
+    // Hide the slot while it is half written. A torn read would fail its signature check anyway.
     Atomics.store(this.#slots, word, 0);
     const bytes = this.#bytesAt(word);
     bytes.set(conductor);
@@ -117,14 +118,14 @@ export class TrustMemory {
     return [bytes.subarray(0, CERTIFICATE_BYTES), bytes.subarray(CERTIFICATE_BYTES)];
   }
 
-  /** Believes a row from a moment on, ms since 1970: 0 always, Infinity no more. */
+  /** Trusts a row from `fromMs` on, in ms since 1970: 0 means always, Infinity means revoked. */
   believe(row: number, fromMs: number): void {
     const bit = 1 << (row & 31);
     if (fromMs === Number.POSITIVE_INFINITY) {
       Atomics.or(this.#revoked, row >>> 5, bit);
       return;
     }
-    // Before the mark goes, which is what keeps others from reading it.
+    // Write the time before clearing the revoked bit, which keeps other threads from reading it.
     this.#believedMs[row] = fromMs;
     Atomics.and(this.#revoked, row >>> 5, ~bit);
   }
@@ -133,7 +134,7 @@ export class TrustMemory {
     return ((this.#revoked[row >>> 5] >>> (row & 31)) & 1) === 1;
   }
 
-  /** Whether what a row said or was given at that moment is void: it is revoked, or was after that. */
+  /** Whether a row's message or grant from `atMs` is void: the row is revoked, or was after that time. */
   isVoid(row: number, atMs: number): boolean {
     return this.isRevoked(row) || atMs < this.#believedMs[row];
   }
@@ -148,12 +149,12 @@ export class TrustMemory {
   }
 }
 
-/** An even number: what stands behind them are doubles. */
+/** Words of revocation bits, rounded up to an even number to align the doubles that follow. */
 function markWords(rows: number): number {
   return ((rows + 63) >>> 6) * 2;
 }
 
-/** The secret of a session, for the thread that signs with it; it is never written down. */
+/** A session's secret, for the thread that signs with it. Never written to disk. */
 export interface Session {
   /** 1 to 65535, then again from 1. */
   readonly number: number;

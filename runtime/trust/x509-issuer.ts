@@ -3,26 +3,26 @@ import { createRequire } from "node:module";
 import { isIP } from "node:net";
 import { MeshError } from "../../actors/errors.ts";
 
-/** Both PEM: a certificate, and its private key as PKCS #8. */
+/** A certificate and its PKCS #8 private key, both in PEM. */
 export interface KeyPair {
   readonly certificate: string;
   readonly key: string;
 }
 
-/** Times of a certificate, ms since the epoch, whole seconds. */
+/** A certificate's validity period, in ms since the epoch, at whole seconds. */
 export interface Lifetime {
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
 }
 
-/** What a certificate of a tier says. */
+/** The subject of a tier's certificate. */
 export interface TierSubject extends Lifetime {
   readonly name: string;
-  /** `spiffe://mesh-30k/<tier>/<name>`: who it is, whatever machine it runs on. */
+  /** `spiffe://mesh-30k/<tier>/<name>`: the identity, independent of the machine. */
   readonly uri: string;
-  /** Names and addresses under which it is connected to. */
+  /** The host names and IP addresses that clients connect to. */
   readonly hosts: readonly string[];
-  /** Whether it takes connections; all make some. */
+  /** Whether it accepts connections. Every tier may also be a client. */
   readonly isServer: boolean;
 }
 
@@ -32,7 +32,7 @@ interface Extension {
 interface Made {
   toString(format: "pem"): string;
 }
-/** As much of `@peculiar/x509` as is used. */
+/** The part of `@peculiar/x509` that is used. */
 interface X509Package {
   readonly cryptoProvider: { set(crypto: unknown): void };
   readonly X509CertificateGenerator: {
@@ -61,14 +61,14 @@ interface X509Package {
   readonly AuthorityKeyIdentifierExtension: { create(key: unknown): Promise<Extension> };
 }
 
-/** What every TLS library of these years takes, nats-server's and PostgreSQL's among them. */
+/** Supported by all current TLS libraries, including those of nats-server and PostgreSQL. */
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
-/** The library. MESH_NO_X509 when it is not installed. */
+/** Loads the optional X.509 library. Throws MESH_NO_X509 if it is not installed. */
 function loadX509(): X509Package {
   const load = createRequire(import.meta.url);
   try {
-    // It looks for its parts by what this adds to the global Reflect.
+    // The library's dependency injection needs this polyfill of the global Reflect.
     load("reflect-metadata");
     const x509 = load("@peculiar/x509") as X509Package;
     x509.cryptoProvider.set(webcrypto);
@@ -83,7 +83,7 @@ function loadX509(): X509Package {
   }
 }
 
-/** Makes an authority that signs itself, and signs nothing but ends of a chain. */
+/** Creates a self-signed CA that may sign only leaf certificates. */
 export async function makeAuthority(name: string, lifetime: Lifetime): Promise<KeyPair> {
   const x509 = loadX509();
   const keys = await newKeys();
@@ -103,7 +103,7 @@ export async function makeAuthority(name: string, lifetime: Lifetime): Promise<K
   return { certificate: made.toString("pem"), key: await pemOf(keys.privateKey) };
 }
 
-/** Makes a key and has the authority certify it. */
+/** Generates a key and a certificate for it, signed by the CA. */
 export async function issueCertificate(authority: KeyPair, subject: TierSubject): Promise<KeyPair> {
   const x509 = loadX509();
   const issuer = new x509.X509Certificate(authority.certificate);
@@ -123,7 +123,7 @@ export async function issueCertificate(authority: KeyPair, subject: TierSubject)
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      // A server of a cluster connects to the others as well.
+      // A server in a server cluster also connects to its peers as a client.
       new x509.ExtendedKeyUsageExtension(
         subject.isServer ? [serverAuth, clientAuth] : [clientAuth],
       ),
@@ -150,7 +150,7 @@ function signingKey(pem: string): Promise<webcrypto.CryptoKey> {
   return webcrypto.subtle.importKey("pkcs8", bytes, ALGORITHM, false, ["sign"]);
 }
 
-/** 127 random bits: positive, and nobody can tell the next one. */
+/** A positive, unpredictable serial of 16 bytes, 126 bits of them random. */
 function newSerial(): string {
   const bytes = randomBytes(16);
   bytes[0] = (bytes[0] & 0x7f) | 0x40;
