@@ -1,4 +1,4 @@
-/** `attach`: the REPL of a mesh that was started elsewhere. */
+/** The `attach` command: opens a REPL on a mesh that runs in another process. */
 import { type FaceCommand, faceCommand, type Parameter } from "./command/command.ts";
 import { dataFolder } from "./command/config.ts";
 import { type Face, say } from "./command/face.ts";
@@ -9,7 +9,7 @@ import { ROLES, type Role } from "./operator/role.ts";
 import { Repl, type ReplOutcome } from "./repl.ts";
 import { EXIT } from "./terminal/exit.ts";
 
-/** `--role`: for whoever wants to be sure of what they cannot do. */
+/** `--role`: lets the user restrict their own session to a lower role. */
 export const ROLE_PARAMETER: Parameter<Role | undefined> = Object.freeze({
   schema: choice(ROLES).optional(),
   help: `do no more than this role may: ${ROLES.join(", ")} (default: what the mesh gives its owner)`,

@@ -1,4 +1,4 @@
-/** The table of commands: every operator command, stated once, for every face. */
+/** The command table. Each operator command is defined once and shared by all front ends. */
 
 import { attachCommand } from "./attach.ts";
 import {
@@ -54,7 +54,7 @@ import { helpCommand, versionCommand } from "./command/help-commands.ts";
 import { mcpCommand } from "./mcp-command.ts";
 import { startCommand } from "./start.ts";
 
-/** The commands by the task they serve, in the order of `help`. */
+/** Commands grouped by task, in the order that `help` lists them. */
 const GROUPS: Readonly<Record<string, readonly Command[]>> = {
   "Run a mesh": [startCommand, stopCommand, attachCommand, mcpCommand, doctorCommand],
   "See how it is doing": [

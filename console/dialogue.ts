@@ -1,9 +1,8 @@
 /**
- * A conversation with a mesh (spec 7.2): plain words, one after another. What only looks is done at once. What changes
- * the mesh is shown as the commands that one would type, with all that they touch, and waits for a yes; any other
- * answer but a yes takes it back.
+ * Natural-language conversation with a mesh. Read-only requests run immediately. A change is shown as the equivalent
+ * commands, with the agents they affect, and waits for a yes; any other answer cancels it.
  *
- *     words ──▶ clauses ──▶ who "they" are ──▶ understand ──▶ looks: done │ changes: shown, asked ──▶ yes: done
+ * A sentence is split into clauses, its pronouns are resolved, and `understand` maps each clause to a command.
  */
 
 import { randomUUID } from "node:crypto";
@@ -33,19 +32,21 @@ import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
 import { sentenceOf } from "./terminal/exit.ts";
 import type { Paint } from "./terminal/paint.ts";
 
-/** What a conversation needs of the face it is held at. */
+/** What a conversation needs from its front end. */
 export interface DialoguePorts {
   readonly commands: readonly Command[];
   readonly paint: Paint;
   readonly print: (text: string) => void;
-  /** Runs a command and prints its data; gives the data and its exit code. What one yes does has one `order`. */
+  /**
+   * Runs a command, prints its data, and returns the data and exit code. Commands confirmed together share an `order`.
+   */
   readonly perform: (
     call: Call,
     order?: string,
   ) => Promise<{ readonly data: unknown; readonly exitCode: number }>;
   /** Runs a command and prints nothing. */
   readonly ask: (call: Call) => Promise<unknown>;
-  /** What somebody else takes a sentence for that the grammar does not understand; LanguageModelError. */
+  /** Asks a language model about a sentence that the grammar does not understand. Rejects with LanguageModelError. */
   readonly propose?: (
     sentence: string,
     commands: readonly Command[],
@@ -54,43 +55,43 @@ export interface DialoguePorts {
 
 const SHALL_I = "Shall I do this?";
 const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+|\s+then\s+)/i;
-/** Who types quotes, flags or addresses means a command. */
+/** Quotes, flags and addresses mark a line as a typed command. */
 const AS_TYPED = /["'`]|\s--|\b(?:sector|worker)-\d/;
-/** Agents that an offer names at most. */
+/** Maximum number of agents named in an offer. */
 const MOST_NAMED = 10;
 
-/** One conversation; its memory is the last place, its slow agents, and what it has offered. */
+/** One conversation. Remembers the last sector or cluster mentioned, its slow agents, and the pending offer. */
 export class Dialogue {
   readonly #ports: DialoguePorts;
   #offered: readonly Call[] = [];
   #place: string | undefined;
   #agents: readonly string[] = [];
-  /** What is asked about an offer that follows from a look. */
+  /** The question to ask when a read-only command leads to an offer. */
   #question = "";
   /** The sentence being answered may rule an action out, so no change is offered that it did not ask for. */
   #mayForbid = false;
-  /** What the offered `undo` was shown to take back. */
+  /** What the pending `undo` would revert, as shown to the user. */
   #undoTarget: unknown;
 
   constructor(ports: DialoguePorts) {
-    // What boots a mesh, or does without one, is done outside.
+    // Leave out commands that are not available in a REPL, such as `start`.
     const commands = ports.commands.filter(isForRepl);
     this.#ports = { ...ports, commands };
   }
 
-  /** True while a yes would do something. */
+  /** True while an offer awaits confirmation. */
   get waitsForYes(): boolean {
     return this.#offered.length > 0;
   }
 
-  /** Whether a sentence means something here, after what was said before. */
+  /** Whether a sentence can be understood in the current context. */
   understands(sentence: string): boolean {
     return replyIn(sentence)?.rest === "" || this.#heard(sentence).length > 0;
   }
 
   /**
-   * Whether a line that can be read as a command says more than that as a sentence: `route avoid them`, and `cascade to
-   * sector 2`, which would send "to sector 2" to all. The latter only where its free text has several words.
+   * Whether a line that parses as a command is better read as a sentence: `route avoid them`, or `cascade to sector 2`,
+   * which would send "to sector 2" to every agent. The second case applies only to free text of several words.
    */
   saysMore({ command, invocation }: TypedLine, line: string): boolean {
     const isPointing = Object.entries(invocation.args).some(
@@ -106,18 +107,18 @@ export class Dialogue {
     return said.command !== command.name || !isDeepStrictEqual(said.arguments, typed);
   }
 
-  /** Whether a line that names nobody when it is read as a command is a sentence: `freeze it`, `restart everything`. */
+  /** Whether a command line with an unknown address makes sense as a sentence: `freeze it`, `restart everything`. */
   saysElse(line: string): boolean {
     return !AS_TYPED.test(line) && this.#heard(line).length > 0;
   }
 
-  /** Remembers what a command that was typed told, so that "they" can be asked about next; offers nothing. */
+  /** Remembers a typed command's result, so that "they" can refer to it next. Makes no offer. */
   noted(call: Call, data: unknown): void {
     this.#remember(call, data);
     this.withdraw();
   }
 
-  /** Shows what a typed command would do, after the reason for asking, and waits for a yes. */
+  /** Prints the reason for asking and what a typed command would do, then waits for a yes. */
   async confirm(call: Call, reason: string): Promise<void> {
     await this.#offer(SHALL_I, [call], reason);
   }
@@ -127,7 +128,7 @@ export class Dialogue {
     this.#offered = [];
   }
 
-  /** Takes a sentence; gives the exit code of what was done, 1 when it was not understood. */
+  /** Handles a sentence. Returns the exit code of what ran, or 1 if the sentence was not understood. */
   async take(sentence: string): Promise<number> {
     const offered = this.#offered;
     this.#offered = [];
@@ -151,12 +152,14 @@ export class Dialogue {
     }
     const more = this.#besides(reply.rest, offered);
     if (more === undefined) return this.#hear(rest);
-    // What else is to be changed needs a yes too, and may be meant instead.
+    // Additional changes need their own confirmation, and may be meant to replace the offer.
     if (more.some(({ changes }) => changes)) return this.#follow(more, offered);
     return this.#accept(offered, more);
   }
 
-  /** "What would that touch?": no yes, and answered by what was offered. */
+  /**
+   * Whether the sentence asks about the offer ("What would that touch?"). It is answered by showing the offer again.
+   */
   #asksAboutOffer(sentence: string): boolean {
     return (
       /\b(?:that|this|it)\b/i.test(sentence) &&
@@ -165,8 +168,8 @@ export class Dialogue {
   }
 
   /**
-   * What is wanted besides a yes. "Yeah, route around, and show me …" says again what was offered, and more. Whatever
-   * else follows corrects the offer, or may be a condition: then it was no yes, and undefined.
+   * The extra requests that follow a yes. "Yeah, route around, and show me …" repeats the offer and adds a request.
+   * Returns undefined for anything else, which may be a correction or a condition and so does not count as a yes.
    */
   #besides(rest: string, offered: readonly Call[]): readonly Understanding[] | undefined {
     const isMore = /^[\s,.!]*and\s/i.test(rest);
@@ -178,7 +181,7 @@ export class Dialogue {
     return more.length > 0 ? more : undefined;
   }
 
-  /** Whether a clause says nothing else than what was offered: the same commands, and whom it names, too. */
+  /** Whether a clause only repeats the offer: the same commands and the same targets. */
   #repeats(clause: string, offered: readonly Call[]): boolean {
     const isOffered = (meaning: Understanding | undefined): boolean =>
       meaning?.changes === true &&
@@ -191,7 +194,7 @@ export class Dialogue {
       );
     const meanings = this.#meaningsOf(clause);
     if (meanings.length > 0 && meanings.every(isOffered)) return true;
-    // "Restart it" is said of what the offer is about.
+    // In "restart it", the pronoun refers to the target of the offer.
     return offered
       .flatMap(({ args }) => Object.values(args))
       .some((name) => typeof name === "string" && isOffered(this.#saidOf(name, clause, THAT_ONE)));
@@ -229,7 +232,7 @@ export class Dialogue {
     return 1;
   }
 
-  /** What a model proposes, shown as one would type it before anything is done. */
+  /** The language model's proposal. It is shown as a command before anything runs. */
   async #proposed(sentence: string): Promise<Understanding | undefined> {
     const { commands, paint, print, propose } = this.#ports;
     try {
@@ -248,8 +251,8 @@ export class Dialogue {
   }
 
   /**
-   * What a sentence means as a whole, or clause by clause; nothing when any part was not understood. A look is a look
-   * whatever else was said besides: then its clauses are heard first.
+   * Interprets a sentence as a whole or clause by clause; empty if a part was not understood. A read-only
+   * interpretation of the whole can ignore extra words, so in that case the clauses are tried first.
    */
   #heard(sentence: string): readonly Understanding[] {
     const whole = this.#meaningsOf(sentence);
@@ -257,7 +260,7 @@ export class Dialogue {
     const clauses = clausesOf(sentence);
     if (whole.length > 0 && clauses.length === 1) return whole;
     const meanings = clauses.map((clause) => this.#meaningsOf(clause));
-    // Half a sentence is not done: what was not understood may have been a condition.
+    // Never run only some of the clauses: one that was not understood may be a condition.
     if (!meanings.every(({ length }) => length > 0)) return whole;
     const mayWiden = AFTERTHOUGHT.test(sentence) && !WHOLE_MESH.test(sentence);
     if (mayWiden && meanings.flat().some((meaning) => this.#lacksScope(meaning))) return whole;
@@ -265,7 +268,7 @@ export class Dialogue {
     return [...each.values()];
   }
 
-  /** Whether a change could name a place and names none. */
+  /** Whether a change accepts a target but was given none. */
   #lacksScope(meaning: Understanding): boolean {
     const { command, args } = this.#callOf(meaning);
     const takesPlace = Object.values(command.parameters).some(
@@ -274,7 +277,7 @@ export class Dialogue {
     return meaning.changes && takesPlace && whomOf(args) === "all";
   }
 
-  /** Does what only looks, and offers the rest together with what was offered before. */
+  /** Runs the read-only commands, and offers the changes together with those in `before`. */
   async #follow(meanings: readonly Understanding[], before: readonly Call[] = []): Promise<number> {
     const { paint, print } = this.#ports;
     const changes = [...before];
@@ -290,7 +293,7 @@ export class Dialogue {
       if (this.#mayForbid) this.withdraw();
       else if (isWhyReport(data)) await this.#offerCures(data);
       else if (this.#offered.length > 0) await this.#forgetAvoided();
-      // An incident that is not over is no failure of who asked: it ends in an offer.
+      // An ongoing incident does not fail the request: it leads to an offer.
       if (exitCode !== 0 && !(isIncidentReport(data) && this.waitsForYes)) return exitCode;
     }
     if (changes.length > 0) await this.#offer(SHALL_I, changes);
@@ -298,7 +301,7 @@ export class Dialogue {
     return 0;
   }
 
-  /** Shows what would be done and touched; a yes does it. */
+  /** Shows the commands and what they would affect, and keeps them until the user answers. */
   async #offer(question: string, calls: readonly Call[], reason = ""): Promise<void> {
     const { print, paint, ask } = this.#ports;
     this.#offered = [];
@@ -307,7 +310,7 @@ export class Dialogue {
       this.#undoTarget = undoTargetOf(radius) ?? this.#undoTarget;
       if (call === calls[0]) print(reason);
       print(`  ${paint.bold(writtenCommand(call.command, call.args))}`);
-      // A command that plans by itself has words of its own for it.
+      // Let the command render its dry run, because some commands have their own plan format.
       const shown = call.command.render(radius, paint).replaceAll("\n", "\n    ");
       print(`    ${shown}`);
     }
@@ -340,7 +343,7 @@ export class Dialogue {
     }));
   }
 
-  /** Whom a command was about is "it" from now on, and nobody else. */
+  /** Makes the command's target the only referent of "it". */
   #rememberNamed(args: Call["args"]): void {
     const whom = Array.isArray(args.agents) ? args.agents.map(String) : [whomOf(args)];
     const isAgents = whom.every((name) => name.includes("/agent-"));
@@ -352,16 +355,16 @@ export class Dialogue {
   }
 
   /**
-   * What a sentence means, "they" and "there" being whom it was about last; nothing when it was not understood. What
-   * can be said of one only is said of each.
+   * Interprets a sentence, resolving "they" and "there" to the last targets; empty if it was not understood. A command
+   * that takes a single agent is repeated for each agent.
    */
   #meaningsOf(sentence: string): readonly Understanding[] {
     const agents = this.#agents.join(" and ");
-    // "What they're stuck on" means something by itself, too, but not what was asked.
+    // Resolve pronouns first: "what they're stuck on" also parses without them, but with another meaning.
     const they = this.#saidOf(agents, sentence, this.#agents.length === 1 ? THAT_ONE : THEY);
     const together = they ?? this.#understood(sentence) ?? this.#lacking(agents, sentence);
     const there = this.#saidOfPlace(sentence);
-    // "Heal it" would heal all, and "who is slow there?" tell of all, where a place was spoken of that may be meant.
+    // Prefer the last place mentioned. Otherwise "heal it" and "who is slow there?" would cover the whole mesh.
     const isOpen = together?.changes === true || they === undefined;
     if (isOpen && there !== undefined && there.command === together?.command) return [there];
     const meaning = together ?? there;
@@ -374,7 +377,7 @@ export class Dialogue {
     return meant === undefined ? [] : [meant];
   }
 
-  /** What is said of each agent, when it can be said of each. */
+  /** One interpretation per remembered agent; empty unless the sentence applies to all of them. */
   #apart(sentence: string): readonly Understanding[] {
     const meanings: Understanding[] = [];
     for (const agent of this.#agents) {
@@ -392,7 +395,7 @@ export class Dialogue {
     return meaning.understood ? keepingState(meaning, sentence, commands) : undefined;
   }
 
-  /** What a sentence means with a name in the place of its pronouns. A name makes no order of "leave it". */
+  /** Interprets a sentence with `name` in place of its pronouns. This never turns "leave it" into a command. */
   #saidOf(name: string, sentence: string, pronouns: RegExp): Understanding | undefined {
     const said = sentence.replaceAll(/\bthey're\b/gi, "they are").replaceAll(pronouns, name);
     const meaning = name === "" || said === sentence ? undefined : this.#understood(said);
@@ -401,7 +404,9 @@ export class Dialogue {
     return ordered.includes(meaning.command) ? meaning : undefined;
   }
 
-  /** The same of the place that was spoken of last. "It's fine" is no question about it. */
+  /**
+   * Like `#saidOf`, for the last place mentioned. A statement such as "it's fine" is not a question about the place.
+   */
   #saidOfPlace(sentence: string): Understanding | undefined {
     const meaning = this.#saidOf(this.#place ?? "", sentence, THERE);
     const isMeant = meaning?.changes || IN_PLACE.test(sentence);
@@ -411,7 +416,7 @@ export class Dialogue {
       : undefined;
   }
 
-  /** What a sentence means with a name at its end, when it lacks only that: "route around". */
+  /** Interprets a sentence that lacks only a target, such as "route around", by appending `name`. */
   #lacking(name: string, sentence: string): Understanding | undefined {
     const topic = name === "" || STATEMENT.test(sentence) ? undefined : topicOf(sentence);
     const meaning = topic && this.#understood(`${sentence} ${name}`);
@@ -419,8 +424,8 @@ export class Dialogue {
   }
 
   /**
-   * What puts wrongly assigned tasks right: the class gets no more of them, what it has goes to others, and whoever was
-   * routed around for being stuck is so no longer.
+   * Offers the fix for misassigned tasks: stop routing the capability to the agent class, reassign its current tasks,
+   * and allow again the agents that were avoided for being stuck.
    */
   async #offerCures({ rootCauses }: WhyReport): Promise<void> {
     const { commands } = this.#ports;
@@ -452,7 +457,7 @@ export class Dialogue {
     return (listed as { readonly routes: readonly AvoidedRoute[] }).routes;
   }
 
-  /** Offers nobody for a detour whom all go around already. */
+  /** Removes from the offer any target that routing already avoids. */
   async #forgetAvoided(): Promise<void> {
     const detours = this.#offered.filter(({ args }) => args.action === "avoid");
     if (detours.length === 0) return;
@@ -463,7 +468,7 @@ export class Dialogue {
     this.#offered = this.#offered.filter(({ args }) => !targets.includes(String(args.target)));
   }
 
-  /** What the runbook of an incident wants done. */
+  /** The commands that an incident's runbook recommends. */
   #wantedOf({ steps }: IncidentReport): readonly Call[] {
     return steps
       .flatMap(({ commands }) => commands.filter(({ state }) => state === "wanted"))
@@ -490,9 +495,9 @@ const SEVERAL = [
   "the agents",
 ].join("|");
 const THEY = new RegExp(String.raw`\b(?:${SEVERAL})\b`, "gi");
-/** Of one agent; where there are several, "it" is the place that they are in. */
+/** Pronouns for a single agent. When several agents are remembered, "it" means their sector or cluster. */
 const THAT_ONE = new RegExp(String.raw`\b(?:${SEVERAL}|it|that one|the agent)\b`, "gi");
-/** "Are there any?" is about no place. */
+/** Words that refer to a place. Excludes the "there" of "are there any?". */
 const PLACE = [
   String.raw`(?<!\b(?:are|is|was|were) )there(?! (?:are|is|was|were)\b|')`,
   "its",
@@ -522,7 +527,7 @@ function isPlaceReport(data: unknown): data is PlaceReport {
   return typeof data === "object" && data !== null && "target" in data && "notable" in data;
 }
 
-/** Whom `agents` has listed. */
+/** The agent ids in the output of `agents`. */
 function listedIn(rows: unknown): readonly string[] {
   return (rows as ReturnType<Mesh["agents"]>).map(({ agentId }) => agentId);
 }

@@ -1,4 +1,4 @@
-/** The HTTP face of a `start`: where it listens, and what is said of it. */
+/** Opens the HTTP front end for `start` and builds the message that announces it. */
 import type { Mesh } from "../runtime/api/mesh-api.ts";
 import type { Command } from "./command/command.ts";
 import type { ListenAddress } from "./command/listen-address.ts";
@@ -9,26 +9,26 @@ import { Gate } from "./operator/gate.ts";
 import { INVITED_MS } from "./operator/logins.ts";
 import { codeOf } from "./terminal/exit.ts";
 
-/** What a start is told of it. */
+/** HTTP settings of `start`. */
 export interface HttpPlan {
   readonly address: ListenAddress;
   readonly tokenFile: string | undefined;
-  /** Somebody named this address; it is then an error when it is taken. */
+  /** True if the user chose the address. A port in use is then an error. */
   readonly isNamed: boolean;
-  /** Name under which browsers reach it; default: localhost, or the host of the address. */
+  /** Host name that browsers use. Default: localhost, or the host of the address. */
   readonly name?: string | undefined;
-  /** Always there beyond this machine. */
+  /** Required on a non-loopback address, unless `--http-plain` is set. */
   readonly tls?: TlsFiles | undefined;
 }
 
-/** One that is open. */
+/** An open HTTP front end. */
 export interface HttpFace {
   readonly server: HttpServer;
-  /** What a person reads of it. */
+  /** The startup message with the dashboard URL. */
   readonly sentence: string;
 }
 
-/** Opens it: of an address that nobody named, another port will do when it is taken. */
+/** Starts the server. Falls back to a free port if the default port is in use. */
 export async function openHttpFace(
   plan: HttpPlan,
   commands: readonly Command[],
@@ -49,7 +49,9 @@ export async function openHttpFace(
   }
 }
 
-/** Where the page is. Where only a login lets in and nobody could log in yet, the first operator is invited. */
+/**
+ * The dashboard URL message. If login is required and no operator is enrolled, it holds an invitation for the first.
+ */
 function sentenceOf(server: HttpServer, gate: Gate): string {
   const isInvited = gate.options.requireLogin === true && !gate.logins.isEnrolled;
   if (!isInvited || server.loginOrigin === "") {
@@ -64,5 +66,5 @@ function sentenceOf(server: HttpServer, gate: Gate): string {
   );
 }
 
-/** Whoever starts the mesh; they may name others. */
+/** Name of the first operator, who can invite others. */
 const FIRST_OPERATOR = "operator";

@@ -1,8 +1,8 @@
 /**
- * The HTTP face of a mesh: the commands of the table, the live feed, health, metrics, MCP, A2A, and the dashboard. For
- * this machine and whoever has the token, unless somebody asks for more.
+ * The HTTP server of a mesh: commands, the live feed, health, metrics, MCP, A2A and the dashboard. By default it
+ * listens on loopback and requires the token.
  *
- *   connection limit ─▶ Host, Origin ─▶ rate ─▶ route ─▶ token ─▶ body ─▶ command
+ * connection limit ─▶ Host, Origin ─▶ rate ─▶ route ─▶ token ─▶ body ─▶ command
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
@@ -42,14 +42,14 @@ import { gateMetrics, metricsOf } from "./reports/metrics.ts";
 import { statusDocument } from "./reports/status.ts";
 import { ConsoleError, sentenceOf } from "./terminal/exit.ts";
 
-/** Connections at once; one more is closed. */
+/** Maximum concurrent connections; further ones are closed. */
 const MAX_CONNECTIONS = 128;
-/** Whoever has not sent the head of a request, or all of it, by then is closed, ms. */
+/** Timeouts for receiving the headers and (below) the whole request, ms. */
 const HEADERS_MS = 5_000;
 const REQUEST_MS = 15_000;
 const KEEP_ALIVE_MS = 5_000;
 const MAX_HEADER_BYTES = 16_384;
-/** How often sessions that are over are looked for, ms. */
+/** Interval between sweeps for expired sessions, ms. */
 const SWEEP_MS = 2_000;
 
 /** What {@link HttpServer.open} needs. */
@@ -57,18 +57,18 @@ export interface HttpServerOptions {
   readonly address: ListenAddress;
   readonly token: string;
   readonly commands: readonly Command[];
-  /** The mesh, once it is there: until then `/readyz` says no. */
+  /** Resolves when the mesh has started. Until then `/readyz` reports not ready. */
   readonly mesh: Promise<Mesh>;
-  /** What every command goes through; default: one that keeps all it knows in memory. */
+  /** Authorizes and audits every command. Default: a gate that keeps its state in memory. */
   readonly gate?: Gate | undefined;
-  /** Name under which browsers reach it: authenticators are enrolled for it. */
+  /** Host name that browsers use. Authenticators are enrolled for this name. */
   readonly name?: string | undefined;
-  /** TLS 1.3 is spoken with it, and nothing else. */
+  /** If set, the server accepts only TLS 1.3. */
   readonly tls?: TlsFiles | undefined;
   readonly nowMs?: () => number;
 }
 
-/** A server that listens. */
+/** A listening HTTP server for one mesh. */
 export class HttpServer {
   readonly #server: Server;
   readonly #options: HttpServerOptions;
@@ -83,7 +83,7 @@ export class HttpServer {
   #mesh: Mesh | undefined;
   #feed: Feed | undefined;
   #renewals: NodeJS.Timeout | undefined;
-  /** Sessions end also when nobody asks. */
+  /** Expires sessions even when no requests arrive. */
   readonly #sweeping: NodeJS.Timeout;
 
   private constructor(options: HttpServerOptions) {
@@ -134,12 +134,12 @@ export class HttpServer {
         gate.watchedBy(mesh);
         this.#feed = new Feed(mesh, this.#nowMs);
       },
-      // Whoever boots the mesh says why it failed.
+      // The caller that starts the mesh reports the failure.
       () => {},
     );
   }
 
-  /** Listens; ConsoleError CONSOLE_PORT_TAKEN when somebody else does. */
+  /** Starts listening. Rejects with CONSOLE_PORT_TAKEN if the port is in use, or CONSOLE_LISTEN on other errors. */
   static async open(options: HttpServerOptions): Promise<HttpServer> {
     const made = new HttpServer(options);
     const { host, port } = options.address;
@@ -162,7 +162,7 @@ export class HttpServer {
     return made;
   }
 
-  /** Where it listens, the port that was taken included. */
+  /** The listen address, with the port actually bound. */
   get address(): ListenAddress {
     const { port } = this.#server.address() as AddressInfo;
     return { host: this.#options.address.host, port };
@@ -171,27 +171,27 @@ export class HttpServer {
   /** `http://127.0.0.1:7300`. */
   get origin(): string {
     const { host, port } = this.address;
-    // Of "all addresses" a browser of this machine reaches one.
+    // A local browser reaches a wildcard address through loopback.
     const reached = host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host;
     return `${this.#options.tls === undefined ? "http" : "https"}://${writeAddress({ host: reached, port })}`;
   }
 
-  /** Where people log in: by name, as authenticators know no addresses of digits; "" when it has none. */
+  /** Origin for logins. It uses a host name because WebAuthn rejects IP addresses; "" if there is no name. */
   get loginOrigin(): string {
     return this.#admission.place().party.origins[0] ?? "";
   }
 
-  /** Opens the dashboard: has the token in it. */
+  /** The dashboard URL, including the token. */
   get url(): string {
     return `${this.origin}/?token=${encodeURIComponent(this.#options.token)}`;
   }
 
-  /** Whether somebody looks, so that the mesh is read for them. */
+  /** Whether a viewer is connected to the feed, so that the mesh is being sampled. */
   get isWatched(): boolean {
     return this.#feed?.isLive ?? false;
   }
 
-  /** Calls off what is under way, and closes every connection. */
+  /** Cancels running requests and closes every connection. */
   async close(): Promise<void> {
     clearInterval(this.#renewals);
     clearInterval(this.#sweeping);
@@ -201,7 +201,7 @@ export class HttpServer {
     this.#a2a.close();
     this.#feed?.close();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    // Answers that are being written get a moment; then the rest is cut.
+    // Give responses in progress a moment to finish, then close the remaining connections.
     const late = setTimeout(() => this.#server.closeAllConnections(), 500);
     this.#server.closeIdleConnections();
     await closed;
@@ -278,7 +278,7 @@ export class HttpServer {
     }
   }
 
-  /** Anybody may read how to get in; all else is for who has the token. */
+  /** The mesh's agent card is public; every other A2A request requires the token. */
   async #answerA2a(
     place: A2aPlace,
     query: URLSearchParams,
@@ -290,13 +290,13 @@ export class HttpServer {
     const isOpen = isCard && where === "" && tokenOf(request.headers, query) === undefined;
     const caller = isOpen ? undefined : this.#admission.program(request, query, "a2a");
     const { headers } = request;
-    // A proxy in front may speak TLS for it.
+    // A reverse proxy may terminate TLS.
     const isTls = this.#options.tls !== undefined || headers["x-forwarded-proto"] === "https";
     const origin = `${isTls ? "https" : "http"}://${headers.host}`;
     await this.#a2a.answer(request, response, this.#running(), { ...place, origin, caller });
   }
 
-  /** Certificates are renewed while it runs: connections that are open keep theirs. */
+  /** Polls for a renewed certificate. Open connections keep the old one. */
   #renew(tls: TlsFiles): NodeJS.Timeout {
     return setInterval(() => {
       const next = tls.renewed();
@@ -350,7 +350,7 @@ export class HttpServer {
   }
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    // Whoever vanishes before the handshake is done must not end the process.
+    // A client that disconnects during the handshake must not crash the process.
     socket.on("error", () => socket.destroy());
     try {
       const { path, query } = this.#admission.admit(request);
@@ -366,7 +366,7 @@ export class HttpServer {
       }
       feed.accept(request, socket, head);
       if (session === undefined) return;
-      // Whoever is logged out sees no more.
+      // Close the feed when the session ends.
       const onEnded = (): void => void socket.destroy();
       session.ended.addEventListener("abort", onEnded);
       socket.once("close", () => session.ended.removeEventListener("abort", onEnded));
@@ -388,7 +388,7 @@ function allow({ method = "" }: IncomingMessage, methods: readonly string[]): vo
   );
 }
 
-/** What is said of a request whose head cannot be read, or that did not come in time. */
+/** The error for a request that is malformed, has oversized headers or timed out. */
 function unreadable({ code }: NodeJS.ErrnoException): HttpError {
   if (code === "HPE_HEADER_OVERFLOW") {
     const most = `headers: expected at most ${MAX_HEADER_BYTES} bytes, the URL among them`;
@@ -406,7 +406,7 @@ function unreadable({ code }: NodeJS.ErrnoException): HttpError {
   );
 }
 
-/** Answers on a socket that has no response: a request to upgrade, or one that cannot be read. */
+/** Writes an error response to a raw socket, for upgrade requests and unparsable requests. */
 function refuse(socket: Duplex, error: unknown): void {
   const status = statusOf(error);
   const body = `${JSON.stringify(errorDocument(error))}\n`;

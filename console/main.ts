@@ -1,4 +1,4 @@
-/** The command line: `mesh-30k <command>`, which is `node runtime <command>`. */
+/** CLI entry point: `mesh-30k <command>`, the same as `node runtime <command>`. */
 import { fstatSync } from "node:fs";
 import type { Mesh, MeshOptions } from "../runtime/api/mesh-api.ts";
 import { isDiskFull } from "../runtime/machine/disk-full.ts";
@@ -12,7 +12,7 @@ import { COMMANDS } from "./commands.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { EXIT, problemOf, sentenceOf } from "./terminal/exit.ts";
 
-/** Words that people try before they know any. */
+/** Conventional flags that map to commands. */
 const ALIASES: Readonly<Record<string, string>> = {
   "--help": "help",
   "-h": "help",
@@ -21,8 +21,8 @@ const ALIASES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Runs a command line (without `node` and script) and gives its exit code. `surroundings` replaces parts
- * of the process for a test.
+ * Runs a command line (without `node` and the script) and returns its exit code. Tests use `surroundings` to replace
+ * parts of the process environment.
  */
 export async function main(
   argv: readonly string[],
@@ -33,7 +33,7 @@ export async function main(
   try {
     return await runLine(argv, face);
   } catch (error) {
-    // Of wrong words, too, which nobody could read to the end.
+    // Check `argv` directly, because the arguments may have failed to parse.
     if (argv.includes("--json")) printJson(face, { error: problemOf(error) });
     return report(face, error);
   } finally {
@@ -76,26 +76,26 @@ function processFace(): Face {
   };
 }
 
-/** Only `start` boots a mesh: the other commands do not load one. */
+/** Imports the runtime lazily, because only `start` needs it. */
 async function createMesh(options: MeshOptions): Promise<Mesh> {
   const { createMesh: create } = await import("../runtime/create-mesh.ts");
   return create(options);
 }
 
-/** A pipe or a file ends when its writer has finished; a terminal or /dev/null says nothing by its end. */
+/** Whether end of input means that the writer is done: true for a pipe or file, false for a terminal or /dev/null. */
 function stdinEnds(): boolean {
   try {
     const stdin = fstatSync(0);
     return stdin.isFIFO() || stdin.isFile() || stdin.isSocket();
   } catch {
-    // Closed: there is nobody who could finish.
+    // Stdin is closed, so there is no writer.
     return false;
   }
 }
 
 /**
- * Keeps stacks from people, and takes a closed pipe for the wish of who reads it. Output that goes to a full disk is
- * dropped, except the result of a command other than `start`, which then fails.
+ * Reports uncaught errors without a stack trace, and exits normally when the reader closes the pipe. Output to a full
+ * disk is dropped, except the result of a command other than `start`, which then fails.
  */
 function guardProcess(face: Face, command: string | undefined): () => void {
   const onError = (error: unknown): void => {

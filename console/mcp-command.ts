@@ -1,4 +1,4 @@
-/** `mcp`: a running mesh for clients of the Model Context Protocol. */
+/** The `mcp` command: serves a running mesh to Model Context Protocol clients. */
 import { systemClock } from "../runtime/machine/clock.ts";
 import { ROLE_PARAMETER } from "./attach.ts";
 import { type FaceCommand, faceCommand } from "./command/command.ts";
@@ -53,7 +53,7 @@ async function serveLine(face: Face, line: MeshLine, sdk: McpSdk): Promise<void>
     say(face, `mcp: ${trouble.split("\n")[0]}`);
   });
   say(face, `mcp: serving the mesh of process ${line.pid}`);
-  // Whoever ends it, the other two must not be left waiting: the client, the mesh, or the protocol itself.
+  // The client, the mesh or the protocol layer can end the session; the other two must not be left waiting.
   let isEnded = false;
   const end = (): void => {
     isEnded = true;
@@ -65,7 +65,7 @@ async function serveLine(face: Face, line: MeshLine, sdk: McpSdk): Promise<void>
   try {
     await server.closed;
     line.gone.throwIfAborted();
-    // What was wrong with its words has been said.
+    // The protocol error has already been printed.
     if (!isEnded) throw new ConsoleError("CONSOLE_MCP", "mcp: the client cannot be served further");
   } finally {
     stdin.off("end", end);

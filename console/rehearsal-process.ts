@@ -1,4 +1,4 @@
-/** The process of a rehearsal: reads a {@link RehearsalTask} from its input and says lines of JSON. */
+/** Child process for `what-if`: reads a {@link RehearsalTask} from stdin and writes JSON lines to stdout. */
 import { FAULT_PROFILES } from "../simulator/faults.ts";
 import { type OperableMesh, rehearse } from "../simulator/rehearsal.ts";
 import type { RehearsalLine, RehearsalTask } from "./catalog/rehearsal-run.ts";
@@ -8,7 +8,7 @@ import type { OperationDocument } from "./reports/operation-report.ts";
 import { formatDuration } from "./terminal/format.ts";
 import { toPlain } from "./terminal/plain.ts";
 
-/** Virtual time between two lines of progress, ms. */
+/** Virtual time between progress lines, ms. */
 const TOLD_EVERY_MS = 10_000;
 
 function say(line: RehearsalLine): void {
@@ -31,7 +31,7 @@ async function tryOut({ line, picture, ...task }: RehearsalTask): Promise<Rehear
     picture,
     faults: FAULT_PROFILES.find(({ name }) => name === task.faults) ?? FAULT_PROFILES[0],
     operate: async (mesh: OperableMesh) => {
-      // The command itself, which makes of a simulated mesh what it makes of any.
+      // Run the real command against the simulated mesh.
       const session = { mesh, signal: new AbortController().signal, commands: COMMANDS };
       last = (await command.run(session as never, invocation.args)) as OperationDocument;
     },

@@ -1,7 +1,7 @@
 /**
- * The REPL that `start` and `attach` share. On a terminal it has history, completion and Ctrl-C; from a
- * pipe it reads the same commands. Either way a command ends before the next begins, which node:repl does
- * not promise for piped lines; hence readline and a queue.
+ * The REPL shared by `start` and `attach`. On a terminal it has history, completion and Ctrl-C; it also reads commands
+ * from a pipe. Each command finishes before the next starts. node:repl does not guarantee that for piped lines, so this
+ * uses readline and a queue.
  */
 import { createInterface, type Interface } from "node:readline";
 import { type Command, changesWith } from "./command/command.ts";
@@ -20,30 +20,30 @@ import { HISTORY_LINES, History, historyPath } from "./terminal/history.ts";
 import { paintFor } from "./terminal/paint.ts";
 import { tamePage } from "./terminal/text-width.ts";
 
-/** How a session went. */
+/** Summary of a REPL session. */
 export interface ReplOutcome {
   readonly interactive: boolean;
   readonly commands: number;
   readonly failed: number;
-  /** The mesh went away before the person did. */
+  /** The connection to the mesh was lost before the user left. */
   readonly lost: boolean;
 }
 
-/** Lines that may wait while a command runs; a longer pipe is read later. */
+/** Maximum lines queued while a command runs. Beyond that, reading pauses. */
 const MAX_WAITING = 100;
 /** Lines that one method call may span. */
 const MAX_CALL_LINES = 20;
 const LEAVE: readonly string[] = [".exit", "exit", "quit", ".quit"];
 
-/** One session. */
+/** One REPL session. */
 export class Repl {
-  /** Whether a person types, and not a pipe. */
+  /** Whether stdin is a terminal. */
   readonly interactive: boolean;
   readonly #face: Face;
   readonly #line: MeshLine;
   readonly #history: History;
   readonly #dialogue: Dialogue;
-  /** Of the sentence that is being answered. */
+  /** Abort signal of the line being handled. */
   #talkSignal: AbortSignal = new AbortController().signal;
   readonly #waiting: string[] = [];
   #reader: Interface | undefined;
@@ -57,10 +57,10 @@ export class Repl {
   /** The typed command that waits for a yes. */
   #unconfirmed: string | undefined;
 
-  /** `model` is asked for sentences that the grammar does not understand. */
+  /** `model` handles sentences that the grammar does not understand. */
   constructor(face: Face, line: MeshLine, model?: LanguageModel) {
     this.interactive = face.stdin.isTTY === true;
-    // Inside, --json and --data are those of each command.
+    // Inside the REPL, --json and --data apply per command.
     this.#face = face;
     this.#line = line;
     this.#history = new History(historyPath(face.env));
@@ -79,7 +79,7 @@ export class Repl {
     });
   }
 
-  /** Reads and runs commands until the input ends, the person leaves, or the mesh is gone. */
+  /** Reads and runs commands until the input ends, the user leaves, or the mesh is gone. */
   async run(): Promise<ReplOutcome> {
     const { gone } = this.#line;
     const onGone = (): void => this.close();
@@ -110,7 +110,7 @@ export class Repl {
     this.#wake?.();
   }
 
-  /** Says something above the line that is being typed. */
+  /** Prints a message above the line being typed. */
   notice(sentence: string): void {
     const typing = this.#reader !== undefined && this.#running === undefined && this.interactive;
     this.#face.stderr.write(`${typing ? "\r\x1b[K" : ""}${tamePage(sentence)}\n`);
@@ -154,7 +154,7 @@ export class Repl {
 
   #openReader(): Interface {
     const { stdin, stdout, stderr, env, commands } = this.#face;
-    // Typing is talk: when data goes into a file, the prompt stays on the screen.
+    // The prompt is not data: keep it on the screen when stdout is redirected.
     const output = stdout.isTTY ? stdout : stderr;
     const prompt = paintFor(output, env).cyan("mesh> ");
     const { size } = this.#line;
@@ -178,7 +178,7 @@ export class Repl {
     });
     reader.on("SIGINT", () => this.#interrupt(reader));
     reader.on("close", () => {
-      // Our own close, for `top` to have the terminal, is not the end of the input.
+      // Closing the reader to hand the terminal to `top` is not the end of the input.
       if (this.#reader !== reader) return;
       this.#reader = undefined;
       this.#ended = true;
@@ -202,7 +202,7 @@ export class Repl {
     }
     this.#dialogue.withdraw();
     const hadText = reader.line !== "";
-    // What node:readline does for Ctrl-E and Ctrl-U: the line is emptied, wherever the cursor was.
+    // Ctrl-E then Ctrl-U clears the line wherever the cursor is.
     reader.write(null, { ctrl: true, name: "e" });
     reader.write(null, { ctrl: true, name: "u" });
     if (!hadText) this.notice("type .exit or press Ctrl-D to leave");
@@ -226,7 +226,7 @@ export class Repl {
     } catch (error) {
       this.#failed++;
       this.#dialogue.withdraw();
-      // A lost mesh is told once, at the end of the session.
+      // A lost mesh is reported once, at the end of the session.
       if (!this.#line.gone.aborted) this.#tell(line, error);
     } finally {
       this.#running = undefined;
@@ -249,7 +249,7 @@ export class Repl {
     if (typed === undefined) return this.#dialogue.take(line);
     this.#dialogue.withdraw();
     const { command, invocation, words } = typed;
-    // A screenful command needs the terminal for itself.
+    // A full-screen command needs exclusive use of the terminal.
     const alone = command.needs === "mesh" && command.show !== undefined && !invocation.help;
     if (alone) this.#closeReader();
     const form: Form = this.#face.json ? "named-json" : invocation.json ? "json" : "page";
@@ -266,25 +266,25 @@ export class Repl {
         return await this.#confirm({ command, args: invocation.args }, line, reason);
       return await perform(told, { command, invocation, words, form, signal, reach, onData });
     } catch (error) {
-      // Nothing has been done: there is nobody of that name.
+      // The address is unknown, so nothing ran. The line may be a sentence instead.
       const isNobody = codeOf(error) === "MESH_UNKNOWN_ACTOR";
       if (!isNobody || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
       return this.#dialogue.take(line);
     }
   }
 
-  /** A command as it is typed; undefined for plain words, and UsageError for what is neither. */
+  /** Parses a typed command. Returns undefined for natural language; throws UsageError if the line is neither. */
   #read(line: string): TypedLine | undefined {
     const { commands, json } = this.#face;
     try {
       const typed = readTyped(commands, line);
       return !json && this.#dialogue.saysMore(typed, line) ? undefined : typed;
     } catch (error) {
-      // A machine types commands.
+      // JSON mode accepts only commands.
       if (!(error instanceof UsageError) || json) throw error;
       const understood = this.#dialogue.understands(line);
       const isCommand = commands.some(({ name }) => name === line.split(/\s/)[0]);
-      // `bench` alone is no word about whoever was spoken of last.
+      // A bare CLI-only command such as `bench` is not a sentence about the last target.
       if (commands.some((known) => known.name === line && !isForRepl(known))) throw error;
       const isTalk = understood || (!isCommand && (this.#dialogue.waitsForYes || /\s/.test(line)));
       if (!isTalk || (isCommand && /\s--[a-z]/.test(line)) || namesAction(commands, line))
@@ -318,7 +318,7 @@ export class Repl {
     return { data, exitCode };
   }
 
-  /** A mesh that this session has stopped is not lost. */
+  /** Notes that this session stopped the mesh, so that the disconnect is not reported as a loss. */
   #noteStop({ command, args }: Call): void {
     if (command.needs === "mesh" && command.endsMesh === true && changesWith(command, args))
       this.#hasStoppedMesh = true;
@@ -333,7 +333,7 @@ export class Repl {
   }
 }
 
-/** Whether a line is a command, one of its actions and no sentence after it: a mistake in it is one of typing. */
+/** Whether a line is a command, one of its actions and at most one more word. An error in it is then a usage error. */
 function namesAction(commands: readonly Command[], line: string): boolean {
   const [name, action, ...rest] = line.trim().split(/\s+/);
   const command = commands.find((known) => known.name === name);

@@ -1,11 +1,11 @@
-/** The commands of `start --run`: all read before the boot, run in order on the fresh mesh. */
+/** The commands of `start --run`. All are parsed before the mesh starts, then run in order. */
 import { type Face, printJson } from "./command/face.ts";
 import type { MeshLine } from "./command/line.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { readTyped, type TypedLine } from "./command/typed-line.ts";
 import { EXIT, problemOf, sentenceOf, UsageError } from "./terminal/exit.ts";
 
-/** Reads the lines; UsageError names the first that cannot be run, so that no mesh is booted for it. */
+/** Parses the lines. Throws UsageError for the first invalid one, so that no mesh is started in vain. */
 export function readRun(
   { commands, json }: Pick<Face, "commands" | "json">,
   lines: readonly string[],
@@ -34,8 +34,8 @@ export function readRun(
 }
 
 /**
- * Runs the lines one after another; one that fails does not keep the next from running, an abortion does.
- * Gives how many did not do what was wanted, those not run included.
+ * Runs the lines in order. A failure does not stop the remaining lines, but an abort does. Returns the number of lines
+ * that failed or did not run.
  */
 export async function runLines(
   face: Face,

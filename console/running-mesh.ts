@@ -1,4 +1,4 @@
-/** A mesh from its boot to its end, as `start` runs it. */
+/** The life cycle of a mesh under `start`, from boot to shutdown. */
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import type { Cut } from "../runtime/api/cut.ts";
@@ -30,10 +30,10 @@ import { paint } from "./terminal/paint.ts";
 import { Progress } from "./terminal/progress.ts";
 import { tame } from "./terminal/text-width.ts";
 
-/** What the mesh may need beyond its deadline to kill what has not drained. */
+/** Extra time after the drain deadline for the mesh to kill what is still running. */
 const STOP_GRACE_MS = 10_000;
 
-/** By which commands come in. */
+/** The entry points for commands, and the gate that authorizes them. */
 interface Doors {
   readonly control: Control;
   readonly http: HttpFace | undefined;
@@ -44,21 +44,21 @@ interface Doors {
 export class RunningMesh {
   readonly #face: Face;
   readonly #settings: Settings;
-  /** The same for a copy. */
+  /** The settings as environment variables, for starting a copy of this mesh. */
   readonly #variables: Variables;
   /** The frozen mesh that this one starts from. */
   readonly #from: Cut | undefined;
-  /** What to run on the fresh mesh. */
+  /** The `--run` commands. */
   readonly #lines: readonly TypedLine[];
-  /** Undefined without an HTTP face. */
+  /** Undefined when HTTP is off. */
   readonly #http: HttpPlan | undefined;
-  /** How many of them did not do what was wanted. */
+  /** Number of `--run` commands that failed. */
   #failed = 0;
-  /** A person types here: leaving the REPL is then leaving the mesh. */
+  /** The REPL is interactive, so leaving it stops the mesh. */
   readonly #typed: boolean;
-  /** Asked for what the grammar does not understand. */
+  /** Handles sentences that the grammar does not understand. */
   readonly #model: LanguageModel | undefined;
-  /** The journal of the mesh before is set aside. */
+  /** Whether to set the previous journal aside. */
   readonly #fresh: boolean;
 
   constructor(
@@ -83,17 +83,17 @@ export class RunningMesh {
     this.#typed = settings.repl && face.stdin.isTTY === true;
   }
 
-  /** Boots, runs until something ends it, drains. */
+  /** Boots the mesh, runs until it is stopped, then drains it. */
   async run(): Promise<StartOutcome> {
     using stops = new StopSignals(this.#face);
     const ready = new Deferred<Mesh>();
-    // Consoles that connect during the boot wait for it; if none does, nobody hears of its failure here.
+    // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
     ready.promise.catch(() => {});
     const gate = this.#makeGate();
     const control = await this.#openControl(ready.promise, gate);
     let http: HttpFace | undefined;
     try {
-      // The folder is ours only now.
+      // Only now does this process hold the lock on the data directory.
       gate.open();
       http = await this.#openHttp(ready.promise, gate);
       const mesh = await this.#boot(stops.signal);
@@ -117,10 +117,10 @@ export class RunningMesh {
     }
   }
 
-  /** Before the boot, so that a port that is taken costs nobody a boot. */
+  /** Runs before the boot, so that a port in use fails fast. */
   async #openHttp(mesh: Promise<Mesh>, gate: Gate): Promise<HttpFace | undefined> {
     if (this.#http === undefined) return undefined;
-    // Only a mesh that is served loads what that takes.
+    // Load the HTTP code only when it is needed.
     const { openHttpFace } = await import("./http-face.ts");
     return openHttpFace(this.#http, this.#face.commands, mesh, gate);
   }
@@ -174,10 +174,10 @@ export class RunningMesh {
       await mesh.stop({ deadlineMs: 0 });
       throw signal.reason;
     } catch (error) {
-      // However the boot words its end, the reason for it was ours.
+      // After a stop signal, report the signal rather than the boot error it caused.
       throw signal.aborted ? signal.reason : error;
     } finally {
-      // From here on the signal asks for a drain, not for an abortion.
+      // From here on, the signal requests a drain instead of aborting the boot.
       signal.removeEventListener("abort", onStop);
       progress.done();
     }
@@ -217,7 +217,7 @@ export class RunningMesh {
     } catch (error) {
       failed = error;
     }
-    // Whatever ended the mesh ends the commands under way, and what they had to say is still said.
+    // Cancel the running commands, and wait for them to print their output.
     over.abort(failed ?? stop.reason);
     await ran;
     repl?.close();
@@ -228,7 +228,9 @@ export class RunningMesh {
     return status;
   }
 
-  /** Resolves when person, clock, signal or the last command ends the mesh; rejects when it ended by itself. */
+  /**
+   * Resolves when the user, `--for`, a signal or the last command ends the run. Rejects if the mesh stops by itself.
+   */
   async #untilEnd(
     mesh: Mesh,
     repl: Repl | undefined,
@@ -247,11 +249,11 @@ export class RunningMesh {
         if (state === "stopped") reject(new ConsoleError("CONSOLE_MESH_GONE", gone));
       }),
     );
-    // A mesh without a REPL, a clock or a signal to come is kept alive by this.
+    // Keeps the event loop alive when there is no REPL or timer.
     const alive = setInterval(() => {}, 3_600_000);
     ends.push(() => clearInterval(alive));
     if (repl !== undefined) this.#converse(repl).then(resolve, reject);
-    // The time of --for begins when the commands have ended.
+    // --for starts counting after the --run commands finish.
     const lifeMs = this.#settings.for ?? (this.#lines.length > 0 ? 0 : undefined);
     let ended = false;
     ran.then(() => {
@@ -273,14 +275,14 @@ export class RunningMesh {
     this.#failed = await runLines(this.#face, line, this.#lines, signal);
   }
 
-  /** Resolves when the end of the REPL is the end of the mesh; otherwise never. */
+  /** Runs the REPL. Resolves only if the end of the REPL should stop the mesh. */
   async #converse(repl: Repl): Promise<void> {
     if (this.#typed) {
       say(this.#face, "help lists commands; .exit or Ctrl-D stops this mesh");
     }
     await repl.run();
     if (this.#typed) return;
-    // Whoever piped the commands has finished. Not so the clock of --for; and /dev/null never began.
+    // The end of piped input stops the mesh, unless --for is set. /dev/null does not count as piped input.
     if (this.#settings.for === undefined && this.#face.stdinEnds) return;
     await new Promise(() => {});
   }
@@ -302,7 +304,7 @@ export class RunningMesh {
     }
   }
 
-  /** Tells of workers that come and go. */
+  /** Reports reloads, threats, and lost or recovered workers. Returns a function that unsubscribes. */
   #tellOf(mesh: Mesh, tell: (sentence: string) => void): () => void {
     const forgets = [
       mesh.on("reload", (result) => tell(renderReload(result, paint(false)))),
@@ -324,14 +326,14 @@ export class RunningMesh {
     };
   }
 
-  /** A log on the screen would be written through what is being typed. */
+  /** An interactive session logs to a file, because log lines would garble the prompt. */
   #logFile(): string | undefined {
     const { logFile, data } = this.#settings;
     return logFile ?? (this.#typed ? join(data, "mesh.log") : undefined);
   }
 }
 
-/** What the mesh went on with; undefined when it began anew. */
+/** Describes what was restored from the journal; undefined if nothing was. */
 function restoredLine({ journal }: Mesh): string | undefined {
   const restored = journal?.status().restored;
   if (restored === undefined) return undefined;
@@ -343,7 +345,7 @@ function restoredLine({ journal }: Mesh): string | undefined {
   );
 }
 
-/** What a mesh has of the one that it starts from, and what not. */
+/** Describes what was and was not restored from a frozen mesh. */
 function thawedSentence({ takenMs, snapshots, messages, operations }: Cut, agents: number): string {
   const anew = agents - snapshots.length;
   const parts = [

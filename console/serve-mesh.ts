@@ -4,25 +4,28 @@ import { InvalidOptionError } from "../actors/errors.ts";
 import type { Mesh } from "../runtime/api/mesh-api.ts";
 import { isLoopback } from "./command/listen-address.ts";
 
-/** How to serve a mesh over HTTP. */
+/** Options of {@link serveMesh}. */
 export interface ServeOptions {
   /** Default 127.0.0.1: this machine only. */
   readonly host?: string;
-  /** 0 (default) takes any that is free. */
+  /** Default 0, which picks a free port. */
   readonly port?: number;
   /** 32 characters or more. Default: 256 random bits. */
   readonly token?: string;
-  /** What the token may do: `observe` looks, `operate` changes the mesh, `admin` (default on loopback) destroys too. */
+  /**
+   * Role of the token: `observe` reads, `operate` also changes the mesh, `admin` (the default on loopback) also runs
+   * destructive commands.
+   */
   readonly tokenRole?: "observe" | "operate" | "admin";
-  /** Certificate chain and private key, PEM: TLS 1.3 is spoken then, and has to be for a host beyond this machine. */
+  /** Certificate chain and private key in PEM. Enables TLS 1.3, and is required for a non-loopback host. */
   readonly tls?: { readonly cert: string | Uint8Array; readonly key: string | Uint8Array };
 }
 
-/** A mesh that is served. Closing it leaves the mesh running. */
+/** The HTTP server of a mesh. Closing it leaves the mesh running. */
 export interface MeshServer extends AsyncDisposable {
   /** `http://127.0.0.1:7300` */
   readonly origin: string;
-  /** The dashboard, with the token. */
+  /** The dashboard URL, including the token. */
   readonly url: string;
   readonly token: string;
   close(): Promise<void>;
@@ -31,9 +34,9 @@ export interface MeshServer extends AsyncDisposable {
 const MIN_TOKEN = 32;
 
 /**
- * Serves the dashboard, the commands of the command line, `/metrics` and `/healthz` of a mesh in this process.
- * Rejects with CONSOLE_PORT_TAKEN when the port is taken, and with InvalidOptionError. Operators log in to a mesh that
- * `mesh-30k start` runs; here it is the token that lets in.
+ * Serves the dashboard, the CLI commands, `/metrics` and `/healthz` for a mesh in this process. Access is by token;
+ * operator login is available only under `mesh-30k start`. Rejects with CONSOLE_PORT_TAKEN if the port is in use, and
+ * with InvalidOptionError for a bad option.
  *
  * @example
  * const server = await serveMesh(mesh, { port: 7300 });
@@ -53,7 +56,7 @@ export async function serveMesh(mesh: Mesh, options: ServeOptions = {}): Promise
   const isBeyond = !isLoopback(host);
   if (isBeyond && tls === undefined)
     throw new InvalidOptionError("host", host, "an address of this machine, or tls beside it");
-  // Who never serves a mesh does not load what that takes.
+  // Import lazily, so that programs that never serve a mesh do not load the server.
   const [{ COMMANDS }, { HttpServer }, { randomToken }, { Gate }] = await Promise.all([
     import("./commands.ts"),
     import("./http-server.ts"),
@@ -64,10 +67,10 @@ export async function serveMesh(mesh: Mesh, options: ServeOptions = {}): Promise
   const server = await HttpServer.open({
     address: { host, port },
     token,
-    // Who logs in to a program is its own affair.
+    // An embedding program manages its own logins.
     commands: COMMANDS.filter(({ name }) => name !== "operators" && name !== "sessions"),
     mesh: Promise.resolve(mesh),
-    // Its audit log is in memory only.
+    // This gate keeps its audit log in memory only.
     gate: new Gate({ tokenRole: options.tokenRole ?? (isBeyond ? "observe" : "admin") }),
     ...(tls !== undefined && {
       tls: { cert: Buffer.from(tls.cert), key: Buffer.from(tls.key), renewed: () => undefined },

@@ -1,4 +1,4 @@
-/** `start`: boots a mesh in this process, serves its control socket, and drains it at the end. */
+/** The `start` command: boots a mesh in this process, serves its control socket, and drains it at the end. */
 
 import type { Cut } from "../runtime/api/cut.ts";
 import { readCut } from "../runtime/freeze/cut-file.ts";
@@ -16,16 +16,16 @@ import { readRun } from "./run-lines.ts";
 import { RunningMesh } from "./running-mesh.ts";
 import { ConfigError } from "./terminal/exit.ts";
 
-/** Settings that a flag without a value sets. */
+/** Settings that are boolean flags. */
 const FLAGS: readonly string[] = ["repl", "watch", "httpPlain", "requireLogin", "logBodies"];
 
-/** How a start ended: with a last status, or before there was a mesh. */
+/** Result of `start`. `status` is the final status, or undefined if the mesh never became ready. */
 export interface StartOutcome {
   readonly exitCode: number;
   readonly status: StatusDocument | undefined;
-  /** A person has looked at the mesh from inside; another picture would tell them nothing. */
+  /** The session was interactive, so the final status is not printed. */
   readonly seen: boolean;
-  /** `--run` has printed what was asked for. */
+  /** `--run` has printed its own output. */
   readonly ran: boolean;
 }
 
@@ -71,7 +71,7 @@ async function start(face: Face, args: Readonly<Record<string, unknown>>): Promi
   const config = readConfig({
     flags: {
       ...flags,
-      // Whoever says what to run has no more to say.
+      // --run turns the REPL off.
       ...((noRepl === true || typed.length > 0) && { repl: false }),
       ...(noHttp === true && { http: "off" }),
     },
@@ -89,7 +89,7 @@ async function start(face: Face, args: Readonly<Record<string, unknown>>): Promi
   return new RunningMesh(face, sizedLike(from, config), typed, { ...begin, from }).run();
 }
 
-/** A script needs no port, unless it asks for one. */
+/** The HTTP settings. With `--run`, HTTP is off unless an address is given. */
 function httpPlan(settings: Settings, isNamed: boolean, isScript: boolean): HttpPlan | undefined {
   const { http, httpTokenFile, httpName } = settings;
   if (http === "off" || (isScript && !isNamed)) return undefined;
@@ -97,7 +97,7 @@ function httpPlan(settings: Settings, isNamed: boolean, isScript: boolean): Http
   return { address: http, tokenFile: httpTokenFile, isNamed, name: httpName, tls };
 }
 
-/** Nothing leaves this machine in the open. */
+/** Reads the TLS files. A non-loopback address requires them, unless `--http-plain` is set. */
 function tlsOf(
   { tlsCert, tlsKey, httpPlain }: Settings,
   { host }: ListenAddress,
@@ -114,7 +114,7 @@ function tlsOf(
   ]);
 }
 
-/** The settings with a reserve for growth, where nobody has set one. */
+/** Adds the default growth reserve, unless one is set. */
 function withReserve(settings: Settings, isFresh: boolean): Settings {
   if (settings.growth !== undefined) return settings;
   const { sectors, clusters: clustersPerSector, agents: agentsPerCluster, data, join } = settings;
@@ -122,7 +122,7 @@ function withReserve(settings: Settings, isFresh: boolean): Settings {
   return { ...settings, growth: reserveFor(size, data, { isFresh, isNode: join !== undefined }) };
 }
 
-/** The settings with the size of a frozen mesh, where nobody has set another. */
+/** Takes the sizes that were not set from the frozen mesh. */
 function sizedLike({ topology }: Cut, { settings, sources }: Config): Settings {
   const { sectors, clustersPerSector: clusters, agentsPerCluster: agents } = topology;
   return {
@@ -133,7 +133,7 @@ function sizedLike({ topology }: Cut, { settings, sources }: Config): Settings {
   };
 }
 
-/** The settings as flags. Their values are read by config.ts, which knows where each was written. */
+/** The settings as flags. config.ts parses their values, because it knows the source of each. */
 function startParameters(): Record<string, Parameter> {
   const parameters: Record<string, Parameter> = {
     config: {

@@ -1,11 +1,11 @@
-/** From the words after a command to its arguments. */
+/** Parses the words after a command name into its arguments. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { didYouMean } from "../../coordination/nearest.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { type Command, checkArguments, isRequired, type Parameter } from "./command.ts";
 import { flagOf } from "./settings.ts";
 
-/** What the words after a command say. */
+/** The parsed arguments and common flags of a command. */
 export interface Invocation {
   readonly args: Record<string, unknown>;
   readonly help: boolean;
@@ -14,7 +14,7 @@ export interface Invocation {
   readonly data: string | undefined;
 }
 
-/** Flags that a face understands before the command does. */
+/** Flags handled by the front end instead of the command. */
 const FACE_FLAGS: Readonly<
   Record<string, { readonly type: "boolean" | "string"; readonly short?: string }>
 > = {
@@ -23,7 +23,7 @@ const FACE_FLAGS: Readonly<
   data: { type: "string" },
 };
 
-/** The flags of a face that this command takes. */
+/** The front-end flags that this command accepts. */
 export function faceFlags(command: Command): readonly string[] {
   return [
     "help",
@@ -32,7 +32,7 @@ export function faceFlags(command: Command): readonly string[] {
   ];
 }
 
-/** Reads words; UsageError for an unknown flag, a missing or a surplus argument, a value that cannot be read. */
+/** Parses the words. Throws UsageError for an unknown flag, a missing or extra argument, or an invalid value. */
 export function readWords(command: Command, words: readonly string[]): Invocation {
   if (command.needs === "none" && command.raw) return readRaw(words);
   const { values, positionals } = parse(command, words);
@@ -67,7 +67,7 @@ function parse(
     options[flagOf(name)] = { type: parameter.value === undefined ? "boolean" : "string" };
   }
   const known = Object.keys(options);
-  // Not strict: the errors of parseArgs do not say what was meant.
+  // Not strict, because the errors of parseArgs offer no suggestions.
   const { tokens, positionals } = parseArgs({
     args: [...words],
     options,
@@ -146,7 +146,7 @@ function fromText(parameter: Parameter, written: string): unknown {
   return parameter.fromText === undefined ? written : parameter.fromText(written);
 }
 
-/** Whether it can be given by `--name`. */
+/** Whether the parameter can be given as `--name`. */
 export function isFlag({ place }: Parameter): boolean {
   return place === undefined || place === "word";
 }

@@ -1,4 +1,4 @@
-/** What a command would touch, told before it is done: `--dry-run`, and the question that plain words end in. */
+/** What a command would affect, shown by `--dry-run` and before a confirmation. */
 import type { ActorRef } from "../../actors/ref.ts";
 import type { AgentOperations } from "../../runtime/api/live-api.ts";
 import type { Mesh, WorkerStatus } from "../../runtime/api/mesh-api.ts";
@@ -6,11 +6,11 @@ import type { NodesStatus } from "../../runtime/api/node-api.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 
-/** The operations in flight that a change would meet. */
+/** The in-flight operations that a change would affect. */
 export interface OperationsMet {
-  /** Those in which agents take part that it touches; absent where no such agent is known. */
+  /** Operations that involve the affected agents; absent if no affected agent is known. */
   readonly operations?: AgentOperations;
-  /** What a person has to know besides: which operations these are, and how far. */
+  /** Lines for the user that name those operations and their progress. */
   readonly notes: readonly string[];
 }
 
@@ -18,30 +18,30 @@ export interface OperationsMet {
 export interface BlastRadius extends OperationsMet {
   readonly dryRun: true;
   readonly command: string;
-  /** Agents that it would reach, of all in the mesh. */
+  /** Number of agents affected, and the total in the mesh. */
   readonly agents: { readonly touched: number; readonly total: number };
-  /** Some of them, or of those of whom they will be drawn. */
+  /** Some of the affected agents, or of the candidates for a sample. */
   readonly examples: readonly string[];
-  /** Of how many they will be drawn. */
+  /** Number of candidates, when the command takes a sample. */
   readonly drawnFrom?: number;
-  /** Messages that are in flight in the mesh, which a change may meet. */
+  /** Messages in flight in the whole mesh. */
   readonly inFlight: number;
 }
 
-/** Some of a selection, which the mesh chooses when it is done. */
+/** A sample of at most `most` agents from a selection, chosen when the command runs. */
 export interface Drawn {
   readonly from: string | readonly string[];
   readonly most: number;
 }
 
-/** The arguments that say whom a command is about, the most telling first. */
+/** Arguments that name a command's target, most specific first. */
 const WHOM = ["address", "target", "scope", "select", "capability", "to", "within"] as const;
-/** A worker, of another node with its name before it. */
+/** A worker name, with a node prefix if the worker is remote. */
 const WORKER = /^(?:[^/]+\/)?worker-\d+$/;
-/** Agents and operations that are shown by name. */
+/** Number of agents and operations shown by name. */
 const EXAMPLES = 3;
 
-/** Whom the arguments name; all agents when they name nobody. */
+/** The target that the arguments name, or "all" if they name none. */
 export function whomOf(args: Readonly<Record<string, unknown>>): string {
   for (const name of WHOM) {
     const value = args[name];
@@ -50,7 +50,7 @@ export function whomOf(args: Readonly<Record<string, unknown>>): string {
   return "all";
 }
 
-/** The workers of this node, and those of others with its name before theirs: `two/worker-1`. */
+/** Local and remote workers. Remote ones are prefixed with their node: `two/worker-1`. */
 export function workersOf(
   workers: readonly WorkerStatus[],
   nodes: NodesStatus | undefined,
@@ -61,7 +61,7 @@ export function workersOf(
   return [...workers, ...elsewhere];
 }
 
-/** Reads shared memory only. `touched` null means a record or a setting, and no agent. */
+/** Computes a dry run from shared memory only. `touched` is null if the command changes only a record or a setting. */
 export function blastRadius(
   mesh: Mesh,
   command: string,
@@ -83,7 +83,7 @@ export function blastRadius(
   };
 }
 
-/** For a command that plans by itself: of agents, clusters, sectors and workers that it touches. */
+/** The in-flight operations on these agents, clusters, sectors or workers, for commands with their own dry run. */
 export function operationsMet(mesh: Mesh, touched: readonly string[]): OperationsMet {
   return metBy(mesh, agentsOf(mesh, touched));
 }
@@ -94,7 +94,7 @@ function metBy(mesh: Mesh, agents: readonly ActorRef[]): OperationsMet {
   return { operations, notes: notesOf(operations) };
 }
 
-/** Each agent once. */
+/** Resolves names to agents, without duplicates. */
 function agentsOf(mesh: Mesh, names: readonly string[]): readonly ActorRef[] {
   const refs = names.flatMap((name) =>
     WORKER.test(name) ? agentsOn(mesh, name) : mesh.select(name),
@@ -102,7 +102,7 @@ function agentsOf(mesh: Mesh, names: readonly string[]): readonly ActorRef[] {
   return [...new Set(refs)];
 }
 
-/** Whose sectors another node's worker has is not known here. */
+/** The agents of a local worker. The sectors of a remote worker are not known here. */
 function agentsOn(mesh: Mesh, worker: string): readonly ActorRef[] {
   const here = mesh.nodes?.status().name;
   return mesh
@@ -128,7 +128,7 @@ function isDrawn(whom: string | readonly string[] | Drawn | null): whom is Drawn
   return typeof whom === "object" && whom !== null && "most" in whom;
 }
 
-/** In one or two lines. */
+/** Renders a dry run in one or two lines. */
 export function renderBlastRadius(radius: BlastRadius, paint: Paint): string {
   const { touched, total } = radius.agents;
   const some = radius.examples.join(", ");
@@ -144,7 +144,7 @@ export function renderBlastRadius(radius: BlastRadius, paint: Paint): string {
   return [`${radius.command}: ${whom}; ${flight}`, ...radius.notes].join("\n");
 }
 
-/** Whether data of a command is that of its dry run. */
+/** Whether a command's data is a dry-run result. */
 export function isBlastRadius(data: unknown): data is BlastRadius {
   return (
     typeof data === "object" && data !== null && (data as { dryRun?: unknown }).dryRun === true

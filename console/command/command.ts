@@ -1,14 +1,13 @@
 /**
- * What a command is. A command is stated once: its name, its typed parameters, what it does and how its
- * data looks to people. The command line, the REPL, the control socket, `--help`, `--json` and completion
- * are faces of that statement; a new face needs no change to the commands.
+ * The command model. A command is defined once: name, typed parameters, action and rendering. The CLI, the REPL, the
+ * control socket, `--help`, `--json` and completion all derive from that definition, so a new front end needs no change
+ * to the commands.
  *
- *     text ──arguments.ts──▶ values ──run──▶ data ──render──▶ text for people
- *     JSON ─────────────────▶ values ──run──▶ data ─────────▶ JSON for machines
+ * text ──arguments.ts──▶ values ──run──▶ data ──render──▶ text for people
+ * JSON ─────────────────▶ values ──run──▶ data ─────────▶ JSON for machines
  *
- * What a command needs of whoever runs it follows from what it does with its arguments ({@link needOf}): to look, the
- * role observe; to change the mesh, operate; to destroy, admin and a step-up. The gate of the mesh holds every face to
- * that (operator/gate.ts).
+ * The required role depends on the arguments ({@link needOf}): observe to read, operate to change the mesh, and admin
+ * plus step-up authentication to destroy. operator/gate.ts enforces this for every front end.
  */
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import type { Gate } from "../operator/gate.ts";
@@ -32,26 +31,23 @@ export interface Parameter<T = unknown> {
   readonly schema: ValueType<T>;
   readonly help: string;
   /**
-   * Stands on the command line by its place instead of by `--name`; `rest` takes all words that follow,
-   * `word` the next one if it is written exactly as the schema has it, and can be given by `--name` too.
+   * Makes the argument positional. `rest` takes all remaining words. `word` takes the next word if it matches the
+   * schema exactly, and can also be given as `--name`.
    */
   readonly place?: "positional" | "rest" | "word";
-  /**
-   * Whether it is left out on a command line with these flags and these words still to be placed; otherwise it is
-   * required there.
-   */
+  /** Whether the argument is omitted, given these flags and remaining words. If not, it is required. */
   readonly isLeftOut?: (flags: readonly string[], words: readonly string[]) => boolean;
   /** May be given several times; the schema then takes a list. */
   readonly repeats?: boolean;
-  /** What stands in the help for the value, such as `N`; a parameter without it is a flag without a value. */
+  /** Placeholder for the value in help, such as `N`. A parameter without one is a boolean flag. */
   readonly value?: string;
-  /** Makes a value of the words of a command line, where that is more than text (messages). */
+  /** Converts command-line text to a value, for arguments that are not plain text (messages). */
   readonly fromText?: (text: string) => unknown;
-  /** What Tab offers. */
+  /** Source of tab completions. */
   readonly complete?: "address" | "worker" | "command" | readonly string[];
-  /** It names a file where the mesh runs: not everybody may name any (named-file.ts). */
+  /** The argument names a file on the mesh's machine. named-file.ts restricts it for remote callers. */
   readonly file?: FileUse;
-  /** A word that may stand for the file, and is none. */
+  /** A keyword accepted in place of a file name. */
   readonly orWord?: string;
 }
 
@@ -69,33 +65,33 @@ export type Arguments<P extends Parameters> = {
   readonly [Name in keyof P]: P[Name] extends Parameter<infer T> ? T : never;
 };
 
-/** Where a command of a mesh runs: in the process of that mesh, for whichever face asked. */
+/** Context of a mesh command. It runs in the mesh's process, whichever front end called it. */
 export interface MeshSession {
   readonly mesh: Mesh;
-  /** Tells the asker in a few words how far it is; nobody may be listening. */
+  /** Reports progress to the caller, if the caller listens. */
   readonly tell?: (progress: string) => void;
-  /** Aborts when the asker has gone or has changed their mind. */
+  /** Aborts when the caller disconnects or cancels. */
   readonly signal: AbortSignal;
-  /** The table of commands, from which {@link perform} runs. */
+  /** The command table that {@link perform} uses. */
   readonly commands: readonly Command[];
   /**
-   * Runs another command of the table on this mesh, which `undo` takes back with all that was ordered with it; its data
-   * is plain JSON. Whoever may not run that one by itself may not this way either.
+   * Runs another command on this mesh and returns its data as plain JSON. The nested command is authorized separately,
+   * and `undo` reverts it together with the rest of the request.
    */
   readonly perform: (command: string, args: Record<string, unknown>) => Promise<unknown>;
-  /** Who asked, and what keeps watch over it; absent where nobody does (a mesh in the own program). */
+  /** The caller and the gate; absent when commands are not authorized (a mesh embedded in a program). */
   readonly watch?: CommandWatch | undefined;
 }
 
-/** Whoever runs a command, and the gate that they go through. */
+/** The caller of a command, and the gate that authorizes it. */
 export interface CommandWatch {
   readonly gate: Gate;
   readonly caller: Caller;
-  /** Asked for again and again by a screen, not by a person. */
+  /** True for repeated polling by a screen, as opposed to a user's request. */
   readonly isWatch?: boolean;
 }
 
-/** Who asks for a command that runs without a mesh. */
+/** The caller of a command that runs without a mesh. */
 export interface Asker {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** As in {@link MeshSession}. */
@@ -106,26 +102,26 @@ interface CommandWords<P extends Parameters> {
   readonly name: string;
   /** One sentence. */
   readonly help: string;
-  /** The heading under which `help` lists it; the table of commands sets it. */
+  /** The heading under which `help` lists the command. Set by the command table. */
   readonly group?: string;
-  /** More for `--help` of this command. */
+  /** Extra text for the command's `--help`. */
   readonly details?: string;
   readonly parameters: P;
   readonly examples: readonly string[];
-  /** What arguments mean only together; UsageError when they do not go together. */
+  /** Validates the arguments in combination. Throws UsageError. */
   check?(args: Arguments<P>): void;
 }
 
 /** What {@link meshCommand} takes. */
 export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWords<P> {
-  /** True when the command changes the mesh; with a function, when it does with these arguments. */
+  /** Whether the command changes the mesh, optionally depending on the arguments. */
   readonly changes: boolean | ((args: Arguments<P>) => boolean);
   /**
-   * True when, with these arguments, it ends something, lets frozen agents go on, or changes who is trusted: it then
-   * needs the role admin and a step-up. Only what changes the mesh can destroy.
+   * Whether the command is destructive: it ends something, resumes frozen agents, or changes who is trusted. It then
+   * requires the admin role and a step-up. Ignored for read-only calls.
    */
   readonly destroys?: boolean | ((args: Arguments<P>) => boolean);
-  /** A change that needs a step-up though it destroys nothing: an act of the whole mesh. */
+  /** Whether a non-destructive change still requires a step-up because it affects the whole mesh. */
   readonly actsOnAll?: (args: Arguments<P>) => boolean;
   /** The REPL shows its dry run and waits for a yes, even when it is typed as a command. */
   readonly asksFirst?: boolean;
@@ -133,66 +129,67 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   readonly endsMesh?: boolean;
   /** For a read-only command that shows more than the role observe may see. */
   readonly leastRole?: Role;
-  /** Where the need does not follow from these. */
+  /** Overrides the role and step-up derived from the fields above. */
   readonly need?: (args: Arguments<P>) => Partial<Need>;
   /**
-   * Whom it would touch, as a selection, several, or some of one, for `--dry-run`; null for a record or a setting. By
-   * default whom the arguments name. A command with a `dryRun` parameter of its own plans by itself.
+   * The agents that `--dry-run` reports: one or more selections, a sample, or null for a record or a setting. Default:
+   * the target named by the arguments. A command with its own `dryRun` parameter does its own planning.
    */
   readonly touches?: (args: Arguments<P>, mesh: Mesh) => string | readonly string[] | Drawn | null;
-  /** Finds the record that it would change, for `--dry-run`; throws, as the command itself does, when there is none. */
+  /** Looks up the record to change, for `--dry-run`. Throws the same error as the command if it does not exist. */
   readonly find?: (mesh: Mesh, args: Arguments<P>) => unknown;
   /**
-   * What takes it back, of these arguments and what came of them; of several the last is run first. Nothing when it
-   * cannot be taken back.
+   * The steps that undo the command, given its arguments and result. They run in reverse order. Undefined if it cannot
+   * be undone.
    */
   readonly inverse?: (args: Arguments<P>, data: Data) => Step | readonly Step[] | undefined;
-  /** Reads shared memory only, or awaits what the mesh itself bounds: it must answer when shards hang. */
-  readonly run: (session: MeshSession, args: Arguments<P>) => Data | Promise<Data>;
   /**
-   * What can be told without a mesh, from what it left in its data folder; undefined when these arguments need one.
+   * Runs the command. It must return even when shards hang, so it only reads shared memory or awaits calls that have a
+   * timeout.
    */
+  readonly run: (session: MeshSession, args: Arguments<P>) => Data | Promise<Data>;
+  /** Runs the command offline, from the data directory. Returns undefined if these arguments need a running mesh. */
   readonly withoutMesh?: (
     dataDir: string,
     args: Arguments<P>,
     asker: Asker,
   ) => Promise<Data> | undefined;
   readonly render: (data: Data, paint: Paint) => string;
-  /** True when the command ran but what was wanted did not come about: exit code 1. */
+  /** True if the command ran but did not achieve its goal. The exit code is then 1. */
   readonly failed?: (data: Data) => boolean;
   /**
    * Whether this run is now the last change for `undo`, whatever else failed. Sending a message is a change too, one
    * that cannot be undone. False when it never is. Default: when it has not failed.
    */
   readonly changed?: false | ((data: Data) => boolean);
-  /** Takes the terminal over instead of printing once; with `--json` it prints documents by itself. */
+  /** Takes over the terminal instead of printing once. With `--json` it prints the documents itself. */
   readonly show?: (face: Face, line: MeshLine, args: Arguments<P>) => Promise<number>;
 }
 
 /** What {@link faceCommand} takes. */
 export interface FaceCommandSpec<P extends Parameters, Data> extends CommandWords<P> {
-  /** Every word after the name, `--help` apart, belongs to another program and is passed on as it is. */
+  /** Passes every word after the name, except `--help`, unchanged to another program. */
   readonly raw?: boolean;
-  /** False when it makes no sense inside a REPL. */
+  /** Whether the command is available in a REPL. Default false. */
   readonly inRepl?: boolean;
-  /** Whether it writes something with these arguments: plain words that mean it are asked about first. */
+  /** Whether it writes anything with these arguments. If so, a natural-language request needs confirmation. */
   readonly changes?: (args: Arguments<P>) => boolean;
   readonly run: (face: Face, args: Arguments<P>, words: readonly string[]) => Data | Promise<Data>;
   readonly render: (data: Data, paint: Paint) => string;
-  /** What `--json` prints; the data itself when not stated, nothing when it gives undefined. */
+  /** What `--json` prints. Default: the data itself. Returning undefined prints nothing. */
   readonly toJson?: (data: Data) => unknown;
   readonly exitCode?: (data: Data) => number;
 }
 
-/** A command that runs where the mesh is. */
+/** A command that runs in the mesh's process. */
 export interface MeshCommand extends CommandWords<Parameters> {
   readonly needs: "mesh";
   /** True when it may change the mesh: see {@link changesWith}. */
   readonly changes: boolean;
   changesWith(args: Record<string, unknown>): boolean;
-  /** What it needs of whoever runs it with these arguments. */
+  /** The role and step-up required for these arguments. */
   needOf(args: Record<string, unknown>): Need;
-  /** The least role that can do everything it offers. */
+  /** The lowest role that can use every action of the command. */
   readonly role: Role;
   readonly asksFirst?: boolean;
   readonly endsMesh?: boolean;
@@ -205,13 +202,13 @@ export interface MeshCommand extends CommandWords<Parameters> {
   ): Promise<unknown> | undefined;
   render(data: unknown, paint: Paint): string;
   failed(data: unknown): boolean;
-  /** Whether it may leave something that `undo` has to do with; {@link changed} says whether it has. */
+  /** Whether it may add an entry to the undo history. {@link changed} tells whether it did. */
   leavesDeed(args: Record<string, unknown>): boolean;
   changed(data: unknown): boolean;
   readonly show?: (face: Face, line: MeshLine, args: Record<string, unknown>) => Promise<number>;
 }
 
-/** A command that runs where the person is. */
+/** A command that runs in the user's process. */
 export interface FaceCommand extends CommandWords<Parameters> {
   readonly needs: "none";
   readonly raw: boolean;
@@ -223,10 +220,10 @@ export interface FaceCommand extends CommandWords<Parameters> {
   exitCode(data: unknown): number;
 }
 
-/** A row of the table of commands. */
+/** An entry in the command table. */
 export type Command = MeshCommand | FaceCommand;
 
-/** States a command that runs where the mesh is; arguments and data are typed inside, opaque outside. */
+/** Defines a command that runs in the mesh's process. Arguments and data are typed inside and opaque outside. */
 export function meshCommand<const P extends Parameters, Data>(
   spec: MeshCommandSpec<P, Data>,
 ): MeshCommand {
@@ -262,7 +259,7 @@ export function meshCommand<const P extends Parameters, Data>(
       if (touches !== undefined)
         return blastRadius(mesh, spec.name, touches(args as Arguments<P>, mesh));
       const whom = whomOf(args);
-      // What the command itself would refuse, a worker for one, is refused here too.
+      // Reject a target that the command itself would reject, such as a worker.
       mesh.select(whom);
       return blastRadius(mesh, spec.name, whom);
     },
@@ -297,13 +294,13 @@ function needOf<P extends Parameters, Data>(
   return { role: isDestroyed ? "admin" : "operate", stepUp, ...more };
 }
 
-/** What every command that changes the mesh takes besides its own. */
+/** `--dry-run`, added to every command that changes the mesh. */
 const DRY_RUN: Parameter<boolean | undefined> = {
   schema: flag().optional(),
   help: "show what it would touch, and do nothing",
 };
 
-/** States a command that runs where the person is. */
+/** Defines a command that runs in the user's process. */
 export function faceCommand<const P extends Parameters, Data>(
   spec: FaceCommandSpec<P, Data>,
 ): FaceCommand {
@@ -331,7 +328,7 @@ export function changesWith(command: Command, args: Readonly<Record<string, unkn
   return command.changesWith({ ...args });
 }
 
-/** Checks the arguments of a command, from any face; UsageError names the argument and what was expected. */
+/** Validates a command's arguments for any front end. The UsageError names the argument and what was expected. */
 export function checkArguments(
   command: Command,
   given: Readonly<Record<string, unknown>>,
@@ -356,7 +353,7 @@ export function checkArguments(
   return args;
 }
 
-/** A place in small letters, however it is written: the mesh itself says `SECTOR-12` where it draws attention. */
+/** Lowercases an address, because some output highlights addresses in upper case (`SECTOR-12`). */
 function placeIn(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(placeIn);
   return typeof value === "string" && PLACE.test(value) ? value.toLowerCase() : value;
@@ -364,7 +361,7 @@ function placeIn(value: unknown): unknown {
 
 const PLACE = /^(?:sector-\d|worker-\d|orchestrator$)[\w/#-]*$/i;
 
-/** A value in an error: JSON, cut short. */
+/** Formats a value for an error message: JSON, truncated to 80 characters. */
 export function briefly(value: unknown): string {
   let written: string | undefined;
   try {

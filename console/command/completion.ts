@@ -1,14 +1,14 @@
-/** What Tab offers: commands, flags, words of a fixed choice, and addresses level by level. */
+/** Tab completion of commands, flags, fixed choices, and addresses level by level. */
 import { faceFlags, isFlag } from "./arguments.ts";
 import type { Command, Parameter } from "./command.ts";
 import type { Size } from "./line.ts";
 import { flagOf } from "./settings.ts";
 import { isForRepl } from "./typed-line.ts";
 
-/** Words that a REPL knows beside the commands. */
+/** REPL keywords that are not commands. */
 export const REPL_WORDS: readonly string[] = Object.freeze([".exit", "clear"]);
 
-/** What may stand at the end of `line`, and the part of the line that it would replace. */
+/** The completions for the end of `line`, and the fragment they would replace. */
 export function complete(
   line: string,
   commands: readonly Command[],
@@ -18,7 +18,7 @@ export function complete(
   const fragment = /\s$/.test(line) || line === "" ? "" : (words.pop() ?? "");
   const offered = candidates(words, fragment, commands, size);
   const fitting = offered.filter((word) => word.startsWith(fragment));
-  // The only candidate is what was meant: the next word may follow, or the next level of an address.
+  // Add a space after a unique match, unless it is an address that has a deeper level.
   if (fitting.length === 1 && !mayGoDeeper(fitting[0])) return [[`${fitting[0]} `], fragment];
   return [fitting, fragment];
 }
@@ -27,7 +27,7 @@ function mayGoDeeper(word: string): boolean {
   return word.startsWith("sector-") && word.split("/").length < 3;
 }
 
-/** The addresses that may follow what is typed, one level at a time. */
+/** Completes an address, one level at a time. */
 export function addresses(fragment: string, size: Size): string[] {
   const [sector, cluster, ...deeper] = fragment.split("/");
   if (deeper.length > 1) return [];
@@ -62,7 +62,7 @@ function candidates(
   return offer(nextPlace(command, words));
 }
 
-/** The parameter whose value is due because its flag stands right before. */
+/** The parameter whose flag is the last word and still needs its value. */
 function flagBefore(command: Command, words: readonly string[]): Parameter | undefined {
   const last = words[words.length - 1];
   return Object.entries(command.parameters).find(

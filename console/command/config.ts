@@ -1,7 +1,6 @@
 /**
- * Where settings come from: a flag wins over a MESH_* variable, that over the file of `--config`, that over
- * the default. Whatever is wrong is collected and said at once, each with its key, its value, what was
- * expected and where it stood.
+ * Loads the settings. Precedence: flag, MESH_* variable, `--config` file, default. All problems are reported together,
+ * each with its key, value, expected form and source.
  */
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -24,30 +23,30 @@ import {
 } from "./settings.ts";
 import type { Variables } from "./start-variables.ts";
 
-/** What the settings are made of. */
+/** The inputs to {@link readConfig}. */
 export interface ConfigSources {
-  /** Flags by setting, as they were written; those that were not given are absent or undefined. */
+  /** Raw flag values by setting. Flags that were not given are absent or undefined. */
   readonly flags: Readonly<Record<string, unknown>>;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
   /** `--config`. */
   readonly file?: string | undefined;
-  /** They are those of another mesh that runs, too: what is `NOT_SHARED` counts as a flag only. */
+  /** Another running mesh uses the same variables and file, so `NOT_SHARED` settings are read from flags only. */
   readonly beside?: boolean;
 }
 
-/** Settings, and for each of them where it came from: `--sectors`, `MESH_SECTORS`, `mesh.yaml:3`, `default`. */
+/** The settings and the source of each: `--sectors`, `MESH_SECTORS`, `mesh.yaml:3` or `default`. */
 export interface Config {
   readonly settings: Settings;
   readonly sources: Readonly<Record<keyof Settings, string>>;
-  /** All that was set, as variables that say the same to another process. */
+  /** Every explicit setting as an environment variable, for passing to another process. */
   readonly variables: Variables;
 }
 
 interface Written {
   readonly value: unknown;
   readonly source: string;
-  /** Folder that a relative path starts from. */
+  /** Directory against which a relative path is resolved. */
   readonly base: string;
 }
 
@@ -61,14 +60,14 @@ export function readConfig(from: ConfigSources): Config {
   const file = path === undefined ? undefined : readFile(resolve(from.cwd, path), path, problems);
   const settings: Record<string, unknown> = {};
   const sources: Record<string, string> = {};
-  // What the file says is among them.
+  // The variables include the file's settings, so a child process must not read the file again.
   const variables: Record<string, string> = path === undefined ? {} : { MESH_CONFIG: "" };
   for (const key of KEYS) {
     const written = writtenAs(key, from, file);
     sources[key] = written?.source ?? "default";
     settings[key] = written === undefined ? SETTINGS[key].fallback : check(key, written, problems);
     if (written === undefined) continue;
-    // A path is whole only once it is read; a duration has its unit only as it was written.
+    // Pass paths in resolved form, and other values as written so that durations keep their unit.
     const { path } = SETTINGS[key];
     variables[variableOf(key)] = asText(path === undefined ? written.value : settings[key]);
   }
@@ -84,19 +83,19 @@ export function readConfig(from: ConfigSources): Config {
   };
 }
 
-/** A value as a variable has it: a list with commas, an object as JSON. */
+/** Formats a value for an environment variable: a list with commas, an object as JSON. */
 function asText(value: unknown): string {
   const isObject = typeof value === "object" && !Array.isArray(value);
   return isObject ? JSON.stringify(value) : String(value);
 }
 
-/** The data folder of commands that look for a running mesh. */
+/** The data directory in which commands look for a running mesh. */
 export function dataFolder(from: Omit<ConfigSources, "flags">, flag: string | undefined): string {
   const path = flag ?? (from.env.MESH_DATA || undefined) ?? String(SETTINGS.data.fallback);
   return resolve(from.cwd, path);
 }
 
-/** As it was written in the place that wins, under any of its names. */
+/** The raw value from the source with the highest precedence, under the setting's name or alias. */
 function writtenAs(
   key: keyof Settings,
   from: ConfigSources,
@@ -133,7 +132,7 @@ function fromVariable(key: string, from: ConfigSources): Written | undefined {
 
 function check(key: keyof Settings, written: Written, problems: string[]): unknown {
   const { schema, path } = SETTINGS[key];
-  // YAML has made a number of it; only text still shows that a duration has no unit.
+  // Turn YAML numbers back into text, so that a duration without a unit is rejected.
   const { value } = written;
   const read = schema.safeParse(typeof value === "number" ? String(value) : value);
   if (!read.success) {
@@ -145,7 +144,7 @@ function check(key: keyof Settings, written: Written, problems: string[]): unkno
   return checkPath(key, path, String(read.data), written, problems);
 }
 
-/** What agents are, with the paths in it checked: of a kind its `module`, of classes each of theirs. */
+/** Checks and resolves the paths in the `agent` setting: a kind's `module`, or the entry of each class. */
 function checkAgent(source: unknown, written: Written, problems: string[]): unknown {
   if (typeof source === "string") {
     const place = { ...written, value: source };
@@ -180,7 +179,7 @@ function checkPath(
   return full;
 }
 
-/** The agents that replay traces need some; what other agents make of the folder is theirs to say. */
+/** The default trace agents need trace files. Custom agents interpret the directory themselves. */
 function checkTraces(folder: unknown, source: string, problems: string[]): void {
   if (typeof folder !== "string" || !existsSync(folder) || !statSync(folder).isDirectory()) return;
   if (traceFilesAmong(readdirSync(folder)).length > 0) return;
@@ -230,7 +229,7 @@ function checkSize(settings: Record<string, unknown>, source: string, problems: 
         `got ${sectors} × ${clusters} × ${agents} = ${formatNumber(product)}`,
     );
   }
-  // Sectors are placed whole, so a worker more would have nothing to do.
+  // Sectors are never split, so extra workers would be idle.
   if (Number(workers) > Number(sectors)) {
     problems.push(
       `workers: expected at most one a sector, of which there are ${sectors}, got ${workers} (${source})`,
@@ -249,13 +248,13 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
     problems.push(`config: expected a readable YAML file, got ${briefly(path)}: ${why}`);
     return entries;
   }
-  // Only here: it takes as long to load as all of a short command.
+  // Loaded lazily: the import takes as long as a whole short command.
   const yaml = createRequire(import.meta.url)("yaml") as typeof import("yaml");
   const { isMap, isScalar } = yaml;
   const lines = new yaml.LineCounter();
   const document = yaml.parseDocument(source, { lineCounter: lines });
   for (const error of document.errors) {
-    // The library adds a picture of the place on further lines.
+    // The library appends a source excerpt on further lines.
     const [sentence] = error.message.split("\n");
     problems.push(`config: expected YAML, got ${briefly(path)}: ${sentence.replace(/:$/, "")}`);
   }
@@ -276,7 +275,7 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
       const hint = didYouMean(key, known) || `; ${all}`;
       problems.push(`${key}: unknown key, got ${key}: ${briefly(value)} (${place})${hint}`);
     } else if (value !== null) {
-      // `workers:` with nothing behind it is as good as a comment.
+      // A key without a value, such as `workers:`, is ignored.
       entries.set(key, { value, source: place, base: dirname(full) });
     }
   }
@@ -293,7 +292,7 @@ function toValue(
   try {
     return (node as ParsedNode | null)?.toJS(document) ?? null;
   } catch (error) {
-    // An alias bomb, or an alias of nothing.
+    // An alias bomb or an undefined alias.
     problems.push(`${key}: expected a value, got ${sentenceOf(error)} (${place})`);
     return null;
   }

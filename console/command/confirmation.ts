@@ -8,7 +8,7 @@ import { changesWith } from "./command.ts";
 import type { TypedLine } from "./typed-line.ts";
 import { splitLine } from "./words.ts";
 
-/** What only an address or a list of stages contains. */
+/** Characters found only in an address or a list of stages. */
 const ADDRESSED = /[\d/,:_]/;
 
 /** Why a line must be confirmed, as a sentence ("" when the command always asks); undefined when it may run at once. */

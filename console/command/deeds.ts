@@ -1,4 +1,4 @@
-/** What was done to a mesh from its consoles, and what would take it back. */
+/** The undo history: changes made to a mesh from its consoles, and their inverses. */
 import { MeshError } from "../../actors/errors.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
@@ -7,17 +7,17 @@ import type { MeshCommand, Step } from "./command.ts";
 /** One change, and its inverse where it has one. */
 export interface Deed extends Step {
   readonly inverse?: Step | undefined;
-  /** What was ordered by the same yes has the same, and is taken back with it. */
+  /** Changes confirmed together share this id and are undone together. */
   readonly order?: string | undefined;
 }
 
 /** Changes remembered for each mesh. */
 const MOST = 100;
 const deedsOfMesh = new WeakMap<Mesh, readonly Deed[]>();
-/** Changes that were begun here and have not ended. */
+/** Changes that were started in this process and have not finished. */
 const underWay = new WeakMap<Mesh, Set<Step>>();
 
-/** Of a mesh of several nodes they are with all of them, for whoever takes one back at another. */
+/** In a multi-node mesh the history is shared, so a change can be undone from any node. */
 function deedsOf(mesh: Mesh): readonly Deed[] {
   return (mesh.nodes?.changes as readonly Deed[] | undefined) ?? deedsOfMesh.get(mesh) ?? [];
 }
@@ -31,9 +31,9 @@ async function rewrite(
 }
 
 /**
- * Runs a command, and remembers the change that it made; the oldest is forgotten first. Until it has ended there is
- * nothing to take back: the change before would be the wrong one. For the same reason a command that `signal` cancelled
- * halfway counts as a change that cannot be undone.
+ * Runs a command and records its change, dropping the oldest entry when the history is full. Undo is refused while the
+ * command runs, because it would revert the previous change by mistake. For the same reason a command that `signal`
+ * cancelled halfway counts as a change that cannot be undone.
  */
 export async function followed<T>(
   mesh: Mesh,
@@ -42,7 +42,7 @@ export async function followed<T>(
   run: () => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
-  // What `undo` did is no further deed: the next one takes back the change before.
+  // `undo` itself is not recorded, so the next `undo` reverts the change before.
   if (command.name === "undo" || !command.leavesDeed({ ...args })) return run();
   const running = underWayOf(mesh);
   const step = { command: command.name, args: withoutSecrets(args) };
@@ -89,16 +89,16 @@ function underWayOf(mesh: Mesh): Set<Step> {
   return none;
 }
 
-/** Remembers changes as the last ones. */
+/** Appends changes to the history. */
 export async function remember(mesh: Mesh, more: readonly Deed[]): Promise<void> {
-  // While the other nodes cannot be told it cannot be taken back; it is done all the same.
+  // If the other nodes are unreachable, the change still stands but cannot be undone.
   await rewrite(mesh, (deeds) => [...deeds, ...more].slice(-MOST)).catch(() => {});
 }
 
 /**
- * The last change, or all that one yes did, the last first. Throws when there is none, or when nothing of it can be
- * taken back; then it stays, so that the one before it is not undone by mistake. Nor is anything taken back while a
- * change is under way.
+ * The last change, or all changes confirmed with it, newest first. Throws if the history is empty, a change is still
+ * running, or the last change cannot be undone. Such a change stays in the history, so that the one before it is not
+ * undone by mistake.
  */
 export function lastDeeds(mesh: Mesh): readonly Deed[] {
   const [running] = underWayOf(mesh);
@@ -115,7 +115,7 @@ export function lastDeeds(mesh: Mesh): readonly Deed[] {
   return last;
 }
 
-/** The same, which is forgotten: what takes it back is the caller's to run. */
+/** Like {@link lastDeeds}, but removes the changes from the history. The caller runs their inverses. */
 export async function takeLastDeeds(mesh: Mesh): Promise<readonly Deed[]> {
   const last = lastDeeds(mesh);
   await rewrite(mesh, (deeds) => {
@@ -132,8 +132,8 @@ function lastOf(deeds: readonly Deed[]): readonly Deed[] {
 }
 
 /**
- * What a dry run of `undo` would take back, without its changing figures; undefined for another command's dry run. A
- * confirmation holds only while this stays the same: another console may have made a change meanwhile.
+ * What a dry run of `undo` would revert, without its volatile figures; undefined for another command's dry run. A
+ * confirmation is valid only while this stays the same, because another console may have made a change meanwhile.
  */
 export function undoTargetOf(plan: unknown): unknown {
   if (typeof plan !== "object" || plan === null || !("undone" in plan)) return undefined;

@@ -1,4 +1,4 @@
-/** Where a person or a script stands: streams, environment, signals, and the table of commands it knows. */
+/** The front end's environment: streams, variables, signals and the command table. */
 import type { EventEmitter } from "node:events";
 import type { Mesh, MeshOptions } from "../../runtime/api/mesh-api.ts";
 import { type Paint, paintFor } from "../terminal/paint.ts";
@@ -6,19 +6,19 @@ import type { Input, Output } from "../terminal/streams.ts";
 import { jsonText, tamePage } from "../terminal/text-width.ts";
 import type { Command } from "./command.ts";
 
-/** Everything of its surroundings that the console touches, so that a test can stand in for a person. */
+/** Everything the console uses from its process, so that tests can replace it. */
 export interface Face {
   readonly stdin: Input;
   /** Data. */
   readonly stdout: Output;
-  /** Talk. */
+  /** Diagnostics. */
   readonly stderr: Output;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly cwd: string;
   readonly commands: readonly Command[];
   /** Emits SIGINT and SIGTERM. */
   readonly signals: EventEmitter;
-  /** Whether the end of stdin means that whoever wrote to it has finished. */
+  /** Whether the end of stdin means that the writer has finished. */
   readonly stdinEnds: boolean;
   /** True when data is to be printed as JSON. */
   readonly json: boolean;
@@ -34,12 +34,12 @@ export function paintOf(face: Face): Paint {
   return paintFor(face.stdout, face.env);
 }
 
-/** Prints data: text with its line end, or nothing. */
+/** Prints text to stdout with a trailing newline. Prints nothing for empty text. */
 export function print(face: Face, text: string): void {
   if (text !== "") face.stdout.write(tamePage(text.endsWith("\n") ? text : `${text}\n`));
 }
 
-/** Says something to the person, beside the data. */
+/** Prints a diagnostic line to stderr. */
 export function say(face: Face, sentence: string): void {
   face.stderr.write(`${tamePage(sentence)}\n`);
 }

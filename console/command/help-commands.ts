@@ -54,7 +54,7 @@ export const versionCommand: FaceCommand = faceCommand({
     ),
 });
 
-/** Finds a command by its name; UsageError names the nearest. */
+/** Finds a command by name. Throws a UsageError that suggests the closest name. */
 export function commandNamed(commands: readonly Command[], name: string): Command {
   const found = commands.find((command) => command.name === name);
   if (found !== undefined) return found;

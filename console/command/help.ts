@@ -1,4 +1,4 @@
-/** Help pages, written from the table of commands. */
+/** Help pages, generated from the command table. */
 import { faceFlags, isFlag } from "./arguments.ts";
 import { type Command, isRequired, type Parameter } from "./command.ts";
 import { flagOf } from "./settings.ts";
@@ -30,7 +30,7 @@ export function overview(commands: readonly Command[]): string {
   ].join("\n");
 }
 
-/** All about one command. */
+/** The help page of one command. */
 export function helpOf(command: Command): string {
   const entries = Object.entries(command.parameters);
   const places = entries.filter(([, { place }]) => place !== undefined);

@@ -1,6 +1,6 @@
 /**
- * A line to a mesh: how a face reaches it, whether the mesh is in this process or behind its control
- * socket. Both ends run the same commands and give the same data, so a face need not know which it has.
+ * A connection from a front end to a mesh, either in this process or through the control socket. Both kinds run the
+ * same commands and return the same data.
  */
 
 import { randomUUID } from "node:crypto";
@@ -21,7 +21,7 @@ import { followed } from "./deeds.ts";
 import { checkNamedFiles } from "./named-file.ts";
 import { actOf } from "./operator-acts.ts";
 
-/** The size of a mesh: all that completion of addresses and workers needs. */
+/** The size of a mesh, for completing addresses and worker names. */
 export interface Size {
   readonly sectors: number;
   readonly clustersPerSector: number;
@@ -29,16 +29,16 @@ export interface Size {
   readonly workers: number;
 }
 
-/** A line to a mesh. */
+/** A connection to a mesh. */
 export interface MeshLine {
   readonly size: Size;
-  /** Process of the mesh. */
+  /** Process id of the mesh. */
   readonly pid: number;
   /** Aborts, with an error as its reason, when the mesh cannot be reached any more. */
   readonly gone: AbortSignal;
   /**
-   * Runs a command there; the data is plain JSON. `onProgress` hears in words how far it is. What one yes of a person
-   * does by several commands has one `order`, and is taken back as one.
+   * Runs a command and returns its data as plain JSON. `onProgress` receives progress messages. Commands confirmed
+   * together share an `order` and are undone together.
    */
   call(
     command: string,
@@ -47,7 +47,7 @@ export interface MeshLine {
     onProgress?: (progress: string) => void,
     order?: string,
   ): Promise<unknown>;
-  /** Runs a command there now and every `everyMs`, until it fails or the returned function is called. */
+  /** Runs a command now and every `everyMs`, until it fails or the returned function is called. */
   watch(
     command: string,
     args: Record<string, unknown>,
@@ -58,12 +58,12 @@ export interface MeshLine {
   close(): void;
 }
 
-/** What those are told who ask a mesh for a command that runs where the person is. */
+/** The error message for a CLI-only command that was sent to a mesh. */
 export function elsewhere({ name }: FaceCommand): string {
   return `${name}: not for a running mesh: run it on the command line`;
 }
 
-/** Finds a command that runs where the mesh is; UsageError when there is none of this name. */
+/** Finds a mesh command by name. Throws UsageError if there is none. */
 export function meshCommandNamed(commands: readonly Command[], name: string): MeshCommand {
   const command = commands.find((candidate) => candidate.name === name);
   if (command?.needs === "mesh") return command;
@@ -73,9 +73,9 @@ export function meshCommandNamed(commands: readonly Command[], name: string): Me
 }
 
 /**
- * Checks the arguments and runs a command of the mesh, if those who watch operators let it pass; the data is plain
- * JSON. `watch`: who runs it, and the gate that says whether they may. Rejects as soon as `signal` aborts; what has
- * begun and cannot be called off is followed to its end for `undo` and the audit log all the same.
+ * Validates the arguments and runs a mesh command, unless threat detection refuses it. Returns plain JSON. `watch`
+ * gives the caller and the gate that authorizes it. Rejects as soon as `signal` aborts; work that cannot be cancelled
+ * is still recorded for `undo` and the audit log when it ends.
  */
 export async function runOnMesh(
   commands: readonly Command[],
@@ -91,13 +91,13 @@ export async function runOnMesh(
   const args = checkArguments(command, given);
   signal.throwIfAborted();
   const run = { commands, mesh, command, args, signal, tell, watch, order };
-  // Nobody has to wait for what cannot be called off: its shard may hang.
+  // Do not make the caller wait for work that cannot be cancelled: its shard may hang.
   return unlessCalledOff(watch === undefined ? performOnMesh(run) : admitted(run, watch), signal);
 }
 
 function admitted(run: Run, watch: CommandWatch): Promise<unknown> {
   const running = throughGate(run, watch, async () => {
-    // Whoever was asked to sign for it may have left instead.
+    // The caller may have disconnected while asked for a step-up.
     run.signal.throwIfAborted();
     return performOnMesh(run);
   });
@@ -152,7 +152,7 @@ async function performOnMesh(run: Run): Promise<unknown> {
   const { commands, mesh, command, args, signal, tell, watch, order } = run;
   const who = operatorOf(watch?.caller);
   const isFirst = watch?.gate.logins.isEnrolled === false;
-  // What a command does by others was ordered with it.
+  // Nested commands share the order id of the outer command.
   const ordered = { order: order ?? randomUUID(), takesBack: command.name === "undo" };
   mesh.threats.act({ ...actOf(mesh, command, args, who, isFirst), ...ordered });
   const perform = async (other: string, otherArgs: Record<string, unknown>): Promise<unknown> => {
@@ -161,7 +161,7 @@ async function performOnMesh(run: Run): Promise<unknown> {
     const act = async (): Promise<unknown> => {
       mesh.threats.act({ ...actOf(mesh, found, checked, who, isFirst), ...ordered });
       const run = async (): Promise<unknown> => toPlain(await found.run(session, checked));
-      // What takes a change back is no further change.
+      // The steps of an undo are not recorded as changes.
       if (ordered.takesBack) return run();
       return followed(mesh, found, { args: checked, order: ordered.order }, run, signal);
     };
@@ -176,14 +176,14 @@ async function performOnMesh(run: Run): Promise<unknown> {
   return toPlain(await followed(mesh, command, { args, order: ordered.order }, act, signal));
 }
 
-/** A line to a mesh in this process. */
+/** A connection to a mesh in this process. */
 export function localLine(
   mesh: Mesh,
   commands: readonly Command[],
   watch?: CommandWatch,
 ): MeshLine {
   const { sectors, startingClusters: clustersPerSector, agentsPerCluster } = mesh.topology;
-  // A mesh in this process cannot get lost without the process.
+  // An in-process connection is never lost.
   const never = new AbortController().signal;
   const call: MeshLine["call"] = (command, args, signal = never, onProgress, order) =>
     runOnMesh(commands, mesh, command, args, signal, onProgress, watch, order);

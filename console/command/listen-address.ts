@@ -1,7 +1,7 @@
-/** Where a server listens, as people write it. */
+/** Parses and formats listen addresses. */
 import { isIP } from "node:net";
 
-/** A host, without brackets, and a port; port 0 takes any that is free. */
+/** A host without brackets, and a port. Port 0 picks a free port. */
 export interface ListenAddress {
   readonly host: string;
   readonly port: number;
@@ -9,7 +9,7 @@ export interface ListenAddress {
 
 const LOOPBACK = "127.0.0.1";
 
-/** Reads `host:port`, `[ipv6]:port` or a port of 127.0.0.1; undefined when it is none of them. */
+/** Parses `host:port`, `[ipv6]:port` or a bare port (on 127.0.0.1). Returns undefined for anything else. */
 export function readListenAddress(written: string): ListenAddress | undefined {
   const match = /^(?:(?:\[([0-9a-f:.]+)\]|([^:[\]\s]+)):)?(\d{1,5})$/i.exec(written);
   if (match === null) return undefined;
@@ -20,18 +20,18 @@ export function readListenAddress(written: string): ListenAddress | undefined {
   return { host, port };
 }
 
-/** Whether it has been read before. */
+/** Whether a value is an already parsed, valid address. */
 export function isListenAddress(value: unknown): value is ListenAddress {
   if (typeof value !== "object" || value === null || !("host" in value)) return false;
   return readListenAddress(writeAddress(value as ListenAddress)) !== undefined;
 }
 
-/** The address as it stands in a URL: IPv6 in brackets. */
+/** Formats the address for a URL, with an IPv6 host in brackets. */
 export function writeAddress({ host, port }: ListenAddress): string {
   return `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
 }
 
-/** Whether only this machine can reach it. */
+/** Whether the host is a loopback address or `localhost`. */
 export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }

@@ -1,14 +1,14 @@
-/** From settings to the options of a mesh. */
+/** Converts settings to mesh options. */
 import { pathToFileURL } from "node:url";
 import type { Cut } from "../../runtime/api/cut.ts";
 import type { MeshEvents, MeshOptions } from "../../runtime/api/mesh-api.ts";
 import type { NodeOptions } from "../../runtime/api/node-api.ts";
 import type { Settings } from "./settings.ts";
 
-/** What a start adds to its settings. */
+/** Options that `start` supplies in addition to the settings. */
 export interface Boot {
   readonly logFile: string | undefined;
-  /** Sets the journal of the mesh before aside. */
+  /** Sets the previous journal aside. */
   readonly fresh?: boolean;
   /** What `--thaw` has read. */
   readonly from: Cut | undefined;
@@ -17,7 +17,7 @@ export interface Boot {
   readonly onProgress: (progress: MeshEvents["progress"]) => void;
 }
 
-/** Options of `createMesh`. What was not set is left out, so that the mesh's own defaults hold. */
+/** Builds the options of `createMesh`. Unset settings are omitted, so that the mesh's own defaults apply. */
 export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
   const { sectors, clusters, agents, traces } = settings;
   const mailbox = {
@@ -94,15 +94,15 @@ function nodeOptions(settings: Settings, join: string): NodeOptions {
   };
 }
 
-/** A path is one whatever it looks like; what else agents are, the mesh reads. */
+/** A string is always a path. Other values are validated by the mesh. */
 function agentOption(agent: Settings["agent"]): MeshOptions["agent"] {
   if (agent === undefined) return traceAgent();
   return typeof agent === "string" ? pathToFileURL(agent) : agent;
 }
 
-/** The agents of a mesh without --agent. By URL: people's words do not import other machines'. */
+/** The default agent module. Referenced by URL because the console layer must not import from `remote/`. */
 function traceAgent(): URL {
-  // Workers load what we are ourselves: the built package, or the source.
+  // Workers load the same form as this module: built JavaScript or TypeScript source.
   const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
   const module = `../../remote/trace-agent.${extension}`;
   return new URL(module, import.meta.url);

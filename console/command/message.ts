@@ -1,4 +1,4 @@
-/** A message on the command line: its parameters, and how it and its answers are read and shown. */
+/** Parameters, parsing and rendering for commands that send a message. */
 import type { Priority, TellOptions } from "../../actors/context.ts";
 import type { Answer } from "../../actors/result.ts";
 import { formatDuration } from "../terminal/format.ts";
@@ -7,7 +7,7 @@ import { tameLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
 import { anything, duration, wholeNumber } from "./values.ts";
 
-/** Longest time that may be waited for, ms. */
+/** One day in ms, the longest timeout. */
 export const DAY_MS = 86_400_000;
 
 /** All words that follow, as one message. */
@@ -33,7 +33,7 @@ export const TTL: Parameter<number | undefined> = Object.freeze({
   value: "duration",
 } as const);
 
-/** `--timeout`, whose default the command says. */
+/** `--timeout`. `standard` is the default shown in help. */
 export function timeoutParameter(
   standard: string,
   help = "how long to wait",
@@ -45,7 +45,7 @@ export function timeoutParameter(
   } as const);
 }
 
-/** JSON when it can be read as such, text otherwise. */
+/** Parses the text as JSON, or returns it unchanged if it is not JSON. */
 export function messageOf(written: string): unknown {
   try {
     return JSON.parse(written) as unknown;
@@ -54,7 +54,7 @@ export function messageOf(written: string): unknown {
   }
 }
 
-/** Options of a `tell`; what was not said is left to the mesh. */
+/** Options of a `tell`. Unset ones are omitted, so that the mesh's defaults apply. */
 export function tellOptions(priority: number | undefined, ttlMs: number | undefined): TellOptions {
   return {
     ...(priority !== undefined && { priority: priority as Priority }),
@@ -62,7 +62,7 @@ export function tellOptions(priority: number | undefined, ttlMs: number | undefi
   };
 }
 
-/** One answer for people: `READY {…} (12ms)`. */
+/** Renders one answer: `READY {…} (12ms)`. */
 export function renderAnswer(answer: Answer, elapsedMs: number, paint: Paint): string {
   const after = paint.dim(`(${formatDuration(elapsedMs)})`);
   switch (answer.state) {
@@ -75,7 +75,7 @@ export function renderAnswer(answer: Answer, elapsedMs: number, paint: Paint): s
   }
 }
 
-/** What an agent has said, in full and harmless to a terminal; JSON has no line ends but those of its form. */
+/** Renders an agent's value in full, with control characters escaped. In JSON, all line breaks are formatting. */
 export function shown(value: unknown): string {
   if (value === undefined) return "without a value";
   return typeof value === "string"

@@ -1,16 +1,17 @@
 /**
- * Which files whoever runs a command may name. At the machine that is any: the rights are those of their own account.
- * Over HTTP and MCP they would be those of the mesh, whatever the role: there it is frozen meshes of its data folder.
+ * Restricts the file names that a caller may pass. A local caller may name any file, since the mesh runs under the same
+ * account. An HTTP or MCP caller would gain the mesh's file permissions, whatever its role, so it may name only frozen
+ * meshes in the data directory.
  */
 import { existsSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { type Caller, placeBeyond, RefusedError } from "../operator/role.ts";
 import type { Command } from "./command.ts";
 
-/** What a command does with a file that an argument names; `elsewhere`: it need not be a frozen mesh. */
+/** How a command uses a file argument. `elsewhere` means that the file need not be a frozen mesh. */
 export type FileUse = "reads" | "writes" | "elsewhere";
 
-/** Refuses a file that this caller may not name. `dataDir`: of the mesh. */
+/** Throws RefusedError for a file that this caller may not name. `dataDir` is the mesh's data directory. */
 export function checkNamedFiles(
   { name, parameters }: Pick<Command, "name" | "parameters">,
   args: Readonly<Record<string, unknown>>,
@@ -28,7 +29,7 @@ export function checkNamedFiles(
   }
 }
 
-/** What should stand there instead of this path; undefined when it is as it should be. */
+/** Describes what is allowed instead of this path; undefined if the path is allowed. */
 function expectedOf(use: FileUse, path: string, dataDir = ""): string | undefined {
   if (use === "elsewhere" || dataDir === "") return "nothing: name it at the mesh's own machine";
   const isCut = path.endsWith(".mesh");

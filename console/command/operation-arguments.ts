@@ -1,4 +1,4 @@
-/** What forecast, scatter and cascade have in common on the command line: an operation and whom it is for. */
+/** Arguments shared by `forecast`, `scatter` and `cascade`: the operation and its target agents. */
 import type { Priority } from "../../actors/context.ts";
 import { VERBS, type Verb } from "../../actors/message.ts";
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
@@ -17,7 +17,7 @@ import {
   wholeNumber,
 } from "./values.ts";
 
-/** How the words before the flags are read; part of the help of each of these commands. */
+/** Help text that explains the positional arguments of these commands. */
 export const WORDS_HELP: string =
   "The first word is the verb when it is one of observe, orient, decide, act, record, sync; what " +
   "follows, or else all of it, is the message, as JSON or as text. Say the verb with --verb when " +
@@ -37,7 +37,7 @@ const QUORUM: Parameter<number | undefined> = Object.freeze({
   value: "share",
 } as const);
 
-/** What the operation is, when, and with what certainty. */
+/** Parameters for the operation, its time, its targets and the required confidence. */
 export const OPERATION: {
   readonly verb: Parameter<Verb | undefined>;
   readonly message: Parameter;
@@ -76,7 +76,7 @@ export const OPERATION: {
   quorum: QUORUM,
 } as const);
 
-/** How it is sent and gathered. */
+/** Parameters for sending the operation and gathering its results. */
 export const GATHER: {
   readonly window: Parameter<number | undefined>;
   readonly timeout: Parameter<number | undefined>;
@@ -121,13 +121,13 @@ export interface OperationWords {
   readonly ttl?: number | undefined;
 }
 
-/** UsageError when agents shall hold and not hold their results. */
+/** Throws UsageError if both `--hold` and `--no-hold` are given. */
 export function checkHold(command: string, { hold, noHold }: OperationWords): void {
   if (hold !== true || noHold !== true) return;
   throw new UsageError(`${command}: expected --hold or --no-hold, got both`, command, "noHold");
 }
 
-/** The operation that the words mean; what was not said is left to the mesh. */
+/** Builds the operation from the arguments. Unset ones are omitted, so that the mesh's defaults apply. */
 export function operationOf(words: OperationWords): Operation {
   const { verb, message, at, readyBy, hold, noHold, priority, ttl } = words;
   const holds = hold ?? (noHold === undefined ? undefined : !noHold);

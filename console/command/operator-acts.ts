@@ -1,4 +1,4 @@
-/** What a command is to those who watch for a compromised operator: the one place that says so of every command. */
+/** Classifies every command for the detection of compromised operators. */
 import { indexOfAddress } from "../../coordination/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
@@ -11,28 +11,28 @@ import { writtenCommand } from "./written-command.ts";
 
 type Given = Readonly<Record<string, unknown>>;
 
-/** What an act is, and of what weight. */
+/** The kind and weight of an operator action. */
 interface Sort {
   readonly kind: ActKind;
   readonly weight?: number;
-  /** What it is done to, where the arguments name no place. */
+  /** The target, if the arguments name no address. */
   readonly target?: string;
-  /** Share of the mesh, where it does not follow from the place. */
+  /** Share of the mesh affected, if it does not follow from the target. */
   readonly share?: number;
-  /** What it puts back besides the target. */
+  /** Other targets that the action restores. */
   readonly alsoBack?: readonly string[];
 }
 
-/** A mode set by hand, better than what the mesh itself would choose. */
+/** Weight of manually setting a less degraded mode than the current one. */
 const FORCED_MODE = 4;
-/** A threat that is said to be none. */
+/** Weight of dismissing a threat. */
 const LIFTED_THREAT = 4;
 
-/** Characters of a command that are kept. */
+/** Maximum characters of a command that are recorded. */
 const MOST_WORDS = 160;
-/** Whoever is drained has finished what they had: of a smaller mesh that is at most so much. */
+/** Cap on the share counted for a scale-down, because drained agents finish their work first. */
 const MOST_DRAINED = 0.2;
-/** Commands that give the mesh work; they change it only as far as that does. */
+/** Commands that only give the mesh work. */
 const WORK: ReadonlySet<string> = new Set([
   "tell",
   "ask",
@@ -45,14 +45,14 @@ const WORK: ReadonlySet<string> = new Set([
   "say",
   "inbox",
 ]);
-/** They touch nobody: they copy what the mesh holds, or work by other commands, which are counted themselves. */
+/** Commands that affect no agent: they copy data, or run other commands that are counted separately. */
 const TOUCHLESS: ReadonlySet<string> = new Set(["backup", "diff", "fork", "undo"]);
-/** Looks that show what agents hold, and not only figures of them. */
+/** Read-only commands that show agents' data rather than statistics. */
 const READS: ReadonlySet<string> = new Set(["inspect", "evidence"]);
 
 /**
- * The act that a command is with these arguments. Reads shared memory only. `isFirst`: nobody is enrolled yet, and
- * whoever invites somebody sets the mesh up.
+ * Classifies a command with these arguments. Reads shared memory only. `isFirst` means that no operator is enrolled
+ * yet, so an invitation counts as initial setup.
  */
 export function actOf(
   mesh: Mesh,
@@ -65,14 +65,14 @@ export function actOf(
   const sort = sortOf(mesh, command, args, who);
   const { kind, weight, target, share, alsoBack } =
     isFirst && invites ? { ...sort, kind: "operate" as const } : sort;
-  // Most is looked at: of that nobody asks how much it touches.
+  // Most commands are read-only: skip computing their share.
   const touched = kind === "look" ? 0 : (share ?? shareOf(mesh, args));
-  // Who is inactive, or behind a circuit that the mesh opened, is out of service already.
+  // Inactive agents, and those behind a breaker that the mesh opened, are already out of service.
   const isTaken = kind === "remove" && share === undefined;
   return {
     who,
     kind,
-    // It becomes evidence of a threat, which is logged and shown to all.
+    // Strip secrets: the command becomes threat evidence, which is logged and shown to all roles.
     command: briefOf(textWithoutSecrets(writtenCommand(command, args))),
     target: target ?? `${command.name} ${whomOf(args)}`,
     share: isTaken ? touched * servingPart(mesh, whomOf(args)) : touched,
@@ -81,7 +81,7 @@ export function actOf(
   };
 }
 
-/** Messages may be long, and what is kept of an act is not. */
+/** Truncates a command, which may contain a long message. */
 function briefOf(written: string): string {
   return written.length > MOST_WORDS ? `${written.slice(0, MOST_WORDS - 1)}…` : written;
 }
@@ -99,14 +99,14 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
     case "thaw":
       return { kind: "restore", target: whomOf(args), alsoBack: thawedBy(mesh, whomOf(args)) };
     case "heal":
-      // Not the place itself: it may be frozen, or avoided, and stays so.
+      // Healing does not restore the target itself, which may stay frozen or avoided.
       return { kind: "restore", alsoBack: closedBy(mesh, whomOf(args)) };
     case "circuits":
       return args.action === "trip"
         ? { kind: "remove", target: place }
         : { kind: "unguard", target: place };
     case "route":
-      // Of one capability only: whom it is about goes on with all the others.
+      // A route for one capability leaves the target serving all others.
       if (args.capability !== undefined) return { kind: "operate" };
       return args.action === "avoid"
         ? { kind: "remove", target: place }
@@ -124,9 +124,9 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
     case "certs":
       return { kind: args.action === "issue" ? "grant" : "operate" };
     case "threats":
-      // Whoever is at the machine must be able to, or a mesh that stands still would do so for ever.
+      // A local operator must always be able to lift a threat, or a frozen mesh could stay frozen forever.
       if (who.local) return { kind: "look" };
-      // That of an operator is only signed for from afar, and lifted at the machine.
+      // A remote operator only signs the request to lift a compromise threat; it is lifted locally.
       if (mesh.threats.show(place)?.kind === "orchestrator_compromise") return { kind: "operate" };
       return { kind: "unguard", weight: LIFTED_THREAT, target: place };
     case "quarantine":
@@ -143,7 +143,7 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
   }
 }
 
-/** Who rotates keys gets nothing that they had not; nor does the owner, who sets a mesh up by making them. */
+/** Rotating keys grants no new access. Neither does `init` by the local owner, which is initial setup. */
 function keysOf({ action }: Given, place: string, { local }: Operator): Sort {
   if (action === "revoke") return { kind: "revoke", target: `keys ${place}` };
   const target = `keys ${place}`;
@@ -152,7 +152,7 @@ function keysOf({ action }: Given, place: string, { local }: Operator): Sort {
     : { kind: "operate", target };
 }
 
-/** Who lets others in, or makes a secret that does; the owner does so to set a mesh up. */
+/** Invitations and break-glass secrets grant access, except when the local owner creates them during setup. */
 function operatorsOf({ action, name = "" }: Given, { local }: Operator): Sort {
   const target = `operators ${name}`.trim();
   if (action === "remove") return { kind: "revoke", target };
@@ -161,18 +161,18 @@ function operatorsOf({ action, name = "" }: Given, { local }: Operator): Sort {
 }
 
 function readOf(name: string, args: Given): Sort {
-  // What is held of a conflict, of a message: read one by one as agents are.
+  // Showing a held conflict or message reads one record's data, like inspecting an agent.
   const isHeld = name === "quarantine" || name === "dead-letters" || name === "inbox";
   if (!READS.has(name) && !isHeld) return { kind: "look" };
   return { kind: "read", share: 0, target: isHeld ? `${name} ${args.id}` : whomOf(args) };
 }
 
-/** Who thaws everything thaws what was frozen by itself. */
+/** Thawing everything also thaws the scopes that were frozen individually. */
 function thawedBy(mesh: Mesh, whom: string): readonly string[] {
   return whom === "all" ? (mesh.status().frozen ?? []).map(({ scope }) => scope) : [];
 }
 
-/** Healing closes the circuits at and below what it heals. */
+/** Healing closes the breakers at and below its target. */
 function closedBy(mesh: Mesh, whom: string): readonly string[] {
   const open = mesh.circuits.list().map(({ target }) => target);
   if (whom === "all" || whom === "orchestrator") return open;
@@ -188,7 +188,7 @@ function scaleOf(mesh: Mesh, args: Given): Sort {
   return { kind: "remove", target: "scale", share };
 }
 
-/** A worse mode than that of the moment is a safeguard, a better one takes one away. */
+/** A more degraded mode than the current one adds a safeguard; a less degraded one removes a safeguard. */
 function modeOf(mesh: Mesh, args: Given): Sort {
   if (args.action !== "set") return { kind: "operate", share: 0 };
   const order = ["FULL", "DEGRADED_LIGHT", "DEGRADED_MODERATE", "DEGRADED_SEVERE", "EMERGENCY"];
@@ -201,7 +201,7 @@ function modeOf(mesh: Mesh, args: Given): Sort {
 function shareOf(mesh: Mesh, args: Given): number {
   const { agents, sectors, clustersPerSector } = mesh.topology;
   const whom = whomOf(args);
-  // To a place that the mesh does not have the command does nothing but say so.
+  // A command on a nonexistent address only returns an error.
   if (agents === 0 || (whom.startsWith("sector-") && indexOfAddress(mesh.topology, whom) < 0))
     return 0;
   if (/^sector-\d+$/.test(whom)) return 1 / sectors;
@@ -212,7 +212,7 @@ function shareOf(mesh: Mesh, args: Given): number {
   return mesh.topology.classOf.filter((index) => index === ofClass).length / agents;
 }
 
-/** Without any word of whom, a command is about a record or a setting, unless it gives work to all. */
+/** Whether a command without a target concerns a record or a setting, rather than all agents. */
 function namesNobody(args: Given): boolean {
   return "id" in args || ("action" in args && !("target" in args || "scope" in args));
 }

@@ -1,4 +1,4 @@
-/** Running one command for a person: by hand on the command line, or line by line in a REPL. */
+/** Runs one command from the CLI or the REPL and prints its result. */
 
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
@@ -27,7 +27,7 @@ import { type Face, paintOf, print, printJson, say } from "./face.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
 import type { MeshLine } from "./line.ts";
 
-/** Where no mesh runs a command waits so long for another one to end, and looks so often, ms. */
+/** How long an offline command waits for the audit log's lock, and (below) the polling interval, ms. */
 const TURN_MS = 10_000;
 const LOOK_MS = 50;
 
@@ -35,12 +35,12 @@ const LOOK_MS = 50;
 const WITH_STACK: readonly string[] = ["MESH_AGENT_FAILED", "MESH_START_FAILED"];
 
 /**
- * How data is printed: as a page for people, or as JSON: as it is, as `{"command":…,"data":…}`, or with the
- * name of its command among its members (what has no members is then `data`).
+ * Output format: a page for people, plain JSON, `{"command":…,"data":…}`, or the data's members with `command` added
+ * (data that is not an object goes under `data`).
  */
 export type Form = "page" | "json" | "named-json" | "flat-json";
 
-/** What {@link perform} needs beside the face. */
+/** What {@link perform} needs besides the front end. */
 export interface Performance {
   readonly command: Command;
   readonly invocation: Invocation;
@@ -48,17 +48,17 @@ export interface Performance {
   readonly words: readonly string[];
   readonly form: Form;
   readonly signal?: AbortSignal;
-  /** The same for all that one yes does. */
+  /** Shared by all commands confirmed together. */
   readonly order?: string | undefined;
-  /** Nobody is there to leave a screen: a command that has one tells once, as any other. */
+  /** Makes a full-screen command print once, because no user is there to exit it. */
   readonly once?: boolean;
-  /** The mesh; called only for commands that need one. */
+  /** Connects to the mesh. Called only for commands that need one. */
   readonly reach: () => MeshLine | Promise<MeshLine>;
-  /** Hears the data before it is printed. */
+  /** Receives the data before it is printed. */
   readonly onData?: (data: unknown) => void;
 }
 
-/** Runs a command, prints its data and gives its exit code; what goes wrong is thrown. */
+/** Runs a command, prints its data and returns its exit code. Errors are thrown, not printed. */
 export async function perform(face: Face, what: Performance): Promise<number> {
   const { command, invocation, form } = what;
   if (invocation.help) {
@@ -83,17 +83,17 @@ export async function perform(face: Face, what: Performance): Promise<number> {
     const onProgress = ticker && ((progress: string): void => ticker.show(progress));
     data = await line.call(command.name, invocation.args, what.signal, onProgress, what.order);
   } finally {
-    // Also above an error: the line of progress makes room for it.
+    // Clear the progress line before an error is printed, too.
     ticker?.done();
   }
   const code = finish(face, command, data, what);
   const isEnding = command.endsMesh === true && command.changesWith(invocation.args);
-  // So that `stop && start` finds the data folder free.
+  // Wait for the mesh to exit, so that `stop && start` finds the data directory free.
   if (isEnding && line.pid !== process.pid && !line.gone.aborted) await once(line.gone, "abort");
   return code;
 }
 
-/** A line to the mesh or, where none runs and the command can do without, its data. */
+/** Connects to the mesh. If none is running and the command works offline, runs it and returns its data instead. */
 async function reachOr(
   face: Face,
   { reach, invocation }: Performance,
@@ -123,7 +123,7 @@ async function reachOr(
   }
 }
 
-/** What changes something where no mesh runs stands in the audit log too, if a mesh has begun one there. */
+/** Records an offline change in the audit log, if the data directory has one. */
 async function writtenDown(
   command: MeshCommand,
   args: Record<string, unknown>,
@@ -141,7 +141,7 @@ async function writtenDown(
   }
 }
 
-/** Another command may be writing that log just now. */
+/** Opens the audit log, retrying while another command holds it. */
 async function openInTurn(gate: Gate): Promise<void> {
   for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
     try {
@@ -166,8 +166,8 @@ function finish(
 }
 
 /**
- * Says what went wrong; gives the exit code. On the command line a wrong usage is followed by the right
- * one; in a REPL, where the next try is a key away, the sentence is enough.
+ * Prints an error and returns the exit code. The CLI follows a usage error with the usage; the REPL asks for the brief
+ * form, because retrying there is cheap.
  */
 export function report(face: Face, error: unknown, length: "full" | "brief" = "full"): number {
   const { red } = paintFor(face.stderr, face.env);
@@ -187,7 +187,7 @@ export function report(face: Face, error: unknown, length: "full" | "brief" = "f
   return exitCodeOf(error);
 }
 
-/** Adds a code that is not one of ours and that the message does not name: that of an agent's refusal. */
+/** Appends a foreign error code, such as that of an agent's refusal, unless the message already contains it. */
 function sentenceWithCode(error: unknown): string {
   const sentence = sentenceOf(error);
   const code = codeOf(error);

@@ -1,8 +1,8 @@
-/** Where the program's own script lies, for commands that start it anew. */
+/** Locates the program's entry script, for commands that spawn another process. */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-/** The path of `runtime/index.js`, seen from the source or from the built console; undefined when neither has it. */
+/** The path of `runtime/index.js`, from the source tree or the build; undefined if it is not found. */
 export function programScript(): string | undefined {
   return ["../../runtime/index.js", "../../../runtime/index.js"]
     .map((place) => fileURLToPath(new URL(place, import.meta.url)))

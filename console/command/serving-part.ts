@@ -2,14 +2,14 @@ import { clusterFails, isWidespread } from "../../coordination/failing-parts.ts"
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 
 /**
- * Part of the agents of a sector, a cluster or an agent's cluster, 0 to 1, that still serve: whoever isolates the
- * others takes nothing out of service. 1 for whatever else is named. Reads shared memory only.
+ * The share (0 to 1) of agents still in service in a sector, a cluster or an agent's cluster. Isolating the rest takes
+ * nothing out of service. Returns 1 for any other target. Reads shared memory only.
  */
 export function servingPart(mesh: Mesh, place: string): number {
   const sectors = mesh.sectors();
   const sector = sectors.find(({ sectorId }) => `${place}/`.startsWith(`${sectorId}/`))?.sectorId;
   if (sector === undefined) return 1;
-  // One that has never reported has only just begun.
+  // A cluster that has never reported is still starting.
   const all = mesh.clusters(sector).filter(({ lastUpdatedMs }) => lastUpdatedMs > 0);
   const named = all.filter(
     ({ clusterId }) => place === sector || `${place}/`.startsWith(`${clusterId}/`),
@@ -17,9 +17,9 @@ export function servingPart(mesh: Mesh, place: string): number {
   const total = named.reduce((sum, { agentCount }) => sum + agentCount, 0);
   if (total === 0) return 1;
   const opened = openedByMesh(mesh);
-  // The newest report is of now: a mesh that stands still has no silent parts.
+  // Use the newest report as the current time, so that a paused mesh does not look silent.
   const nowMs = Math.max(...sectors.map(({ lastUpdatedMs }) => lastUpdatedMs));
-  // Who freezes a part silences it, and has not made the rest of its sector fail by that.
+  // A frozen part is silent, but that does not mean that its sector is failing.
   const isFrozen = mesh.status().frozen?.some(({ scope }) => `${scope}/`.startsWith(`${sector}/`));
   const failing = isFrozen ? [] : all.filter((cluster) => clusterFails(cluster, nowMs));
   const isIsolated = place === sector && isWidespread(failing.length, all.length);
@@ -28,7 +28,7 @@ export function servingPart(mesh: Mesh, place: string): number {
   return serving.reduce((sum, { activeCount }) => sum + activeCount, 0) / total;
 }
 
-/** Not that of the whole mesh: it opens when many sectors are open, whoever opened those. */
+/** Breakers that opened automatically. Excludes the global breaker, which manually opened sectors can also trip. */
 function openedByMesh(mesh: Mesh): ReadonlySet<string> {
   const opened = mesh.circuits
     .list()

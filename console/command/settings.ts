@@ -1,6 +1,6 @@
 /**
- * The settings of `start`, stated once: from this table come flags, MESH_* variables, the keys of
- * mesh.yaml, their checks, their defaults and their help.
+ * The settings of `start`. Flags, MESH_* variables, mesh.yaml keys, validation, defaults and help all derive from this
+ * table.
  */
 import type { ClassShares } from "../../coordination/class-mix.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction.ts";
@@ -31,7 +31,7 @@ import {
   words,
 } from "./values.ts";
 
-/** What `start` can be told, read and checked. Undefined means: as the mesh itself has it by default. */
+/** The validated settings of `start`. Undefined means that the mesh's own default applies. */
 export interface Settings {
   /** Agents in all; `sectors`, `clusters` and `agents` multiply to it. */
   readonly total: number | undefined;
@@ -43,7 +43,7 @@ export interface Settings {
   readonly classes: ClassShares | undefined;
   readonly growth: number | undefined;
   readonly workers: number | undefined;
-  /** Path or `file:` URL of the agents' module, or what else they are; undefined for the trace agents. */
+  /** Path or `file:` URL of the agent module, an agent kind, or agents by class. Undefined selects the trace agents. */
   readonly agent: string | AgentKind | AgentsByClass | undefined;
   readonly traces: string | undefined;
   /** File of a frozen mesh to start from. */
@@ -56,13 +56,13 @@ export interface Settings {
   readonly repl: boolean;
   readonly http: ListenAddress | "off";
   readonly httpTokenFile: string | undefined;
-  /** Name under which browsers reach the HTTP face. */
+  /** Host name that browsers use to reach the HTTP server. */
   readonly httpName: string | undefined;
   readonly tlsCert: string | undefined;
   readonly tlsKey: string | undefined;
   readonly httpPlain: boolean | undefined;
   readonly requireLogin: boolean | undefined;
-  /** Makes of authenticators that may be enrolled, by their AAGUID. */
+  /** Authenticator models that may be enrolled, by AAGUID. */
   readonly authenticators: readonly string[] | undefined;
   readonly authenticatorRoots: string | undefined;
   readonly tokenRole: Role | "none" | undefined;
@@ -81,7 +81,7 @@ export interface Settings {
   readonly predictor: PredictorKind | undefined;
   readonly trust: TrustLevel | undefined;
   readonly values: ValueMode | undefined;
-  /** NATS servers, separated by commas, over which other nodes are met. */
+  /** Comma-separated NATS servers through which nodes connect. */
   readonly join: string | undefined;
   readonly node: string | undefined;
   readonly nodes: number | undefined;
@@ -100,25 +100,25 @@ export interface Settings {
   readonly log: "debug" | "info" | "warn" | "error" | "silent";
   readonly logFile: string | undefined;
   readonly logBodies: boolean | undefined;
-  /** Endpoint of a language model for what the grammar of the REPL does not understand; undefined for none. */
+  /** Endpoint of a language model for sentences that the REPL's grammar does not understand; undefined for none. */
   readonly llmUrl: URL | undefined;
   readonly llmModel: string | undefined;
 }
 
-/** A row of the table of settings. */
+/** An entry in the settings table. */
 export interface Setting {
   readonly schema: ValueType;
   readonly help: string;
-  /** What stands in the help for the value. */
+  /** Placeholder for the value in help. */
   readonly value: string;
   readonly fallback?: unknown;
-  /** Another name that it goes by, wherever it is written. */
+  /** An alternative name, valid as a flag, variable and file key. */
   readonly alias?: string;
-  /** The value is a path, relative to where it was written: the working directory or the file's own. */
+  /** The value is a path, relative to the working directory or to the config file that sets it. */
   readonly path?: "file" | "folder" | "new" | "agent";
 }
 
-/** Timers of Node hold at most 24 days. */
+/** Durations are capped at 24 days, the limit of Node's timers. */
 const DAY_MS = 86_400_000;
 const HOUR_MS = 3_600_000;
 const RESTARTS = ["permanent", "transient", "temporary"] as const;
@@ -126,7 +126,7 @@ const LEVELS = ["debug", "info", "warn", "error", "silent"] as const;
 const TOKEN_ROLES = ["none", ...ROLES] as const;
 const POLICIES = ["block", "drop-oldest", "drop-newest", "reject"] as const;
 
-/** The table. Ranges are what the mesh takes; that the whole has at most 10,000,000 agents is checked after. */
+/** The settings table. Ranges match the mesh's limits; the total of at most 10,000,000 agents is checked separately. */
 export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.freeze({
   total: setting(
     "agents in all; picks the sectors, clusters and agents that are not given",
@@ -174,8 +174,8 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     ),
     path: "file",
   },
-  // In the working directory and not in the home: two projects then have two meshes that do not meet,
-  // and what belongs to a project lies, and is deleted, with it.
+  // The default is in the working directory, not the home directory, so that each project has its own mesh and its data
+  // is deleted with the project.
   data: {
     ...setting(
       "folder of the control socket and of what outlives the process",
@@ -402,7 +402,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   ),
 });
 
-/** What one mesh alone can have: one that runs beside another has not got it from the same variables and file. */
+/** Settings that two meshes cannot share. With `--beside` they are not read from variables or the config file. */
 export const NOT_SHARED: readonly (keyof Settings)[] = ["http", "store", "join", "logFile"];
 
 /** `logFile` as a flag without its dashes and as a key of mesh.yaml: `log-file`. */

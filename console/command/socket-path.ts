@@ -1,17 +1,17 @@
-/** Where the control socket of a data folder is, and that the folder is the owner's alone. */
+/** Locates a data directory's control socket and keeps the directory private to its owner. */
 import { createHash } from "node:crypto";
 import { chmodSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ConsoleError, EXIT, sentenceOf } from "../terminal/exit.ts";
 
-/** Bytes of a socket's path that every system takes: Linux has 107, macOS 103. */
+/** Longest portable socket path in bytes: Linux allows 107, macOS 103. */
 const MAX_SOCKET_BYTES = 103;
 const OWNER_ONLY = 0o700;
 
 /**
- * Path of the socket of a data folder. A folder whose path is too long for a socket has it in the runtime
- * folder instead, under a name made of that path, so that both ends find it without asking.
+ * The socket path for a data directory. If that path is too long, the socket goes in the runtime directory under a hash
+ * of the path, which both client and server can compute.
  */
 export function socketPath(
   data: string,
@@ -28,18 +28,18 @@ export function socketPath(
   );
 }
 
-/** Path of the file that names the process of a data folder's mesh. */
+/** Path of the mesh's pid file in a data directory. */
 export function pidPath(data: string): string {
   return join(data, "mesh.pid");
 }
 
-/** Makes the data folder and the folder of its socket, for the owner alone. */
+/** Creates the data directory and the socket's directory, accessible only to the owner. */
 export function makeFolders(data: string, socket: string): void {
   makePrivate(data);
   if (socket.startsWith(join(data, "/"))) return;
   const folder = join(socket, "..");
   makePrivate(folder);
-  // The runtime folder may lie in /tmp, where anybody could have made it first.
+  // The runtime directory may be in /tmp, where another user could have created it first.
   const found = lstatSync(folder);
   const foreign = process.getuid !== undefined && found.uid !== process.getuid();
   if (!found.isDirectory() || foreign || (found.mode & 0o077) !== 0) {
@@ -58,7 +58,7 @@ function runtimeFolder(env: Readonly<Record<string, string | undefined>>): strin
 function makePrivate(folder: string): void {
   try {
     mkdirSync(folder, { recursive: true, mode: OWNER_ONLY });
-    // A folder with other things in it is not ours to close; the socket's own mode protects it there.
+    // Do not change the mode of a directory that holds other files. The socket's own mode protects it there.
     if (readdirSync(folder).length === 0) chmodSync(folder, OWNER_ONLY);
   } catch (error) {
     throw new ConsoleError(

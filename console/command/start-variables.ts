@@ -1,4 +1,4 @@
-/** With what `start` was told to make the meshes of this process, for whoever starts a copy of one. */
+/** Remembers the settings that `start` used for each mesh, so that a copy can be started with them. */
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 
 /** Settings as MESH_* variables. */
@@ -6,12 +6,12 @@ export type Variables = Readonly<Record<string, string>>;
 
 const variablesOfMesh = new WeakMap<Mesh, Variables>();
 
-/** Keeps what a mesh was started with. */
+/** Stores the settings a mesh was started with. */
 export function keepVariables(mesh: Mesh, variables: Variables): void {
   variablesOfMesh.set(mesh, variables);
 }
 
-/** What a mesh was started with; undefined when a program has made it. */
+/** The settings a mesh was started with; undefined if it was created through the API. */
 export function variablesOf(mesh: Mesh): Variables | undefined {
   return variablesOfMesh.get(mesh);
 }

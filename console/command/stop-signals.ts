@@ -1,10 +1,10 @@
-/** SIGINT and SIGTERM: the first asks for an end in good order, the second ends at once. */
+/** SIGINT and SIGTERM: the first signal requests a graceful stop, the second exits immediately. */
 import { EXIT } from "../terminal/exit.ts";
 import { type Face, say } from "./face.ts";
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
-/** Listens from its making to its disposal. */
+/** Listens for stop signals from construction until disposal. */
 export class StopSignals implements Disposable {
   readonly #face: Face;
   readonly #abort = new AbortController();
@@ -21,7 +21,7 @@ export class StopSignals implements Disposable {
     return this.#abort.signal;
   }
 
-  /** What a process ends with that such a signal ended: 130 or 143; 0 before one came. */
+  /** Exit code for the first signal received: 130 or 143, or 0 if none has arrived. */
   get code(): number {
     return this.#code;
   }

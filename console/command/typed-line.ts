@@ -1,4 +1,4 @@
-/** A line as it is typed in a REPL, or given to `start --run`: a command and its arguments, checked. */
+/** Parses and validates a line typed in a REPL or given to `start --run`. */
 
 import { UsageError } from "../terminal/exit.ts";
 import { type Invocation, readWords } from "./arguments.ts";
@@ -6,7 +6,7 @@ import type { Command } from "./command.ts";
 import { commandNamed } from "./help-commands.ts";
 import { wordsOf } from "./words.ts";
 
-/** A command that has its mesh already. */
+/** A parsed command for a mesh that is already connected. */
 export interface TypedLine {
   readonly command: Command;
   readonly invocation: Invocation;
@@ -19,7 +19,7 @@ export function isForRepl(command: Command): boolean {
   return command.needs === "mesh" || command.inRepl;
 }
 
-/** Reads a line; UsageError for what is no command, cannot be read, or makes no sense inside a mesh. */
+/** Parses a line. Throws UsageError if the command is unknown, malformed or not available in a REPL. */
 export function readTyped(commands: readonly Command[], line: string): TypedLine {
   const [name = "", ...words] = wordsOf(line);
   const command = commandNamed(commands, name.replace(/^\./, ""));
@@ -33,7 +33,7 @@ export function readTyped(commands: readonly Command[], line: string): TypedLine
   return { command, invocation, words };
 }
 
-/** Reads a line that another command has as its argument `line`; what is wrong with it is wrong with that. */
+/** Parses the `line` argument of the command `asker`, and reports errors against that argument. */
 export function readLineOf(asker: string, commands: readonly Command[], line: string): TypedLine {
   try {
     return readTyped(commands, line);

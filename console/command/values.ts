@@ -1,6 +1,6 @@
 /**
- * The kinds of values that people write on command lines, in files and in requests: each a zod schema that
- * reads text as well as the value itself, says what it expected, and carries its JSON Schema.
+ * Value types for command lines, config files and requests. Each is a zod schema that accepts text or the parsed value,
+ * describes what it expects, and carries a JSON Schema.
  */
 import { z } from "zod";
 import { type ArrivalTime, readArrivalTime } from "../../coordination/arrival-time.ts";
@@ -10,7 +10,7 @@ import type { ChainHead } from "../../coordination/log-chain.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { isListenAddress, type ListenAddress, readListenAddress } from "./listen-address.ts";
 
-/** A kind of value: reads text or the value itself, or says what it expected. */
+/** A schema that accepts text or the parsed value, and otherwise reports what it expected. */
 export type ValueType<T = unknown> = z.ZodType<T>;
 
 /** Reads a whole number; `10_000` and `10,000` are groups of thousands, `1e3` and `0x10` are refused. */
@@ -24,8 +24,8 @@ export function wholeNumber(minimum: number, maximum: number): ValueType<number>
 }
 
 /**
- * Reads a duration with its unit, `500ms`, `10s`, `2m`, `1h`, `1h30m`, as milliseconds. A number is what
- * was read before, on its way through JSON; text without a unit is refused.
+ * Reads a duration with a unit (`500ms`, `10s`, `2m`, `1h`, `1h30m`) as milliseconds. A number is accepted as an
+ * already parsed duration sent through JSON. Text without a unit is rejected.
  */
 export function duration(minimumMs: number, maximumMs: number): ValueType<number> {
   const range = `from ${writtenDuration(minimumMs)} to ${writtenDuration(maximumMs)}`;
@@ -58,7 +58,7 @@ export function share(minimum: number, maximum: number): ValueType<number> {
   );
 }
 
-/** Reads the address of a web service, `http://127.0.0.1:8080/v1`; one with a name or a password in it is refused. */
+/** Reads an HTTP or HTTPS URL such as `http://127.0.0.1:8080/v1`. Rejects URLs that contain credentials. */
 export function httpUrl(): ValueType<URL> {
   return value(
     "an http or https URL without a user in it, such as http://127.0.0.1:8080/v1",
@@ -73,7 +73,7 @@ export function httpUrl(): ValueType<URL> {
   );
 }
 
-/** Reads a moment that an operation aims at: `now`, `earliest-quorum`, `in 500ms`, ISO 8601. */
+/** Reads an operation's target time: `now`, `earliest-quorum`, `in 500ms` or ISO 8601. */
 export function arrivalTime(): ValueType<ArrivalTime> {
   return value(
     'now, earliest-quorum, "in 500ms" or a time such as 2030-01-31T12:00:00Z',
@@ -104,7 +104,7 @@ export function listenAddress(): ValueType<ListenAddress | "off"> {
   );
 }
 
-/** Reads a domain name in small letters, such as `mesh.example.com`; an address of digits is none. */
+/** Reads a domain name such as `mesh.example.com` and lowercases it. Rejects IPv4 addresses. */
 export function hostName(): ValueType<string> {
   return value(
     "a domain name such as mesh.example.com",
@@ -145,7 +145,7 @@ export function lines(expected: string): ValueType<readonly string[]> {
   );
 }
 
-/** Reads one of a few words, in any case of letters. */
+/** Reads one of the given words, ignoring case. */
 export function choice<const Word extends string>(words: readonly Word[]): ValueType<Word> {
   return value(`one of ${words.join(", ")}`, { type: "string", enum: [...words] }, (raw) => {
     if (typeof raw !== "string") return undefined;
@@ -153,7 +153,7 @@ export function choice<const Word extends string>(words: readonly Word[]): Value
   });
 }
 
-/** Reads `count` words of a few, separated by commas or given as a list. */
+/** Reads exactly `count` of the given words, separated by commas or given as a list. */
 export function choices<const Word extends string>(
   words: readonly Word[],
   count: number,
@@ -176,7 +176,7 @@ export function choices<const Word extends string>(
   );
 }
 
-/** Reads hours of the day, `8-18`: from the first to before the second; `22-6` is a night. */
+/** Reads a range of hours such as `8-18`, end exclusive. `22-6` wraps past midnight. */
 export function hours(): ValueType<readonly [from: number, to: number]> {
   const expected = "hours of the day such as 8-18, from 0 to 24";
   return value(expected, { type: "string", pattern: "^\\d{1,2}-\\d{1,2}$" }, (raw) => {
@@ -187,7 +187,7 @@ export function hours(): ValueType<readonly [from: number, to: number]> {
   });
 }
 
-/** Reads where a log ended, `N:HASH` as `verify` prints it. */
+/** Reads the head of a hash-chained log, `N:HASH` as `verify` prints it. */
 export function chainHead(): ValueType<ChainHead> {
   const pattern = /^(\d{1,15}):([0-9a-f]{64})$/;
   return value(
@@ -225,7 +225,7 @@ export function flag(): ValueType<boolean> {
   });
 }
 
-/** Reads text that is not empty; `expected` says what it stands for. */
+/** Reads text, non-empty unless `mayBeEmpty`. `expected` describes it in error messages. */
 export function text(expected: string, mayBeEmpty = false): ValueType<string> {
   const schema = { type: "string", ...(!mayBeEmpty && { minLength: 1 }) };
   return value(expected, schema, (raw): string | undefined => {
@@ -233,10 +233,7 @@ export function text(expected: string, mayBeEmpty = false): ValueType<string> {
   });
 }
 
-/**
- * Reads a sector or a cluster, `sector-7` or `sector-7/cluster-4`, also by its numbers alone: `7`, `7/4`; or the
- * orchestrator, which is all of them.
- */
+/** Reads a sector or cluster (`sector-7`, `sector-7/cluster-4`, or just `7`, `7/4`), or `orchestrator` for all. */
 export function group(): ValueType<string> {
   const pattern = /^(?:orchestrator|(?:sector-)?(\d+)(?:\/(?:cluster-)?(\d+))?)$/i;
   return value(
@@ -250,7 +247,7 @@ export function group(): ValueType<string> {
   );
 }
 
-/** Reads what agents are: the path of a module, or an object, also as JSON; the mesh says what it may hold. */
+/** Reads the `agent` setting: a module path, or an object (also as JSON text) that the mesh validates later. */
 export function agentSource(): ValueType<string | object> {
   return value(
     "the path of a module, or { http: … } and the like, or one of these by class",
@@ -268,7 +265,7 @@ export function agentSource(): ValueType<string | object> {
   );
 }
 
-/** Reads how much of a mesh each impedance class is: an object, in text as JSON. */
+/** Reads each impedance class's share of the mesh: an object, or its JSON text. */
 export function classShares(): ValueType<ClassShares> {
   const names = IMPEDANCE_CLASSES.map(({ name }) => name);
   return value(
@@ -287,7 +284,7 @@ export function classShares(): ValueType<ClassShares> {
   );
 }
 
-/** Takes any value that is there, for messages. */
+/** Accepts any value except undefined. Used for messages. */
 export function anything(expected: string): ValueType<unknown> {
   return value(expected, {}, (raw): unknown => raw);
 }
@@ -335,7 +332,7 @@ function readDuration(raw: string): number | undefined {
   for (const [, amount, unit] of written.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/g)) {
     totalMs += Number(amount) * UNIT_MS[unit];
   }
-  // In whole milliseconds: `1.5s` is 1,500, and 0.1 must not come out as 99.99999.
+  // Round to whole milliseconds to remove floating-point error.
   return Number.isFinite(totalMs) ? Math.round(totalMs) : undefined;
 }
 
@@ -358,11 +355,11 @@ function readBytes(raw: string): number | undefined {
 function readShare(raw: string): number | undefined {
   const match = /^(\d+(?:\.\d+)?|\.\d+)(%?)$/.exec(raw.trim());
   if (match === null) return undefined;
-  // Read as written: 99.9 / 100 is more than 0.999.
+  // Shift the exponent instead of dividing, because 99.9 / 100 is slightly more than 0.999.
   return Number(match[2] === "%" ? `${match[1]}e-2` : match[1]);
 }
 
-/** Reads a whole number of these bounds, or text that `readText` makes one of. */
+/** Accepts an integer within the bounds, or text that `readText` parses to one. */
 function integerFrom(
   readText: (raw: string) => number | undefined,
   minimum: number,
@@ -379,7 +376,7 @@ function within(read: number, minimum: number, maximum: number): boolean {
   return read >= minimum && read <= maximum;
 }
 
-/** A bound as it would be written: `1h`, `10ms`. */
+/** Formats a limit in the largest unit that divides it: `1h`, `10ms`. */
 function writtenDuration(ms: number): string {
   for (const unit of ["d", "h", "m", "s"]) {
     if (ms >= UNIT_MS[unit] && ms % UNIT_MS[unit] === 0) return `${ms / UNIT_MS[unit]}${unit}`;

@@ -1,6 +1,6 @@
 /**
- * A line of a REPL as words. Quotes work as in a shell, and JSON may be typed as it is: a word that opens
- * a brace runs to the brace that closes it, blanks and quotes included.
+ * Splits a REPL line into words. Quotes work as in a shell. JSON needs no quoting: a word that starts with a brace or
+ * bracket extends to the matching one, including spaces and quotes.
  */
 import { UsageError } from "../terminal/exit.ts";
 
@@ -16,7 +16,7 @@ export interface SplitLine {
   readonly comment: string;
 }
 
-/** Like {@link wordsOf}, and also tells how the words were written. */
+/** Like {@link wordsOf}, and also reports quoting and the trailing comment. */
 export function splitLine(line: string): SplitLine {
   const words: SplitLine["words"][number][] = [];
   let at = 0;

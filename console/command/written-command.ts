@@ -1,8 +1,8 @@
-/** A command and its arguments as one would type them. */
+/** Formats a command and its arguments as a command line. */
 import { type Command, isRequired } from "./command.ts";
 import { flagOf } from "./settings.ts";
 
-/** The line that, read again, gives the same arguments. */
+/** Returns a line that parses back to the same arguments. */
 export function writtenCommand(command: Command, args: Readonly<Record<string, unknown>>): string {
   const placed: string[] = [];
   const flags: string[] = [];
