@@ -1,4 +1,4 @@
-// Agents of the A2A protocol that are elsewhere: each message is sent under its key, and its task followed to its end.
+// Adapter for remote A2A agents. Sends each message with an idempotency key and polls its task until it ends.
 import { type Behavior, defineAgent } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
 import { MeshError } from "../actors/errors.ts";
@@ -25,11 +25,11 @@ const MEMBERS: readonly (keyof A2aAgentOptions)[] = [
   "capabilities",
 ];
 
-/** Times that the task of a message without a deadline is asked for. */
+/** Maximum number of task polls for a message without a deadline. */
 const MAX_POLLS = 100_000;
 const HOUR_MS = 3_600_000;
 const CONNECTIONS = 64;
-/** A task is not looked at sooner than this, ms. */
+/** Lower bound on the first poll interval when it comes from the agent's ETA, ms. */
 const LEAST_MS = 5;
 
 interface A2aSettings {
@@ -40,7 +40,7 @@ interface A2aSettings {
   readonly backOff: BackOff;
 }
 
-/** Sends the current message and follows its task; rejects at its deadline, which its asker sees as TRANSIT. */
+/** Sends the current message and polls its task. Rejects at the deadline, which the caller sees as TRANSIT. */
 async function exchange(
   { url: template, skill, timeoutMs, attempts, backOff }: A2aSettings,
   peers: A2aPeers,
@@ -54,7 +54,7 @@ async function exchange(
   const metadata = {
     agent: ctx.address,
     ...(skill !== undefined && { skill }),
-    // By no clock of ours, which the other side may not share.
+    // Also send a relative timeout, because the remote clock may differ from ours.
     ...(isBound && { deadlineMs, timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)) }),
     ...(operation !== undefined && { operation: { id: operation.id, verb: operation.verb } }),
   };
@@ -86,7 +86,7 @@ async function exchange(
         failed++;
         break;
       case "working":
-        // The first look at the task is soon again, however long it took to be taken: when it may be done.
+        // Reset the backoff once the task is accepted, so that the first poll comes when it may be done.
         if (taskId === undefined) {
           wait = 1;
           const soonMs = Math.max(LEAST_MS, peers.etaMs(url, skill) ?? backOff.firstMs);
@@ -107,7 +107,7 @@ async function exchange(
   }
 }
 
-/** Makes agents of A2A; InvalidOptionError names the option, MESH_NO_A2A the package that is missing. */
+/** Creates the A2A behavior. Throws InvalidOptionError for a bad option, or MESH_NO_A2A if the SDK is missing. */
 export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavior {
   const read = new KindOptions("agent.a2a", options, MEMBERS);
   const settings: A2aSettings = {
@@ -131,7 +131,7 @@ export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavio
     capabilities: read.names("capabilities", ["a2a"]),
     init: () => null,
     receive: (_state, message, ctx) => exchange(settings, peers, message, ctx),
-    // Of thousands of cards none is looked at with every heartbeat.
+    // No probe for URL templates: each heartbeat would fetch thousands of cards.
     ...(!isTemplate(url) && {
       probe: (_state, { clock }) => peers.probe({ url, timeoutMs }, skill, clock),
     }),

@@ -1,48 +1,48 @@
 /**
- * The extension by which an A2A agent tells how soon it would have a task done, and how a task has ended to a mesh:
+ * An A2A extension with which an agent reports its expected completion time and the mesh outcome of a task.
  *
- *     card   capabilities.extensions[uri].params   { availability, queueDepth, outstandingMs, etaMs, skills }
- *     task   metadata[uri]                         { state, agent, elapsedMs, conflict? }
+ * - Card, in `capabilities.extensions[uri].params`: `{ availability, queueDepth, outstandingMs, etaMs, skills }`
+ * - Task, in `metadata[uri]`: `{ state, agent, elapsedMs, conflict? }`
  */
 import type { ConflictDetail } from "../coordination/conflict.ts";
 import type { AgentCard, Task } from "./a2a-sdk.ts";
 
 export const IMPEDANCE_URI = "urn:mesh-30k:a2a:impedance:1";
 
-/** How much an agent, or whoever has one skill of it, has to do. */
+/** The load of an A2A agent, or of the workers behind one of its skills. */
 export interface Impedance {
-  /** Share of its workers that take tasks now, 0 to 1. */
+  /** Share of its workers that currently accept tasks, 0 to 1. */
   readonly availability: number;
-  /** Messages that are not done. */
+  /** Number of unfinished messages. */
   readonly queueDepth: number;
-  /** The work that these are, the time of all workers added up, ms. */
+  /** Work in those messages, summed over all workers, ms. */
   readonly outstandingMs: number;
-  /** Until a task that is sent now is done, with probability .5 and .95, ms; absent while nobody takes one. */
+  /** Median and p95 completion time of a task sent now, ms. Absent while no worker accepts tasks. */
   readonly etaMs?: { readonly p50: number; readonly p95: number };
 }
 
-/** What the card has. */
+/** The extension's parameters in the agent card. */
 export interface CardImpedance extends Impedance {
-  /** By id of the skill. */
+  /** By skill id. */
   readonly skills: Readonly<Record<string, Impedance>>;
 }
 
-/** How a task has ended. */
+/** The outcome of a task. */
 export interface TaskOutcome {
-  /** READY, not known in time, CONFLICT. */
+  /** 1 is READY, 0 is TRANSIT (no answer in time), -1 is CONFLICT. */
   readonly state: 1 | 0 | -1;
-  /** Address of who has had it. */
+  /** Address of the agent that handled the task. */
   readonly agent: string;
   readonly elapsedMs: number;
   readonly conflict?: ConflictDetail;
 }
 
-/** Whether a card has the extension. */
+/** Whether a card declares the extension. */
 export function tellsImpedance(card: AgentCard): boolean {
   return card.capabilities?.extensions?.some(({ uri }) => uri === IMPEDANCE_URI) === true;
 }
 
-/** Until a task that is sent now is probably done, ms: by who has a skill, or by anybody; undefined when untold. */
+/** Median completion time of a task sent now, ms, for one skill or the whole agent. Undefined if not reported. */
 export function etaIn(card: AgentCard, skill: string | undefined): number | undefined {
   const found = card.capabilities?.extensions?.find(({ uri }) => uri === IMPEDANCE_URI);
   const told = found?.params as Partial<CardImpedance> | undefined;
@@ -51,7 +51,7 @@ export function etaIn(card: AgentCard, skill: string | undefined): number | unde
   return typeof p50 === "number" && p50 >= 0 ? p50 : undefined;
 }
 
-/** How a task of another mesh has ended; undefined when it does not say. */
+/** The outcome that another mesh reported in a task; undefined if there is none. */
 export function outcomeIn({ metadata }: Pick<Task, "metadata">): TaskOutcome | undefined {
   const told = metadata?.[IMPEDANCE_URI] as Partial<TaskOutcome> | undefined;
   const { state } = told ?? {};

@@ -1,8 +1,8 @@
-/** Values of the mesh as parts of A2A messages, and back. */
+/** Converts between mesh values and A2A message parts. */
 import type { Part } from "./a2a-sdk.ts";
 import { withCollections } from "./message-body.ts";
 
-/** Text is a text part, anything else a data part; undefined is none. */
+/** A string becomes a text part, undefined no parts, and any other value a data part. */
 export function partsOf(value: unknown): Part[] {
   if (value === undefined) return [];
   const content =
@@ -18,7 +18,7 @@ function asJson(value: unknown): unknown {
   return typeof value === "object" ? JSON.parse(JSON.stringify(value, withCollections)) : value;
 }
 
-/** One part as it is, several as a list, none as undefined. */
+/** Decodes parts: one part gives its value, several give an array, and none gives undefined. */
 export function valueIn(parts: readonly Part[] = []): unknown {
   const values = parts.map(({ content, filename, mediaType }) => {
     if (content?.$case === "text" || content?.$case === "data") return content.value;
@@ -29,7 +29,7 @@ export function valueIn(parts: readonly Part[] = []): unknown {
   return values.length > 1 ? values : values[0];
 }
 
-/** What parts say, for people. */
+/** The parts as human-readable text. */
 export function textIn(parts: readonly Part[] = []): string {
   const texts = parts.map(({ content }) =>
     content?.$case === "text" ? content.value : JSON.stringify(content?.value ?? ""),

@@ -1,4 +1,4 @@
-/** Remote agents of the A2A protocol: their cards, what is sent to them, and what they say. */
+/** A2A client: fetches agent cards, sends messages and interprets the responses. */
 import type { Probe } from "../actors/behavior.ts";
 import { MeshError } from "../actors/errors.ts";
 import type { Clock } from "../actors/ports.ts";
@@ -21,43 +21,43 @@ import { untilAborted } from "./until-aborted.ts";
 type A2aClient = InstanceType<A2aClientSdk["Client"]>;
 type Sent = Awaited<ReturnType<A2aClient["sendMessage"]>>;
 
-/** What a message to a remote agent has come to so far. */
+/** The current status of a message sent to a remote agent. */
 export type A2aHeard =
   | { readonly kind: "done"; readonly value: unknown }
   | { readonly kind: "failed" | "rejected" | "canceled"; readonly why: string }
-  /** Of another mesh, whose agent has found it. */
+  /** The remote agent belongs to another mesh and reported a conflict. */
   | { readonly kind: "conflict"; readonly conflict: ConflictDetail }
-  /** It goes on: asked for again by `taskId`. `why` says what for people, where it waits for somebody. */
+  /** Still running; poll by `taskId`. `why` is a human-readable status, such as the input it waits for. */
   | { readonly kind: "working"; readonly taskId: string; readonly why: string }
-  /** The other side has trouble that may pass, or too much to do (`crowded`); `waitMs` is what it asks for. */
+  /** A transient failure, or rate limiting (`crowded`). `waitMs` is the delay that the server requested. */
   | {
       readonly kind: "again" | "crowded";
       readonly why: string;
       readonly waitMs?: number | undefined;
     }
-  /** It does not know the task any more: the message is sent again. */
+  /** The server no longer knows the task, so the message is resent. */
   | { readonly kind: "forgotten"; readonly why: string }
   | { readonly kind: "refused"; readonly why: string };
 
-/** Where a remote agent is. */
+/** The endpoint of a remote agent. */
 export interface A2aPlace {
   readonly url: string;
-  /** For one request. */
+  /** Timeout of one request, ms. */
   readonly timeoutMs: number;
 }
 
-/** What is sent once, or asked for again. */
+/** A message to send, or a task to poll. */
 export interface A2aRequest extends A2aPlace {
-  /** Names the message: the same each time. */
+  /** Idempotency key of the message, the same on every attempt. */
   readonly key: string;
   readonly message: unknown;
   readonly metadata: Readonly<Record<string, unknown>>;
-  /** The task that goes on; undefined where there is none yet. */
+  /** The task to poll; undefined until the server has created one. */
   readonly taskId: string | undefined;
   readonly signal: AbortSignal;
 }
 
-/** What may pass of what went wrong with a request; `waitMs` is what the other side asks for. */
+/** Details of a transient request failure. `waitMs` is the delay that the server requested. */
 interface Trouble {
   why?: string;
   isCrowd?: boolean;
@@ -66,39 +66,39 @@ interface Trouble {
 
 interface KnownCard {
   readonly card: Promise<AgentCard>;
-  /** Why it could not be fetched, where that may pass. */
+  /** Why the fetch failed, if the failure is transient. */
   readonly trouble: Trouble;
   readonly atMs: number;
-  /** What was fetched; undefined until it was. */
+  /** The card; undefined until it has been fetched. */
   fetched: AgentCard | undefined;
-  /** It tells how busy the agent is, which is soon out of date. */
+  /** The card reports current load, so it goes stale quickly. */
   isLive: boolean;
-  /** What it took to fetch it. */
+  /** Time taken to fetch the card, ms. */
   rttMs: number;
 }
 
-/** How long a card is taken for true, ms. */
+/** How long a card is cached, ms. */
 const CARD_MS = 300_000;
-/** How long what it tells of the moment is, ms. */
+/** How long probes reuse a card that reports current load, ms. */
 const LIVE_MS = 1000;
-/** So long a heartbeat waits for a card, ms. */
+/** How long a heartbeat probe waits for a card, ms. */
 const PROBE_MS = 2000;
-/** Cards that are kept at most, the oldest go first. */
+/** Maximum number of cached cards; the oldest is evicted first. */
 const MAX_CARDS = 1000;
 const MAX_WHY = 200;
 const PASSING: ReadonlySet<number> = new Set([408, 425, 429, 500, 502, 503, 504]);
 const TOO_MANY = 429;
-/** Of JSON-RPC: what the other side did wrong itself. */
+/** The JSON-RPC code for an internal server error. */
 const INTERNAL = -32_603;
 
-/** The remote agents of one module of agents on one thread. */
+/** A2A client shared by the agents of one module on one thread. */
 export class A2aPeers {
   readonly #pool: HttpPool;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #origins: readonly string[];
   readonly #cards = new Map<string, KnownCard>();
 
-  /** `origins`: where cards may send messages and `headers` to, beside where they were fetched. */
+  /** `origins` lists where a card may direct messages and `headers`, in addition to the card's own origin. */
   constructor(
     pool: HttpPool,
     headers: Readonly<Record<string, string>>,
@@ -110,8 +110,8 @@ export class A2aPeers {
   }
 
   /**
-   * How soon a task would be done that is sent now, as the agent's card tells of it or of one of its skills; undefined
-   * where it tells nothing, or nobody answers.
+   * The completion time of a task sent now, from the card's figure for the agent or for `skill`. Undefined if the card
+   * has no such figure or cannot be fetched.
    */
   async probe(
     place: A2aPlace,
@@ -125,13 +125,13 @@ export class A2aPeers {
     return processingMs === undefined ? undefined : { rttMs: known.rttMs, processingMs };
   }
 
-  /** What the card told last of how soon a task would be done; undefined where it told nothing. */
+  /** The completion time from the last fetched card, ms; undefined if it had none. */
   etaMs(url: string, skill: string | undefined): number | undefined {
     const card = this.#cards.get(url)?.fetched;
     return card && etaIn(card, skill);
   }
 
-  /** One request, and its card before where it is not known; rejects only when `signal` aborts. */
+  /** Makes one request, first fetching the card if needed. Rejects only if `signal` aborts or the SDK is missing. */
   async exchange(request: A2aRequest, clock: Clock): Promise<A2aHeard> {
     const { url, taskId, signal } = request;
     const trouble: Trouble = {};
@@ -175,7 +175,7 @@ export class A2aPeers {
     return factory.createFromAgentCard(card);
   }
 
-  /** One fetch for all agents that have the same: it ends with none of their turns, and what fails is not kept. */
+  /** Agents with the same URL share one fetch, which no turn can abort. Failures are not cached. */
   #cardOf(
     sdk: A2aClientSdk,
     { url, timeoutMs }: A2aPlace,
@@ -208,7 +208,9 @@ export class A2aPeers {
     return known;
   }
 
-  /** What the client fetches by: bounded in time and length, and noting in `trouble` what may pass. */
+  /**
+   * The `fetch` given to the SDK client. Limits time and response size, and records transient failures in `trouble`.
+   */
   #fetchOf(
     { url: named, timeoutMs, signal }: Pick<A2aRequest, "url" | "timeoutMs" | "signal">,
     clock: Clock,
@@ -217,7 +219,7 @@ export class A2aPeers {
     const allowed = [originOf(named), ...this.#origins];
     return async (input, init = {}) => {
       const url = input instanceof Request ? input.url : String(input);
-      // The other side has written the card: it must not learn of secrets for others, nor reach what only we can.
+      // The card is untrusted: it must not redirect our secrets elsewhere or make us call internal hosts.
       if (!allowed.includes(originOf(url)))
         throw new Error(`its card names ${originOf(url)}, which is not among \`origins\``);
       const headers = { ...Object.fromEntries(new Headers(init.headers)), ...this.#headers };
@@ -244,7 +246,7 @@ export class A2aPeers {
   }
 }
 
-/** The card lies below the URL, also where that does not end as a folder does. */
+/** Adds a trailing slash, so that the card's path resolves below the URL. */
 function folderOf(url: string): string {
   const folder = new URL(url);
   if (!folder.pathname.endsWith("/")) folder.pathname += "/";

@@ -1,4 +1,4 @@
-/** The library of the A2A protocol, which is optional: only who speaks it loads it, and only this file names it. */
+/** Loads the optional A2A SDK on demand. No other file imports it. */
 import { MeshError } from "../actors/errors.ts";
 
 export type {
@@ -14,10 +14,10 @@ export type {
 } from "@a2a-js/sdk";
 export type { A2ARequestHandler, ServerCallContext } from "@a2a-js/sdk/server";
 
-/** What speaks to remote agents. */
+/** The client part of the SDK. */
 export type A2aClientSdk = typeof import("@a2a-js/sdk/client");
 
-/** What answers clients: the protocol's newest form, the one before it, and the errors of both. */
+/** The server parts of the SDK: the current protocol version, version 0.3, and their errors. */
 export interface A2aServerSdk {
   readonly core: typeof import("@a2a-js/sdk");
   readonly server: typeof import("@a2a-js/sdk/server");
@@ -25,7 +25,7 @@ export interface A2aServerSdk {
   readonly errors: typeof import("@a2a-js/sdk/errors");
 }
 
-/** `TaskState` and `Role` of the protocol, whose enums are there only when the library is. */
+/** The protocol's `TaskState` and `Role` values, copied because the SDK's enums exist only if it is installed. */
 export const TASK_STATE = {
   working: 2,
   completed: 3,
@@ -37,12 +37,12 @@ export const TASK_STATE = {
 } as const;
 export const ROLE = { user: 1, agent: 2 } as const;
 
-/** Loads the client; MESH_NO_A2A where the package is not installed. */
+/** Loads the client SDK. Rejects with MESH_NO_A2A if the package is not installed. */
 export function loadA2aClient(): Promise<A2aClientSdk> {
   return import("@a2a-js/sdk/client").catch(missing);
 }
 
-/** Loads the server; MESH_NO_A2A where the package is not installed. */
+/** Loads the server SDK. Rejects with MESH_NO_A2A if the package is not installed. */
 export async function loadA2aServer(): Promise<A2aServerSdk> {
   const [core, server, legacy, errors] = await Promise.all([
     import("@a2a-js/sdk"),
@@ -53,7 +53,7 @@ export async function loadA2aServer(): Promise<A2aServerSdk> {
   return { core, server, legacy, errors };
 }
 
-/** Throws MESH_NO_A2A where the package is not installed. */
+/** Throws MESH_NO_A2A if the package is not installed. */
 export function requireA2a(): void {
   try {
     import.meta.resolve("@a2a-js/sdk/client");

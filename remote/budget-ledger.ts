@@ -1,34 +1,34 @@
 /**
- * How budgets are shared out among nodes: a record that they rewrite one after the other, in which each says how much
- * of every purse (`llm-budget.ts`) it has taken. What all have taken is never more than there is, so neither is what
- * they spend. Of a node that is gone nobody knows what it has spent: all that it had counts.
+ * The shared record that divides LLM budgets among nodes. Nodes update it one at a time, each recording how much it has
+ * reserved from every purse (see `llm-budget.ts`). Total reservations never exceed the limit, so neither does spending.
+ * The actual spending of a lost node is unknown, so its whole reservation counts as spent.
  */
 
-/** What a node has taken from a purse, and what of it it has spent. */
+/** What a node has reserved from a purse, and how much of that it has spent. */
 export type Share = readonly [taken: number, spent: number];
 
-/** By number of the purse. */
+/** By purse index. */
 export type Shares = Readonly<Record<string, Share>>;
 
 export interface BudgetLedger {
-  /** By node, each also while it has nothing. */
+  /** By node key. Includes nodes that have reserved nothing. */
   readonly nodes: Readonly<Record<string, Shares>>;
-  /** What those had who are gone, by purse. */
+  /** Amounts held by lost nodes, by purse. */
   readonly gone: Readonly<Record<string, number>>;
 }
 
-/** Of a run of the mesh that begins. */
+/** The empty ledger of a new run. */
 export const NEW_LEDGER: BudgetLedger = { nodes: {}, gone: {} };
 
-/** Of what is left a node takes this part at least, so that not every call has to wait for the others' word. */
+/** A node reserves at least this share of the remainder, so that most calls need no ledger update. */
 const PORTION = 1 / 16;
 
-/** What counts as used up with a share: an answer may have been longer than it may. */
+/** The amount that counts as used. Spending can exceed the reservation if an answer overran its token limit. */
 export function usedOf([taken, spent]: Share): number {
   return Math.max(taken, spent);
 }
 
-/** The same when only `living` nodes are left. */
+/** The ledger with the shares of all nodes outside `living` moved to `gone`. */
 export function withoutGone(ledger: BudgetLedger, living: ReadonlySet<string>): BudgetLedger {
   const nodes: Record<string, Shares> = {};
   const gone: Record<string, number> = { ...ledger.gone };
@@ -41,7 +41,7 @@ export function withoutGone(ledger: BudgetLedger, living: ReadonlySet<string>): 
   return { nodes, gone };
 }
 
-/** What others than `own` have taken of a purse, and what of it they have spent. */
+/** The total that nodes other than `own` have reserved and spent from a purse. */
 export function othersShare({ nodes, gone }: BudgetLedger, own: string, purse: number): Share {
   let taken = gone[purse] ?? 0;
   let spent = taken;
@@ -54,7 +54,7 @@ export function othersShare({ nodes, gone }: BudgetLedger, own: string, purse: n
   return [taken, spent];
 }
 
-/** What a node may take that needs `need` of what is `left`: nothing when that is not enough. */
+/** How much a node reserves when it needs `need` and `left` remains; 0 if `left` is not enough. */
 export function portionOf(left: number, need: number): number {
   return left < need ? 0 : Math.max(need, Math.floor(left * PORTION));
 }

@@ -15,36 +15,36 @@ import {
 } from "./budget-ledger.ts";
 import type { BudgetTree } from "./llm-budget.ts";
 
-/** How often it is looked whether calls want more than there is here, ms. */
+/** Interval between checks for calls that need more than this node has reserved, ms. */
 const LOOK_MS = 50;
-/** What no call has touched for so many looks goes back to all, and what was spent is told. */
+/** After this many checks, idle reservations are returned and spending is reported. */
 const REST_LOOKS = 20;
 
-/** What this node has to do with the ledger: all nodes rewrite the same one. */
+/** Access to the ledger that all nodes share. */
 export type LedgerNodes = Pick<Nodes, "keys" | "rewriteBudgets">;
 
-/** Main's side of the budgets of a mesh of several nodes: takes from what all have what calls of this one want. */
+/** Runs on main in a multi-node mesh. Reserves from the shared budgets what this node's calls need. */
 export class BudgetShares {
   readonly #budget: BudgetTree;
   readonly #nodes: LedgerNodes;
-  /** Names the budgets among those of all agents. */
+  /** Key of these budgets among those of all agent modules. */
   readonly #name: string;
   readonly #log: Log;
-  /** Those with a limit. */
+  /** The purses that have a limit. */
   readonly #purses: readonly number[];
-  /** By purse: all that was taken from the ledger less what went back. */
+  /** By purse: total reserved from the ledger, minus what was returned. */
   readonly #taken: Float64Array;
-  /** Of that, what the others have written off: they had taken this node for gone. */
+  /** The part of `#taken` that other nodes wrote off when they considered this node lost. */
   #writtenOff: Float64Array;
-  /** What was free at the last look that was for it. */
+  /** By purse: the free amount at the last idle check. */
   readonly #free: Float64Array;
-  /** As the ledger has it; undefined before this node is in it. */
+  /** This node's shares as recorded in the ledger; undefined before its first write. */
   #told: Shares | undefined;
-  /** The node's key there. */
+  /** This node's key in the ledger. */
   #toldAs = "";
   #looks = 0;
   #isWriting = false;
-  /** The last word did not reach the others. */
+  /** The last ledger write failed. */
   #isApart = false;
   readonly #timer: NodeJS.Timeout;
 
@@ -60,7 +60,7 @@ export class BudgetShares {
     this.#timer = setInterval(() => void this.look(), LOOK_MS).unref();
   }
 
-  /** Resolves when what this look found is in the ledger. */
+  /** Runs one check. Resolves when its result is in the ledger. */
   async look(): Promise<void> {
     if (this.#isWriting) return;
     this.#isWriting = true;
@@ -72,7 +72,7 @@ export class BudgetShares {
       await this.#write(needs);
       this.#isApart = false;
     } catch (error) {
-      // What was taken is not used, and what went back is told with the next word.
+      // An unconfirmed reservation is not used, and returned amounts are reported with the next write.
       if (!this.#isApart && (error as MeshError).code !== "MESH_NOT_JOINED")
         this.#log.warn({ error: String(error) }, "nothing more can be taken from budgets");
       this.#isApart = true;
@@ -85,7 +85,7 @@ export class BudgetShares {
     clearInterval(this.#timer);
   }
 
-  /** By purse: what calls have found missing. */
+  /** By purse: the shortfall that calls have reported. */
   #needs(): Map<number, number> {
     const needs = new Map<number, number>();
     for (const purse of this.#purses) {
@@ -97,8 +97,8 @@ export class BudgetShares {
   }
 
   /**
-   * Also what calls of this node wait with, as it is too little for them: were every node to keep such a part, all
-   * would wait for each other. Whoever asks next finds the parts together, and takes a whole call's or nothing.
+   * Returns idle reservations, including those too small for a waiting call. If every node kept such a remainder, they
+   * would deadlock. The next node to ask finds the remainders pooled, and reserves a whole call's worth or nothing.
    */
   #giveBack(): void {
     for (const purse of this.#purses) {
@@ -110,7 +110,7 @@ export class BudgetShares {
   }
 
   #hasNews(): boolean {
-    // Also when it was given up, and is another one to the rest: from the ledger they know that the run goes on.
+    // Also write after rejoining under a new key: the ledger entry tells other nodes that the run continues.
     if (this.#toldAs !== this.#nodes.keys[0]) return true;
     return this.#purses.some((purse) => {
       const [taken, spent] = this.#shareOf(purse, this.#writtenOff);
@@ -138,7 +138,7 @@ export class BudgetShares {
       for (const purse of this.#purses) {
         const share = this.#shareOf(purse, writtenOff);
         const [others] = othersShare(ledger, own, purse);
-        // What calls have used beyond what was taken is in the need.
+        // Spending beyond the reservation is already included in the need.
         const left = (this.#budget.limitOf(purse) ?? 0) - others - share[0];
         const portion = portionOf(left, needs.get(purse) ?? Number.POSITIVE_INFINITY);
         drawn.set(purse, portion);
@@ -152,7 +152,7 @@ export class BudgetShares {
     this.#toldAs = own;
     for (const purse of this.#purses) {
       const [, spent] = othersShare(ledger, own, purse);
-      // What was written off is among what the others have, and is spent here.
+      // The written-off amount is in the others' total, but is also counted as spent here.
       this.#budget.setElsewhere(purse, Math.max(0, spent - writtenOff[purse]));
       const portion = drawn.get(purse) ?? 0;
       this.#taken[purse] += portion;
@@ -160,7 +160,7 @@ export class BudgetShares {
     }
   }
 
-  /** A mesh of which nobody lives but who comes begins a new run. */
+  /** Drops lost nodes from the ledger. If a joining node finds no live node in it, a new run begins. */
   #livingIn(ledger: BudgetLedger, living: ReadonlySet<string>): BudgetLedger {
     const left = withoutGone(ledger, living);
     const isNew = this.#told === undefined && Object.keys(left.nodes).length === 0;
@@ -174,7 +174,7 @@ export class BudgetShares {
   }
 }
 
-/** Has this process spend its part of the budgets of `name`; without other nodes that is all there is. */
+/** Gives this process its share of the budgets named `name`. A single node gets the whole budget. */
 export function shareBudget(
   budget: BudgetTree,
   nodes: LedgerNodes | undefined,

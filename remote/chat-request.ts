@@ -1,46 +1,46 @@
-/** What is asked of a chat endpoint, and what that may cost at most. */
+/** Builds chat completion requests and bounds their cost. */
 import type { LlmMessage } from "../runtime/api/agent-api.ts";
 import type { Amount } from "./llm-budget.ts";
 import { withCollections } from "./message-body.ts";
 
-/** What holds for all messages of an agent. */
+/** Settings that apply to all messages of an agent. */
 export interface ChatDefaults {
   readonly model: string;
   readonly system: string | undefined;
   readonly temperature: number | undefined;
   readonly maxTokens: number;
   readonly maxTokensField: "max_tokens" | "max_completion_tokens";
-  /** Billionths of a dollar a token. */
+  /** Price per token, in billionths of a dollar. */
   readonly inputNanoUsd: number;
   readonly outputNanoUsd: number;
-  /** What a token of prompt takes of the time of one of the answer. */
+  /** Processing time of a prompt token relative to a completion token. */
   readonly promptCost: number;
 }
 
-/** A message as it is asked. */
+/** A prepared chat request. */
 export interface ChatRequest {
-  /** What is sent; an endpoint that does not know how to say what was used is not asked to. */
+  /** The request body. Pass false for an endpoint that does not support usage reporting. */
   readonly body: (asksForUsage: boolean) => string;
-  /** More tokens the prompt cannot have: each stands for a byte or more, and messages bring a few of their own. */
+  /** Upper bound on prompt tokens: a token is at least one byte, and each message adds a few framing tokens. */
   readonly mostPromptTokens: number;
   readonly maxTokens: number;
-  /** How long it takes, in the time of a hundred tokens of an answer. */
+  /** Expected duration, in units of the time to generate 100 tokens. */
   readonly weight: number;
 }
 
-/** Tokens that frame a message, and the whole of them, in every known template. */
+/** Upper bound on the framing tokens per message, and per conversation, in known chat templates. */
 const TOKENS_A_MESSAGE = 16;
-/** Of text in general. */
+/** Average for ordinary text. */
 const BYTES_A_TOKEN = 4;
-/** Tokens in one unit of weight, as in the traces of language models. */
+/** Tokens per unit of weight, as in the LLM traces. */
 const TOKENS_A_WEIGHT = 100;
-/** Before its first token a model takes as long as for so many more (examples/traces/llm.csv.gz). */
+/** Time to first token, expressed in generated tokens (examples/traces/llm.csv.gz). */
 const TOKENS_TO_BEGIN = 25;
-/** Of an answer of which nothing is said: `maxTokens` is a bound, and mostly far above it. */
+/** Assumed answer length without `expectedTokens`. `maxTokens` is only a limit, and usually far higher. */
 const USUAL_TOKENS = 100;
 const MAX_TOKENS = 1_000_000;
 
-/** Reads a message: text, {@link LlmMessage}, or anything else as its JSON. TypeError names what is wrong in it. */
+/** Builds a request from text, an {@link LlmMessage}, or any other value as JSON. Throws TypeError for a bad field. */
 export function chatRequest(message: unknown, defaults: ChatDefaults): ChatRequest {
   const said = typeof message === "object" && message !== null ? (message as LlmMessage) : {};
   const { system = defaults.system, temperature = defaults.temperature } = said;
@@ -70,7 +70,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
   };
 }
 
-/** What so many tokens cost. */
+/** The cost of these token counts. */
 export function amountOf(
   { inputNanoUsd, outputNanoUsd }: ChatDefaults,
   promptTokens: number,

@@ -1,25 +1,25 @@
-/** Reads a chat completion, streamed or whole: its text, why it ended, and what it used. */
+/** Parses a chat completion, streamed or not: its text, finish reason and token usage. */
 import { createParser } from "eventsource-parser";
 import { MeshError } from "../actors/errors.ts";
 
-/** What a stream has said so far. */
+/** What has been read from a stream so far. */
 export interface ChatStream {
   text: string;
   finish: string;
-  /** As the endpoint counts; undefined while it has not said. */
+  /** As reported by the endpoint; undefined until then. */
   usage: { readonly promptTokens: number; readonly completionTokens: number } | undefined;
-  /** Pieces that had text: hardly more than there were tokens. */
+  /** Number of chunks with text, which approximates the token count. */
   pieces: number;
-  /** When the first piece came, ms; 0 before. */
+  /** Arrival time of the first text, ms; 0 until then. */
   firstMs: number;
-  /** The endpoint said that this is all. */
+  /** The endpoint has signalled the end of the stream. */
   done: boolean;
 }
 
 interface Chunk {
   readonly choices?: readonly {
     readonly delta?: { readonly content?: unknown };
-    /** Of a completion that is not streamed. */
+    /** Present in a non-streamed completion. */
     readonly message?: { readonly content?: unknown };
     readonly finish_reason?: unknown;
   }[];
@@ -28,15 +28,15 @@ interface Chunk {
     readonly completion_tokens?: unknown;
   } | null;
   readonly error?: { readonly message?: unknown } | null;
-  /** As FastChat and its descendants have it, with the error's text beside it. */
+  /** The error format of FastChat and its derivatives; the message is in `text`. */
   readonly error_code?: number;
   readonly text?: unknown;
 }
 
-/** Of a text that did not come token by token. */
+/** Used to estimate the token count of a non-streamed answer. */
 const LETTERS_A_TOKEN = 4;
 
-/** Follows a stream to its end, filling `seen` as it goes, so that what was used is known when it breaks off. */
+/** Reads a stream to its end. Updates `seen` as it goes, so that usage is known even if the stream breaks. */
 export async function readChatStream(
   chunks: AsyncIterable<Uint8Array>,
   seen: ChatStream,
@@ -46,13 +46,13 @@ export async function readChatStream(
   const parser = createParser({ onEvent: ({ data }) => take(data, seen, nowMs) });
   for await (const chunk of chunks) {
     parser.feed(decoder.decode(chunk, { stream: true }));
-    // Some keep the connection open after it.
+    // Some endpoints keep the connection open after `[DONE]`.
     if (seen.done) break;
   }
   mustBeWhole(seen);
 }
 
-/** Reads what an endpoint answers that does not stream though it was asked to. */
+/** Reads the response of an endpoint that ignored the request to stream. */
 export async function readWholeChat(
   chunks: AsyncIterable<Uint8Array>,
   seen: ChatStream,
@@ -67,7 +67,7 @@ export async function readWholeChat(
   mustBeWhole(seen);
 }
 
-/** Whether the answer has come to its end, whatever became of its stream then. */
+/** Whether the answer is complete, even if the stream failed afterwards. */
 export function isWhole({ finish, done, pieces }: ChatStream): boolean {
   return finish === "" ? done && pieces > 0 : finish !== "error";
 }
@@ -77,7 +77,7 @@ function mustBeWhole(seen: ChatStream): void {
     throw new MeshError("MESH_REMOTE_BROKEN", "the stream broke off before its end");
 }
 
-/** A stream of which nothing has come. */
+/** The initial, empty stream state. */
 export function newChatStream(): ChatStream {
   return { text: "", finish: "", usage: undefined, pieces: 0, firstMs: 0, done: false };
 }

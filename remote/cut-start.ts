@@ -1,7 +1,7 @@
 /**
- * A mesh that begins from a cut on several nodes, each of which has the file: whoever comes first writes into the
- * record of each sector that it is as the cut has it, and everybody takes its share from there. What the bucket still
- * says of a mesh that has run before is void then; one that runs is left alone.
+ * Starts a multi-node mesh from a cut, with a copy of the file on each node. The first node marks every sector's record
+ * as starting from the cut, and each node then restores its share from its own file. This overrides the records of an
+ * earlier run in the bucket. A running mesh is left untouched.
  */
 import { MeshError } from "../actors/errors.ts";
 import type { Clock } from "../actors/ports.ts";
@@ -10,31 +10,31 @@ import { cutWord, isCutWord, type LeaseWrite, MARGIN, type PostRecord } from "./
 import type { OrderBook } from "./order-book.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 
-/** Between two looks, ms. */
+/** Polling interval, ms. */
 const LOOK_MS = 25;
-/** For all of it, ms. */
+/** Timeout for the whole procedure, ms. */
 const PATIENCE_MS = 60_000;
 
-/** What a mesh begins from. */
+/** The cut that a mesh starts from. */
 export interface CutStart {
-  /** Names the cut, the same at all nodes. */
+  /** Identifies the cut; the same on all nodes. */
   readonly name: string;
-  /** What held in it for all. */
+  /** The shared configuration stored in the cut. */
   readonly orders: Partial<MeshOrders>;
 }
 
-/** What it takes to say with what the sectors begin. */
+/** Dependencies for writing the sectors' initial records. */
 export interface StartPorts {
   readonly leases: SectorLeases;
   readonly orders: OrderBook;
-  /** Of the mesh of this node. */
+  /** The size of this node's mesh. */
   readonly size: MeshShape;
   readonly clock: Clock;
   readonly wait: (ms: number) => Promise<void>;
   readonly write: (write: LeaseWrite) => void;
 }
 
-/** Resolves when all sectors are as the cut has them, or others have begun from it. Rejects when another mesh runs. */
+/** Resolves when all sectors are marked with the cut, or other nodes started from it. Rejects if another mesh runs. */
 export async function beginFromCut(start: CutStart, ports: StartPorts): Promise<void> {
   const { orders, size } = ports;
   const hosts = await layOutAll(cutWord(start.name), ports);
@@ -50,8 +50,9 @@ export async function beginFromCut(start: CutStart, ports: StartPorts): Promise<
 }
 
 /**
- * Says of all sectors that they begin with these states, or with none: what the bucket said before is void. The nodes
- * that run some: then nothing more is changed. `isSudden`: also of who has said nothing yet nobody may live.
+ * Marks all sectors as starting from the states named by `word`, or from none, overriding the bucket's old records. If
+ * live nodes hold sectors, stops and returns their names. With `isSudden`, writes at once when no other host is on
+ * record; otherwise waits a full lease for live nodes to show up.
  */
 export async function layOutAll(
   word: PostRecord["states"],
@@ -69,7 +70,7 @@ export async function layOutAll(
     const isSure = nowMs - beganMs > leases.longestMs * MARGIN;
     const left = posts.filter((post) => leases.statesOf(post) !== word);
     if (left.length === 0 && (isSudden || isSure)) return [];
-    // Of whom only its last word is there, that may be a moment old.
+    // A host's last record may be only a moment old, so wait a full lease before presuming it dead.
     if ((isSudden && hosts.length === 0) || isSure)
       for (const post of left) {
         const record = leases.layOut(post, word);
@@ -79,7 +80,7 @@ export async function layOutAll(
   }
 }
 
-/** Who has no file cannot take part until all sectors have begun. */
+/** Throws MESH_CUT_WANTED while sectors still start from a cut: a node without the file cannot join yet. */
 export function refuseWithoutCut(leases: SectorLeases, sectors: number): void {
   for (let post = 0; post < sectors; post++)
     if (isCutWord(leases.statesOf(post)))

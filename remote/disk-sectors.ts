@@ -5,22 +5,22 @@ import type { JournalFolder } from "../runtime/journal/journal-files.ts";
 import type { Later } from "../runtime/machine/later.ts";
 import type { Parcel } from "./state-parcel.ts";
 
-/** What a node's disk has of a sector. */
+/** A sector's entry on this node's disk. */
 export interface DiskSector {
-  /** Of the lease under which the node had it last. */
+  /** Epoch of the lease under which this node last held the sector. */
   readonly epoch: number;
-  /** What its agents were when it was given up; undefined when their states are in the journal. */
+  /** The agents' states when the sector was released; undefined if they are in the journal. */
   readonly left?: Parcel;
 }
 
-/** In the journal's folder: it goes wherever the journal goes, also when that is set aside. */
+/** File name in the journal directory, so that it moves with the journal, even when that is set aside. */
 const NAME = "sectors";
-/** Sectors come and go many at a time: they are written together, ms. */
+/** Delay for batching writes, ms. Sectors usually move many at a time. */
 const TOGETHER_MS = 10;
 
 /**
- * Of which sectors a node's disk has the states, and from when they are: with that a mesh goes on whose server has lost
- * its data while no node ran.
+ * Records which sectors have state on this node's disk, and from which epoch. Lets a mesh recover when the server lost
+ * its data while no node was running.
  */
 export class DiskSectors {
   readonly #folder: JournalFolder;
@@ -30,7 +30,7 @@ export class DiskSectors {
   readonly #sectors: Map<number, DiskSector>;
   #saving: Promise<void> | undefined;
 
-  /** Of a mesh of another size nothing is there. Throws when the file cannot be read. */
+  /** Ignores a file written by a mesh of another size. Throws if the file cannot be read. */
   constructor(folder: JournalFolder, size: TopologySize, later: Later) {
     this.#folder = folder;
     this.#size = size;
@@ -46,7 +46,7 @@ export class DiskSectors {
     return this.#sectors.get(post);
   }
 
-  /** Resolves when it is on disk. */
+  /** Resolves when the entry is on disk. */
   set(post: number, sector: DiskSector): Promise<void> {
     this.#sectors.set(post, sector);
     return this.#save();
@@ -56,7 +56,7 @@ export class DiskSectors {
     return this.#sectors.delete(post) ? this.#save() : Promise.resolve();
   }
 
-  /** Resolves when nothing is left to be written. */
+  /** Resolves when pending writes have finished. */
   async saved(): Promise<void> {
     await this.#saving;
   }
@@ -85,7 +85,7 @@ export class DiskSectors {
       [number, DiskSector][],
     ];
     if (!isDeepStrictEqual(size, this.#size)) return [];
-    // Earlier versions left the states alone.
+    // Earlier versions stored only the array of states.
     return sectors.map(([post, { epoch, left }]) => [
       post,
       Array.isArray(left)

@@ -1,15 +1,14 @@
-// Series for the two classes that no shipped file measures: serverless functions, drawn from fitted
-// quantiles, and people, drawn from a stated distribution. Draws are a pure function of what is drawn,
-// so the same mesh replays the same waits. A draw knows nothing of the draw before it: the runs of
-// slow samples that measured streams have are not in these.
+// Synthetic latency series for the two classes without a shipped trace: serverless functions (from fitted quantiles)
+// and people (from an assumed distribution). Samples are deterministic, so the same mesh replays the same waits. They
+// are also independent, so they lack the runs of slow samples that measured traces have.
 import type { ImpedanceClass } from "../coordination/impedance-class.ts";
 import { QUANTILE_LEVELS, SERVERLESS_STREAMS } from "./serverless-table.ts";
 import { NOTHING, type Series } from "./trace-file.ts";
 
 /**
- * How long a human takes to answer: lognormal about a median of their own, and the medians of people
- * lognormal about ten minutes. Together a quarter answers within 4 minutes and one in twenty takes over
- * 100. An assumption (spec 2.2 says seconds to hours), not a fit; working hours are not modelled.
+ * Human response time: lognormal around a per-person median, with the medians lognormal around ten minutes. Overall, a
+ * quarter of answers take under 4 minutes and one in twenty over 100 minutes. This is an assumption (people take
+ * seconds to hours), not a fit to data. Working hours are not modelled.
  */
 export const HUMAN_RESPONSE: {
   readonly medianMs: number;
@@ -25,16 +24,16 @@ export const HUMAN_RESPONSE: {
   maxMs: 8 * 3_600_000,
 });
 
-/** Samples of each drawn series: the slowest in a hundred come up twice before they come round again. */
+/** Samples per synthetic series, enough for the slowest 1% to occur twice before the series repeats. */
 export const DRAWN_SAMPLES = 256;
 const PEOPLE = 64;
 
-/** A whole number below 2^32 that looks like chance but depends on nothing else than its arguments. */
+/** A deterministic pseudo-random integer below 2^32. */
 export function hash32(value: number, salt: number): number {
   return mixBits(mixBits(salt) ^ Math.imul(value + 1, 0x9e3779b1));
 }
 
-/** A bijection of 32 bits in which every bit of the input moves half of the output. */
+/** A 32-bit bijection in which each input bit flips about half of the output bits. */
 function mixBits(bits: number): number {
   let mixed = bits ^ (bits >>> 16);
   mixed = Math.imul(mixed, 0x21f0aaad);
@@ -50,7 +49,7 @@ export function drawServerless(): readonly Series[] {
   });
 }
 
-/** One series for each of a crowd of people, by {@link HUMAN_RESPONSE}. */
+/** One series per simulated person, following {@link HUMAN_RESPONSE}. */
 export function drawPeople(): readonly Series[] {
   const { medianMs, betweenPeopleSigma, withinPersonSigma, minMs, maxMs } = HUMAN_RESPONSE;
   return Array.from({ length: PEOPLE }, (_, person) => {
@@ -64,8 +63,8 @@ export function drawPeople(): readonly Series[] {
 }
 
 /**
- * `count` values whose quantiles at `levels` are `quantiles`, linear in between, in shuffled order. One
- * value is taken from each of `count` equal slices of chance, so the tails are always there.
+ * Returns `count` shuffled values whose quantiles at `levels` are `quantiles`, interpolated linearly. Sampling is
+ * stratified, one value per equal slice of probability, so the tails are always represented.
  */
 export function drawQuantiles(
   levels: readonly number[],
@@ -94,7 +93,7 @@ function shuffle(values: Float32Array, salt: number): Float32Array {
   return values;
 }
 
-/** A standard normal value (Box and Muller), the same for the same arguments. */
+/** A deterministic standard normal value (Box-Muller). */
 function normal(value: number, salt: number): number {
   // Never 0, whose logarithm is infinite.
   const radius = Math.sqrt(-2 * Math.log((hash32(2 * value, salt) + 1) / 2 ** 32));

@@ -12,7 +12,7 @@ import type { SectorLeases } from "./sector-leases.ts";
 
 /** Between two checks that the discarded messages have ended in the journal, ms. */
 const CHECK_MS = 20;
-/** Checks at most. A message that is still queued in a worker then is discarded when it reaches main. */
+/** Maximum number of checks. A message still queued in a worker after them is discarded when it reaches main. */
 const CHECKS = 5;
 
 /** The point in this node's journal from which other nodes may have continued. */
@@ -70,24 +70,24 @@ export class FencedTurns {
     this.#ports.leases.renewNow();
   }
 
-  /** The agents of these sectors have ended here, and another holder continues without their last turns. */
+  /** This node has stopped the agents of these sectors, and another holder continues without their last turns. */
   lost(posts: readonly number[]): void {
     for (const post of posts) this.#lost.add(post);
   }
 
-  /** A sector begins here again: its turns count. */
+  /** A sector starts on this node again, so its turns are valid. */
   regained(post: number): void {
     this.#lost.delete(post);
   }
 
-  /** Called several times in a lease; `isSettled`: every sector that is known to be lost has ended here. */
+  /** Called several times per lease. `isSettled`: every sector known to be lost has stopped on this node. */
   look(isSettled: boolean): void {
     const { leases, clock, tail, log, onDone } = this.#ports;
     const fence = this.#fence;
     if (fence === undefined || this.#isAtWork) return;
     // Only a renewal after the fence shows that the sectors which still run here are this node's.
     if (!isSettled || leases.renewedMs < this.#sinceMs) {
-      // As when the server does not answer: the journal does not wait for its copy for ever.
+      // Treat it like an unresponsive server: the journal must not wait for replication indefinitely.
       if (clock.nowMs() - this.#sinceMs > leases.longestMs) tail.copied(false);
       return;
     }

@@ -1,13 +1,13 @@
-/** Of the frames of all nodes together; beyond that the oldest go. */
+/** Size limit of the stream for all nodes together. The oldest frames are dropped beyond it. */
 const STREAM_BYTES = 64 * 1024 * 1024;
-/** A frame that is older has long been sent again, ms. */
+/** Maximum age of a frame in the stream, ms. The sender has resent an older one long before. */
 const FRAME_MS = 10_000;
-/** The server forgets how far a node had got that has not listened for so long, ms. */
+/** The server deletes a node's consumer after this much inactivity, ms. */
 const LISTENER_MS = 60_000;
 
 const NS_A_MS = 1e6;
 
-/** What is needed of the client's manager of JetStream. */
+/** The part of the NATS client's JetStream manager that is used. */
 export interface JetStreamAdmin {
   readonly streams: {
     info(name: string): Promise<unknown>;
@@ -20,16 +20,16 @@ export interface JetStreamAdmin {
 }
 
 /**
- * The stream of JetStream that frames between nodes and their acknowledgements go through where `nodes.frames` says so,
- * and one node's place in it: what is said to a node while it is not connected comes when it is back.
+ * The JetStream stream that carries frames and acknowledgements between nodes when `nodes.frames` selects it, and this
+ * node's consumer. Frames sent to a disconnected node are delivered when it reconnects.
  *
- * It is in the server's memory, and nobody waits for the server's acknowledgement, nor the server for one: a frame
- * is kept by its sender until the other node has it (`link.ts`), and the link's window bounds what is on its way.
+ * The stream is in server memory and uses no JetStream acknowledgements in either direction. The sender keeps each
+ * frame until the receiving node has it (`link.ts`), and the link's window limits the frames in flight.
  */
 export class FrameStream {
-  /** At which the others say what is for this node. */
+  /** The subject that other nodes publish to for this node. */
   readonly subject: string;
-  /** Where the server hands that on, each word under the subject at which it was said. */
+  /** The subject that the server delivers to. Each message keeps its original subject. */
   readonly inbox: string;
   readonly #name: string;
   readonly #prefix: string;
@@ -45,7 +45,7 @@ export class FrameStream {
     this.inbox = `${this.#prefix}frames.${node}`;
   }
 
-  /** Makes what the server has not, or no more. Rejects when JetStream does not answer, or has no memory for it. */
+  /** Creates the stream and consumer if missing. Rejects if JetStream does not answer or lacks the memory. */
   async open({ streams, consumers }: JetStreamAdmin): Promise<void> {
     if (await consumers.info(this.#name, this.#node).then(Boolean, () => false)) return;
     const config = {
@@ -68,7 +68,7 @@ export class FrameStream {
   }
 }
 
-/** At which one node says to another what is to go through the stream. */
+/** The subject for streamed frames from one node to another. */
 export function streamedSubject(from: string, to: string): string {
   return `link.${from}.${to}.stream`;
 }

@@ -1,5 +1,5 @@
-// Agents behind HTTP: each message is one POST of JSON, signed, sent again with the same idempotency key until there is
-// an answer, and measured. What is at the other end holds and acts by itself: it is told T by its own clock.
+// Adapter for HTTP agents. Each message is a signed, timed JSON POST, retried with the same idempotency key until it is
+// answered. The remote system waits for T and acts on its own; it receives T in terms of its own clock.
 import { type Behavior, defineAgent, type Probe } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
 import { MeshError } from "../actors/errors.ts";
@@ -29,14 +29,14 @@ const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
   "capabilities",
 ];
 
-/** Times that a message without a deadline is asked for again that is accepted and not done, or has to wait. */
+/** Maximum attempts, including polls after 202 or 429, for a message without a deadline. */
 const MAX_POLLS = 1000;
 const TOO_MANY = 429;
-/** A probe speaks for all agents of a thread for so long, ms. */
+/** How long the agents of a thread share one probe result, ms. */
 const PROBE_MS = 1000;
 const HOUR_MS = 3_600_000;
 
-/** What an attempt came to; `waitMs` is what the other side asks for. */
+/** The outcome of one attempt. `waitMs` is the delay that the server requested. */
 type Heard =
   | { readonly kind: "result"; readonly result: Result }
   | { readonly kind: "refused"; readonly why: string }
@@ -56,12 +56,12 @@ interface HttpSettings {
   readonly probeUrl: string | undefined;
 }
 
-/** The other side of a thread's agents. Of their messages it keeps nothing, so that any thread can go on with them. */
+/** The endpoint shared by a thread's agents. Keeps no per-message state, so any thread can take a message over. */
 class HttpEndpoint {
   readonly #settings: HttpSettings;
   readonly #pool: HttpPool;
   readonly #times = new OneWayTimes();
-  /** Agents have each their own other side. */
+  /** The URL is a template, so each agent has its own endpoint. */
   readonly #isOwn: boolean;
   #probed: { readonly atMs: number; readonly probe: Promise<Probe> } | undefined;
 
@@ -71,7 +71,7 @@ class HttpEndpoint {
     this.#isOwn = isTemplate(settings.url);
   }
 
-  /** Sends the current message until there is an answer; rejects at its deadline, which its asker sees as TRANSIT. */
+  /** Retries the current message until it is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
   async exchange(message: unknown, ctx: ActorContext): Promise<Result> {
     const { attempts, backOff } = this.#settings;
     const url = addressed(this.#settings.url, ctx.address);
@@ -91,12 +91,12 @@ class HttpEndpoint {
         throw new MeshError("MESH_REMOTE_UNAVAILABLE", sentence);
       }
       ctx.waitsFor(`${originOf(url)}: ${heard.why}`);
-      // A sleep that would go beyond the deadline ends there, and the turn with it: TRANSIT.
+      // A sleep past the deadline ends the turn at the deadline, as TRANSIT.
       await ctx.timers.sleep(heard.waitMs ?? backOffMs(backOff, attempt, ctx.random.next()));
     }
   }
 
-  /** One attempt: what it came to, measured where it is a result. Rejects when the turn has ended. */
+  /** Makes one attempt, and records its timing if it yields a result. Rejects if the turn has ended. */
   async #attempt(
     url: string,
     key: string,
@@ -109,8 +109,7 @@ class HttpEndpoint {
     try {
       reply = await this.#post(url, key, body, sentMs, ctx);
     } catch (error) {
-      // The turn has ended, which may have been a moment after the attempt was given up; or another attempt would
-      // come to the same.
+      // Do not retry if the turn has ended (possibly just after this attempt failed) or the response is too long.
       ctx.signal.throwIfAborted();
       if (isTooLong(error)) throw error;
       const { message, code } = error as NodeJS.ErrnoException;
@@ -126,7 +125,7 @@ class HttpEndpoint {
     }
     if (understood.kind === "refused") return understood;
     const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.nowMs());
-    // Where many ask at once most are told so, and often: they wait for their turn, and have not failed.
+    // Under load most requests get 429, repeatedly. They are waiting, so this does not count as a failure.
     const kind = reply.status === TOO_MANY ? "transit" : understood.kind;
     return { kind, why: `status ${reply.status}`, waitMs };
   }
@@ -157,7 +156,7 @@ class HttpEndpoint {
     });
   }
 
-  /** How far away the other side is: asked once for all agents of the thread that have the same. */
+  /** Measures the latency to the endpoint. Agents on this thread with the same endpoint share one probe. */
   probe(url: string, ctx: ActorContext): Promise<Probe> {
     if (this.#isOwn || isTemplate(url)) return this.#probe(url, ctx);
     const nowMs = ctx.clock.nowMs();
@@ -183,7 +182,7 @@ class HttpEndpoint {
   }
 }
 
-/** Makes agents behind HTTP; InvalidOptionError names the option. */
+/** Creates the HTTP behavior. Throws InvalidOptionError for a bad option. */
 export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavior {
   const read = new KindOptions("agent.http", options, MEMBERS);
   const url = read.required("url");

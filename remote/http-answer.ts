@@ -1,39 +1,42 @@
-/** What an answer over HTTP says of a message: READY, CONFLICT, not done yet, try again, or refused. */
+/** Interprets an HTTP response as READY, CONFLICT, pending, retryable or refused. */
 import { conflict, type Result, ready } from "../actors/result.ts";
 import { CONFLICT_TYPES, type ConflictDetail } from "../coordination/conflict.ts";
 import type { HttpReply } from "./http-pool.ts";
 
-/** When the other side had the request and when it answered, by its own clock, ms of the epoch. */
+/** When the server received and answered the request, in Unix ms by its own clock. */
 export interface Stamps {
   readonly receivedMs: number;
   readonly answeredMs: number;
 }
 
-/** An answer as it is understood. */
+/** An interpreted response. */
 export type Understood =
   | { readonly kind: "result"; readonly result: Result; readonly stamps: Stamps | undefined }
-  /** Accepted and not done: asked again with the same key. */
+  /** Accepted but not finished; poll with the same key. */
   | { readonly kind: "transit" }
-  /** The other side has trouble that may pass. */
+  /** A transient server failure. */
   | { readonly kind: "again" }
   | { readonly kind: "refused"; readonly why: string };
 
-/** Statuses after which the same request may succeed. */
+/** Retryable status codes. */
 const PASSING: ReadonlySet<number> = new Set([408, 425, 429, 500, 502, 503, 504]);
 const ACCEPTED = 202;
-/** Understood, and contrary to what the other side knows. */
+/** Statuses for a valid request that contradicts the server's state. */
 const CONFLICTS: ReadonlySet<number> = new Set([409, 422]);
-/** The one of them that also says that the same request is under way. */
+/** The conflict status that can also mean that the same request is still in progress. */
 const OUTSTANDING = 409;
-/** Of a refusal so much is told. */
+/** Maximum characters of the body quoted in a refusal. */
 const MAX_WHY = 200;
 
 /**
- * What an answer says. `isRepeated`: an earlier attempt may have reached the other side, which then says 409 while it
- * is at it (the Idempotency-Key draft of the IETF); a conflict that it has found it names.
+ * Interprets a response. `isRepeated` means that an earlier attempt may have reached the server. A 409 then means
+ * "still in progress" (IETF Idempotency-Key draft), unless the body describes a conflict.
  *
- * 2xx with `{ state: 1 | -1 | 0, value | conflict }` says it itself; any other 2xx is READY with its JSON as the value;
- * 202 is TRANSIT, 409 and 422 are CONFLICT, 408, 425, 429 and 5xx pass, everything else is a refusal.
+ * - 2xx with `{ state: 1 | -1 | 0, value | conflict }` gives the result explicitly.
+ * - 202 is TRANSIT. Any other 2xx is READY, with its JSON as the value.
+ * - 409 and 422 are CONFLICT.
+ * - 408, 425, 429, 500, 502, 503 and 504 are retried.
+ * - Any other status is a refusal.
  */
 export function understand({ status, body }: HttpReply, isRepeated = false): Understood {
   if (PASSING.has(status)) return { kind: "again" };
@@ -56,14 +59,14 @@ export function understand({ status, body }: HttpReply, isRepeated = false): Und
   return { kind: "result", result: ready(state === 1 ? value : said), stamps };
 }
 
-/** A refusal as people are told of it. */
+/** The human-readable text of a refusal. */
 export function refusalOf(status: number, said: string): string {
   const isElsewhere = status >= 300 && status < 400;
   const why = isElsewhere ? "leads elsewhere, where nobody follows: give the URL of there" : said;
   return `${status} ${why}`.trim();
 }
 
-/** What was said as a conflict; of another form it contradicts what was sent. */
+/** Reads a response body as a conflict. A body of any other shape becomes a DATA_CONTRADICTION. */
 export function detailOf(said: unknown): ConflictDetail {
   return isDetail(said) ? said : { type: "DATA_CONTRADICTION", received: said };
 }

@@ -1,13 +1,13 @@
-/** Connections to other systems: kept alive, bounded, each request with a deadline and its answer with a bound. */
+/** HTTP keep-alive connection pool, with limits on connections, request time and response size. */
 import type { Agent, Dispatcher } from "undici";
 import { MeshError } from "../actors/errors.ts";
 import { Turnstile } from "./turnstile.ts";
 
-/** Bounds of a pool. */
+/** Limits of a pool. */
 export interface PoolBounds {
-  /** Connections to one origin. */
+  /** Maximum connections per origin. */
   readonly connections: number;
-  /** Body of an answer, bytes. */
+  /** Maximum response body size, bytes. */
   readonly maxResponseBytes: number;
 }
 
@@ -17,23 +17,23 @@ export interface HttpRequest {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** From when there is a connection for it to the end of the answer, ms. */
+  /** Time from getting a connection to the end of the response, ms. */
   readonly timeoutMs: number;
   /**
-   * Ends the request; what it aborts with is what the request rejects with. One without is not for a turn, and does not
-   * stand in line behind those that are.
+   * Aborts the request, which rejects with the abort reason. A request without a signal belongs to no turn, and skips
+   * the queue of those that do.
    */
   readonly signal?: AbortSignal;
 }
 
-/** An answer, of any status. */
+/** A response with any status. */
 export interface HttpReply {
   readonly status: number;
   readonly retryAfter: string | undefined;
   readonly body: string;
 }
 
-/** An answer that is read as it comes. */
+/** A response that is read as it arrives. */
 export interface HttpStream {
   readonly status: number;
   readonly retryAfter: string | undefined;
@@ -41,31 +41,31 @@ export interface HttpStream {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-/** How long a connection is kept that nobody uses, ms. */
+/** How long an idle connection is kept, ms. */
 const KEEP_ALIVE_MS = 30_000;
-/** So long the end of an answer may take that has been read as far as it matters, ms. */
+/** Time allowed for draining the rest of a response after the reader has finished, ms. */
 const END_MS = 500;
 
-/** Code of an answer that is longer than it may be: another attempt would come to the same. */
+/** Error code for an oversized response, which is not worth retrying. */
 const TOO_LONG = "MESH_REMOTE_TOO_LONG";
 
-/** Whether a request was given up because its answer is too long. */
+/** Whether a request failed because its response was too long. */
 export function isTooLong(error: unknown): boolean {
   return (error as { code?: string }).code === TOO_LONG;
 }
 
-/** The connections of one module of agents on one thread. */
+/** The connection pool of one agent module on one thread. */
 export class HttpPool {
   readonly #bounds: PoolBounds;
   #agent: Agent | undefined;
-  /** By origin: the time of a request is not to run while others have all connections, or it ends half answered. */
+  /** A semaphore per origin, so that a request's timeout does not run while it waits for a connection. */
   readonly #lines = new Map<string, Turnstile>();
 
   constructor(bounds: PoolBounds) {
     this.#bounds = bounds;
   }
 
-  /** Sends and reads the whole answer. Rejects when there is none in time, or when it is too long. */
+  /** Sends a request and reads the whole response. Rejects on timeout or if the response is too long. */
   async send(wanted: HttpRequest): Promise<HttpReply> {
     const { url, signal } = wanted;
     const leave = signal && (await this.enter(url, signal));
@@ -81,7 +81,7 @@ export class HttpPool {
     }
   }
 
-  /** Sends, and hands the answer to `read` piece by piece as it comes. Whoever calls has waited for {@link enter}. */
+  /** Sends a request and streams the response to `read`. The caller must first await {@link enter}. */
   async stream<T>(wanted: HttpRequest, read: (answer: HttpStream) => Promise<T>): Promise<T> {
     const deadline = new RequestDeadline(wanted);
     try {
@@ -92,7 +92,7 @@ export class HttpPool {
         const chunks = body.iterator({ destroyOnReturn: false });
         return await read({ status: statusCode, retryAfter, contentType, chunks });
       } finally {
-        // Whoever has read enough keeps the connection when that was all, and leaves none behind that still sends.
+        // Drain the body to keep the connection reusable, but close it if the server keeps sending.
         const late = AbortSignal.timeout(END_MS);
         body.dump({ limit: Number.MAX_SAFE_INTEGER, signal: late }).catch(() => {});
       }
@@ -103,7 +103,7 @@ export class HttpPool {
     }
   }
 
-  /** Resolves when there is a connection for a request, with what is to be called at its end. */
+  /** Resolves with a release function when a connection is available. */
   async enter(url: string, signal: AbortSignal): Promise<() => void> {
     const origin = originOf(url);
     const line = this.#lines.get(origin) ?? new Turnstile(this.#bounds.connections);
@@ -129,13 +129,13 @@ export class HttpPool {
     { method, url, headers, body }: HttpRequest,
     signal: AbortSignal,
   ): Promise<Dispatcher.ResponseData> {
-    // Loaded when it is first needed: main checks options and never calls, and this takes as long as Node's start.
+    // Loaded lazily: main only validates options, and this import takes as long as starting Node.
     const { Agent, request } = await import("undici");
     this.#agent ??= new Agent({
       connections: this.#bounds.connections,
       maxResponseSize: this.#bounds.maxResponseBytes,
       keepAliveTimeout: KEEP_ALIVE_MS,
-      // One deadline for all of a request; the pool's own timers tick by the second.
+      // One deadline covers the whole request. undici's own timers have a resolution of one second.
       headersTimeout: 0,
       bodyTimeout: 0,
     });
@@ -143,7 +143,7 @@ export class HttpPool {
   }
 }
 
-/** Ends a request at its deadline, or when its turn ends before. */
+/** Aborts a request at its deadline, or earlier if its turn ends. */
 class RequestDeadline {
   readonly #controller = new AbortController();
   readonly #turn: AbortSignal | undefined;
@@ -164,7 +164,7 @@ class RequestDeadline {
     return this.#controller.signal;
   }
 
-  /** Why the request ended: what it was aborted with, else what went wrong. */
+  /** The abort reason if the request was aborted, otherwise `error`. */
   reasonOf(error: unknown): unknown {
     return this.#controller.signal.aborted ? this.#controller.signal.reason : error;
   }
@@ -175,7 +175,7 @@ class RequestDeadline {
   }
 }
 
-/** Of a URL what may be said aloud: paths and queries may hold secrets. */
+/** The part of a URL that is safe to log. Paths and queries may contain secrets. */
 export function originOf(url: string): string {
   return new URL(url).origin;
 }

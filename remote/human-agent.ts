@@ -1,6 +1,6 @@
-// Agents that are people. What one is asked lands in the inbox of the mesh and is put aside, so that many questions
-// wait at once; when somebody has decided it is taken up again and answered. The question's id follows from the
-// message, or is the asker's: asked again, after the death of a worker or of the process, it is the same item.
+// Adapter for human agents. Each question opens an inbox item and its message is stashed, so that many questions can
+// wait at once. After the decision the message is unstashed and answered. The item id derives from the message or is
+// given by the caller, so asking again after a worker or process crash finds the same item.
 import { type Behavior, defineAgent } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
 import { MeshError } from "../actors/errors.ts";
@@ -28,20 +28,20 @@ const MEMBERS: readonly (keyof HumanAgentOptions)[] = [
   "capabilities",
 ];
 
-/** Questions that may wait at one person; under the bound of what an agent may put aside. */
+/** Maximum pending questions per person; below the limit of an agent's stash. */
 const MAX_WAITING = 512;
-/** A year: what people decide on may take long. */
+/** One year, because human decisions can take long. */
 const LONGEST_MS = 366 * 86_400_000;
-/** The agent's word to itself that something put aside may be taken up. */
+/** The message that an agent sends itself to unstash its questions. */
 const WAKE = "mesh-30k: taken up again";
-/** Reminders that are due are looked for this often at least, ms. */
+/** Interval between checks for due reminders, ms. */
 const LOOK_MS = 1000;
 
-/** What a person's agent remembers: only until it is answered. */
+/** The state of a human agent. Each entry lasts only until its question is answered. */
 interface HumanState {
-  /** Asked, and not decided. */
+  /** Ids of the undecided items. */
   readonly waiting: Set<string>;
-  /** Decided, or why it could not be asked; to be answered when it is taken up. */
+  /** Decided items, or the errors from opening them. Each is answered when its message is unstashed. */
   readonly settled: Map<string, InboxItem | MeshError>;
 }
 
@@ -53,21 +53,21 @@ interface HumanSettings {
   readonly capabilities: readonly string[];
 }
 
-/** Makes agents that are people; InvalidOptionError names the option. */
+/** Creates the human behavior. Throws InvalidOptionError for a bad option. */
 export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavior {
   const { withinMs, kind, capabilities } = readSettings(options);
   return defineAgent<HumanState, unknown, unknown>({
     capabilities,
     init: () => ({ waiting: new Set(), settled: new Map() }),
     receive(state, message, ctx) {
-      // How long turns take says nothing of how long the person does.
+      // The duration of a turn says nothing about the person's response time.
       ctx.measured(Number.NaN, Number.NaN);
       if (message === WAKE) {
         ctx.unstashAll();
         return ready();
       }
       const { question, replyTo } = readQuestion(message, kind, withinMs, ctx);
-      // Now, and not when somebody has taken the trouble to decide.
+      // Validate now, before a person spends effort on the decision.
       if (replyTo !== undefined && indexOfAddress(host.topology, String(replyTo)) < 0)
         throw new TypeError(`replyTo: expected the address of an agent, got ${replyTo}`);
       const settled = state.settled.get(question.itemId);
@@ -75,7 +75,7 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
         state.settled.delete(question.itemId);
         return answer(settled, replyTo, ctx);
       }
-      // What is for many cannot be put aside: its turn waits.
+      // An operation's message cannot be stashed, so its turn waits for the decision.
       if (ctx.envelope.operation !== undefined)
         return (host.call(question) as Promise<InboxItem>).then((item) =>
           answer(item, replyTo, ctx),
@@ -100,7 +100,7 @@ function putAside(
     const settle = (outcome: InboxItem | MeshError): void => {
       state.waiting.delete(itemId);
       state.settled.set(itemId, outcome);
-      // Who asked may have given up; what is decided stays in the inbox's log.
+      // The caller may have given up. The decision remains in the inbox log.
       if (state.settled.size > MAX_WAITING)
         state.settled.delete(state.settled.keys().next().value as string);
       wake(ctx);
@@ -109,12 +109,12 @@ function putAside(
   }
   const { deadlineMs } = ctx.envelope;
   ctx.stash();
-  // Taken up at its deadline, it is seen to be over.
+  // Unstash at the deadline, so that the message is seen to have expired.
   if (Number.isFinite(deadlineMs))
     ctx.timers.once(Math.max(0, deadlineMs - ctx.clock.nowMs()) + 1, WAKE);
 }
 
-/** By an incarnation that has ended nothing is taken up: its successor asks again. */
+/** Does nothing if the incarnation has ended, because its successor asks again. */
 function wake(ctx: ActorContext): void {
   try {
     ctx.tell(ctx.self, WAKE, { volatile: true });
@@ -132,12 +132,12 @@ function answer(
   const decision = decisionOf(outcome);
   ctx.measured(0, Math.max(0, decision.decidedMs - outcome.openedMs));
   if (replyTo !== undefined) ctx.tell(replyTo, decision);
-  // A no is an answer to who asks, and keeps nobody READY for an operation.
+  // A rejection is a normal answer to an ask, but must not count as READY in an operation.
   if (decision.approved || ctx.envelope.operation === undefined) return ready(decision);
   return conflict({ type: "DATA_CONTRADICTION", expected: "approved", received: decision });
 }
 
-/** Main's side: puts questions into the inbox, and tells of what becomes of them. */
+/** The main-thread side: opens inbox items and sends webhook notifications about them. */
 export function attend(mesh: Mesh, options: HumanAgentOptions, { log }: DeskHost): AgentDesk {
   const { kind, notify, remindEveryMs } = readSettings(options);
   const { inbox } = mesh;
@@ -179,7 +179,7 @@ export function attend(mesh: Mesh, options: HumanAgentOptions, { log }: DeskHost
         } catch (error) {
           if ((error as MeshError).code !== "MESH_NO_ITEM") throw error;
         }
-        // The node where it waited is gone: it is asked here, in the time that is left.
+        // The node that held the item is gone. Reopen it here with the remaining time.
         const { deadlineMs } = item;
         if (deadlineMs !== undefined)
           asked = { ...asked, withinMs: Math.max(1, deadlineMs - systemClock.nowMs()) };

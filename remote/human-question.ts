@@ -1,15 +1,15 @@
-/** What a person is asked, and what they have decided. */
+/** Questions to human agents, and their decisions. */
 import type { ActorContext } from "../actors/context.ts";
 import type { HumanDecision, HumanQuestion } from "../runtime/api/agent-api.ts";
 import { decidingComment, type InboxItem, type Question } from "../runtime/api/conflict-api.ts";
 import { messageKey } from "./message-key.ts";
 
-/** A question with the id under which it is asked and, after a restart, found again. */
+/** A question with the id of its inbox item, by which it is found again after a restart. */
 export type NamedQuestion = Question & { readonly itemId: string };
 
 const MAX_ID = 200;
 
-/** Reads a message: text, or {@link HumanQuestion}. TypeError names the member, its value and what was expected. */
+/** Parses text or a {@link HumanQuestion}. Throws a TypeError that names the invalid field. */
 export function readQuestion(
   message: unknown,
   kind: string,
@@ -38,7 +38,7 @@ export function readQuestion(
   };
 }
 
-/** What was decided on an item. */
+/** The decision recorded in an inbox item. */
 export function decisionOf(item: InboxItem): HumanDecision {
   const { itemId, state, decidedBy = "", decidedMs = 0 } = item;
   const comment = decidingComment(item);

@@ -1,5 +1,5 @@
-// Agents that are not trusted: their code runs in a process of its own, and what stands here, on their worker, is all
-// of them that touches the mesh. Agents of one module on one thread share a process.
+// Adapter for untrusted agents. Their code runs in a separate process, and only this proxy on their worker touches the
+// mesh. The agents of one module on one thread share a process.
 import { type Behavior, type CleanupReason, defineAgent } from "../actors/behavior.ts";
 import type { ActorContext, AskOptions, SendOptions, TellOptions } from "../actors/context.ts";
 import { describeError, withoutInternals } from "../actors/error-details.ts";
@@ -29,29 +29,29 @@ const MEMBERS: readonly (keyof IsolatedAgentOptions | "mesh")[] = [
   "allowWithoutNamespaces",
   "mesh",
 ];
-/** What a message may say of how it is sent; tokens are not for who is not trusted. */
+/** The send options that untrusted agents may set. Capability tokens are deliberately excluded. */
 const TELL_OPTIONS: readonly string[] = ["priority", "ttlMs", "volatile", "requiresCapabilities"];
 const ASK_OPTIONS: readonly string[] = ["priority", "ttlMs", "timeoutMs", "requiresCapabilities"];
 
-/** What of an agent is on its worker. */
+/** The worker-side state of an isolated agent. */
 interface IsolatedState {
-  /** The process that has its state; 0 when none has. */
+  /** Generation of the process that holds the agent's state; 0 if none does. */
   generation: number;
-  /** As of its last turn, never decoded here; undefined where its module takes none. */
+  /** Snapshot after the last turn, never decoded here. Undefined if the module takes no snapshots. */
   snapshot: Uint8Array | undefined;
-  /** It has had a turn: without a snapshot its state cannot be made again. */
+  /** The agent has run a turn, so its state cannot be rebuilt without a snapshot. */
   turned: boolean;
 }
 
-/** What stands around a message or a state in a frame, bytes. */
+/** Allowance for frame overhead around a message or state, bytes. */
 const FRAME_MARGIN_BYTES = 16 * 1024;
 
-/** The options, and what the runtime adds of the mesh that they are for. */
+/** The user's options, plus the mesh settings that the runtime adds. */
 interface Options extends IsolatedAgentOptions {
   readonly mesh: Pick<MeshOptions, "dataDir" | "maxPayloadBytes" | "values">;
 }
 
-/** Makes agents with a process of their own; InvalidOptionError names the option. */
+/** Creates the behavior of process-isolated agents. Throws InvalidOptionError for a bad option. */
 export function createAgent(options: Options, host: AgentHost): Behavior {
   const read = new KindOptions("agent", options, MEMBERS);
   if (options.isolation !== "process")
@@ -61,7 +61,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
   const limits = {
     memoryMb: read.number("memoryMb", 128, 16, 65_536),
     turnMs: read.number("turnMs", 5_000, 10, 3_600_000),
-    // An answer and a state.
+    // Large enough for one answer and one snapshot.
     frameBytes: 2 * maxPayloadBytes + FRAME_MARGIN_BYTES,
     values: options.mesh.values,
     reach: {
@@ -72,7 +72,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     },
   };
   if (host.thread === 0) {
-    // Says at the start of the mesh what would keep the process from starting.
+    // Fail at mesh startup if the process could not be started.
     isolatedCommand(module, limits.reach, limits.memoryMb);
     keepDebuggerShut();
   }
@@ -92,7 +92,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
       program.begin((turn) => make(turn, who), { resolve, reject, say, signal });
     });
 
-  /** Its state is in the process that there is now, or the turn fails as that process did. */
+  /** Ensures that the current process holds the agent's state, or fails the turn. */
   const home = async (state: IsolatedState, ctx: ActorContext): Promise<void> => {
     await program.ready();
     if (state.generation === program.generation) return;
@@ -138,7 +138,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     receive: (state, message, ctx) => run("receive", state, message, ctx),
     act: (state, message, ctx) => run("act", state, message, ctx),
     cleanup(_, why, ctx) {
-      // What a process had opened has ended with it.
+      // If the process has died, its resources have been released with it.
       if (!program.cleansUp || !program.isRunning) return undefined;
       return begin(ctx, (turn, who) => cleanupOrder(turn, who, why)).then(() => {});
     },
@@ -161,16 +161,14 @@ function resultOf({ state, value }: Done): Result | RefusalError {
   return new RefusalError(String(code), String(message));
 }
 
-/** Node opens its debugger to whoever may send it this signal, unless somebody listens. */
+/** Without a listener, Node opens its debugger to any process that can send it SIGUSR1. */
 function keepDebuggerShut(): void {
   if (!process.listeners("SIGUSR1").includes(ignoreSignal)) process.on("SIGUSR1", ignoreSignal);
 }
 
 function ignoreSignal(): void {}
 
-/**
- * Does for the agent whose turn it is what its process asked for; what is no use of it throws, and ends the process.
- */
+/** Performs a request from the process on behalf of the current agent. An invalid one throws and kills the process. */
 function carryOut(
   saying: Saying,
   ctx: ActorContext,
@@ -188,7 +186,7 @@ function carryOut(
     try {
       ctx.tell(saying.to as ActorRef, saying.message, options);
     } catch (error) {
-      // Its process has not been told that the agent was restarted or moved, and means no harm.
+      // Harmless: the process does not know yet that the agent was restarted or moved.
       if ((error as MeshError).code !== "MESH_INCARNATION_ENDED") throw error;
     }
     return;
@@ -215,7 +213,7 @@ function carryOut(
   );
 }
 
-/** What it may say of how a message is sent; its priority 3 is 2 unless it may say that as well. */
+/** Keeps only the allowed send options. Lowers priority 3 to 2 unless the module is `critical`. */
 function picked(
   given: object | undefined,
   names: readonly string[],

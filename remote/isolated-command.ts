@@ -1,5 +1,5 @@
-// How a process for agents that are not trusted is started: in namespaces of its own, under Node's permission model,
-// and so that it dies with who started it.
+// Builds the command that starts a process for untrusted agents. The process runs in its own namespaces under Node's
+// permission model, and dies with its parent.
 import { existsSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../actors/errors.ts";
@@ -7,21 +7,21 @@ import { resolvingFlags } from "../runtime/machine/worker-flags.ts";
 import { inNamespaces, whyNoNamespaces } from "./isolated-namespaces.ts";
 import { type View, viewOf } from "./isolated-view.ts";
 
-/** What such a process may reach. */
+/** What an isolated process may access. */
 export interface Reach {
-  /** Folders and files that it may read beside its module's folder. */
+  /** Readable files and directories, in addition to the module's directory. */
   readonly read: readonly string[];
   readonly network: boolean;
-  /** It is started also where the machine gives it no namespaces. */
+  /** Start the process even if the machine provides no namespaces. */
   readonly allowWithoutNamespaces: boolean;
-  /** Of its mesh: kept from it wherever it lies. */
+  /** The mesh's data directory, which is always hidden from the process. */
   readonly dataDir: string | undefined;
 }
 
-/** Starts a program that dies with the thread that started it. */
+/** Used to start a program that is killed when its parent thread dies. */
 const SETPRIV = "/usr/bin/setpriv";
 
-/** The command; InvalidOptionError where it would not keep from the module what it has to. */
+/** Returns the command line. Throws InvalidOptionError if the required isolation cannot be provided. */
 export function isolatedCommand(module: string, reach: Reach, heapMb: number): string[] {
   const isSource = import.meta.url.endsWith(".ts");
   const host = fileURLToPath(new URL(`./isolated-host.${isSource ? "ts" : "js"}`, import.meta.url));
@@ -32,7 +32,7 @@ export function isolatedCommand(module: string, reach: Reach, heapMb: number): s
   const why = whyNoNamespaces();
   if (why !== undefined) checkWithout(reach, view, why);
   const command = why === undefined ? inNamespaces(node, view, reach.network) : node;
-  // Were its worker to be killed while it loops, nobody else would end it.
+  // Otherwise a looping process would outlive a killed worker.
   return existsSync(SETPRIV) ? [SETPRIV, "--pdeathsig", "KILL", ...command] : command;
 }
 
@@ -53,7 +53,7 @@ function checkWithout({ allowWithoutNamespaces }: Reach, { hidden }: View, why: 
     );
 }
 
-/** It may read what it is shown, and write nothing, start nothing. */
+/** Permission flags: the process may read the visible paths, but may not write files or spawn processes. */
 function permission({ shown }: View): string[] {
   const name = process.allowedNodeEnvironmentFlags.has("--permission")
     ? "--permission"

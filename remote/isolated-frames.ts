@@ -1,9 +1,9 @@
-// What goes over the pipe between an agent's process and its worker: frames of msgpack, each behind its length, and no
-// longer than the pipe's reader takes.
+// Framing on the pipe between an isolated process and its worker: length-prefixed msgpack, with a size limit set by the
+// reader.
 import { PayloadCodec } from "../mailbox/payload.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
 
-/** Longest frame that is written, bytes; who reads what is not trusted takes less. */
+/** Maximum size of a written frame, bytes. The reader of an untrusted process uses a lower limit. */
 const MAX_FRAME_BYTES = 17 * 1024 * 1024;
 const LENGTH_BYTES = 4;
 
@@ -17,7 +17,7 @@ export class FrameWriter {
     this.#write = write;
   }
 
-  /** RangeError when it is longer than {@link MAX_FRAME_BYTES}. */
+  /** Throws RangeError if the encoded value exceeds {@link MAX_FRAME_BYTES}. */
   send(value: unknown): void {
     const length = this.#codec.encode(value);
     if (length > MAX_FRAME_BYTES)
@@ -29,7 +29,7 @@ export class FrameWriter {
   }
 }
 
-/** Reads frames out of pieces; what waits for its end is bounded by the longest frame that it takes. */
+/** Reassembles frames from chunks. The maximum frame size limits how much is buffered. */
 export class FrameReader {
   readonly #codec = new PayloadCodec();
   readonly #maxBytes: number;
@@ -37,18 +37,18 @@ export class FrameReader {
   #pieces: Buffer[] = [];
   #held = 0;
 
-  /** `check` throws for bytes that are not to be decoded. */
+  /** `check` runs before decoding, and throws to reject a frame. */
   constructor(maxBytes: number = MAX_FRAME_BYTES, check?: (bytes: Buffer) => void) {
     this.#maxBytes = maxBytes;
     this.#check = check;
   }
 
-  /** Hands on each whole frame; RangeError for one that is too long, and what msgpack throws for what is none. */
+  /** Calls `onFrame` for each complete frame. Throws RangeError if one is too long, or msgpack's error if malformed. */
   take(piece: Buffer, onFrame: (value: unknown) => void): void {
     this.#pieces.push(piece);
     this.#held += piece.length;
     while (this.#held >= LENGTH_BYTES) {
-      // Joined only when there is a whole one, so that a long frame in small pieces is not copied again and again.
+      // Concatenate only when a frame is complete, to avoid copying a long frame once per chunk.
       if (this.#pieces[0].length < LENGTH_BYTES) this.#join();
       const length = this.#pieces[0].readUInt32LE(0);
       if (length > this.#maxBytes)

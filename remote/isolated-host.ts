@@ -1,5 +1,5 @@
-// The program of a process for agents that are not trusted. It has one pipe to its worker, and what it says there is
-// checked there: what stands here is for the convenience of honest agents, and keeps nobody from anything.
+// Entry point of a process for untrusted agents. It has one pipe to its worker, which validates everything it receives.
+// The checks in this file only help well-behaved agents; they are not a security boundary.
 import { Socket } from "node:net";
 import type { Behavior, CleanupReason } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
@@ -23,20 +23,20 @@ const write = (bytes: Uint8Array): void => void pipe.write(bytes);
 let writer = new FrameWriter(write);
 const reader = new FrameReader();
 const say = (saying: Saying): void => writer.send(saying);
-/** For snapshots, which nobody else reads. */
+/** Encodes snapshots, which only this module's processes decode. */
 let codec = new PayloadCodec();
 const states = new Map<number, unknown>();
 const calls = new Map<number, { resolve(value: never): void; reject(error: Error): void }>();
-/** Only in these does the worker listen; each with what aborts its `ctx.signal`. */
+/** The open turns, each with the controller of its `ctx.signal`. The worker accepts requests only in these. */
 const openTurns = new Map<number, AbortController>();
-/** By agent, what it has logged since its last turn: said in the next. */
+/** By agent: lines logged since its last turn, which are sent in its next turn. */
 const lateLines = new Map<number, string[]>();
-/** More of them, for an agent, are left out. */
+/** Limit per agent; further lines are dropped. */
 const MAX_LATE_LINES = 50;
 let behavior: Behavior | undefined;
 let lastCall = 0;
 
-// Its worker is gone, and so is all that this process is for.
+// Exit when the worker is gone.
 pipe.on("close", () => process.exit(0));
 pipe.on("error", () => process.exit(0));
 let turns: Promise<void> | undefined;
@@ -69,7 +69,7 @@ function hear(
     return;
   }
   if (order.kind === "abort") {
-    // Behind the order that opens the turn.
+    // Queued behind the command that opens the turn.
     turns?.then(() => openTurns.get(order.turn)?.abort(reviveError(order.reason)));
     return;
   }
@@ -99,7 +99,7 @@ async function load(url: string, options: unknown): Promise<void> {
     });
   } catch (error) {
     say({ kind: "unloadable", text: loadErrorText(error) });
-    // Whoever hears it ends this process.
+    // The worker kills this process when it receives the error.
     await new Promise(() => {});
   }
 }
@@ -191,14 +191,14 @@ function encoded(value: unknown): Uint8Array {
   return codec.bytes.slice(0, length);
 }
 
-/** What there is of an agent's context on this side of the pipe. */
+/** The subset of the actor context that is available in an isolated process. */
 function contextOf(order: TurnOrder): ActorContext {
   const { who, turn: number } = order;
   const log = (_: unknown, text = ""): void => {
     if (openTurns.has(number)) say({ kind: "log", turn: number, text: String(text) });
     else logLate(who.self, String(text));
   };
-  /** What an agent does after its turn, others would take for the work of another one. */
+  /** Rejects calls made after the turn has ended, which could be attributed to another turn. */
   const checkOpen = (name: string): void => {
     if (!openTurns.has(number))
       throw new MeshError("MESH_ISOLATED", `${name}: the turn is over in which this began`);

@@ -1,9 +1,9 @@
-// What an agent's process and its worker say to each other. Nothing of what the process says is believed but its form:
-// who is speaking is whoever's turn it is.
+// The protocol between an isolated process and its worker. The process is untrusted: its messages are validated, and
+// each is attributed to the agent that owns the turn.
 import type { CleanupReason } from "../actors/behavior.ts";
 import type { ErrorDetails } from "../actors/error-details.ts";
 
-/** What the worker says. */
+/** A command from the worker to the process. */
 export type Order =
   | { readonly kind: "init"; readonly turn: number; readonly who: Who }
   | {
@@ -40,7 +40,7 @@ export type Order =
       readonly cause: ErrorDetails | undefined;
     };
 
-/** Whose turn it is. */
+/** The agent that a turn belongs to. */
 export interface Who {
   readonly self: number;
   readonly address: string;
@@ -49,7 +49,7 @@ export interface Who {
   readonly seed: number;
 }
 
-/** What the process says. */
+/** A message from the process to the worker. */
 export type Saying =
   | { readonly kind: "ready"; readonly snapshots: boolean; readonly cleansUp: boolean }
   /** An unhandled rejection, or an exception outside any turn. */
@@ -61,7 +61,7 @@ export type Saying =
       /** 0 is a refusal, and `value` its code and message. */
       readonly state: 1 | 0 | -1;
       readonly value: unknown;
-      /** Of its state, as bytes that are its own affair. Undefined after a refusal that was thrown. */
+      /** The agent's state as opaque bytes. Undefined after a thrown refusal. */
       readonly snapshot: Uint8Array | undefined;
     }
   | { readonly kind: "failed"; readonly turn: number; readonly error: ErrorDetails }
@@ -84,10 +84,10 @@ export type Saying =
     }
   | { readonly kind: "log"; readonly turn: number; readonly text: string };
 
-/** Characters that are kept of a text. */
+/** Texts are truncated to this many characters. */
 const MAX_TEXT = 1_000;
 
-/** Reads what a process said; undefined when it is nothing that there is to say. */
+/** Validates a message from the process; undefined if it is malformed. */
 export function readSaying(given: unknown): Saying | undefined {
   if (typeof given !== "object" || given === null) return undefined;
   const { kind, turn, call, to, message, options, text, state, value, snapshot, snapshots } =

@@ -1,22 +1,22 @@
-// Linux namespaces around a program: it sees no process but its own, so that it has none to signal or to slow down; of
-// the machine's files what it is shown, and so no socket; and no network, unless it may.
+// Runs a program in Linux namespaces. It sees no other process, so it cannot signal or renice one. It sees only the
+// listed files, and therefore no sockets. It has no network unless that is allowed.
 import { spawnSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { outermost, type View } from "./isolated-view.ts";
 
-/** What any program is loaded from. */
+/** System paths needed to load any program. */
 const SYSTEM: readonly string[] = [
   ...["/bin", "/sbin", "/lib", "/lib32", "/lib64"],
   ...["/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib32", "/usr/lib64", "/usr/share/nodejs"],
   ...["/nix/store", "/etc/ld.so.cache", "/dev/null"],
   ...[process.execPath, join(dirname(process.execPath), "../lib")],
 ];
-/** Where names of the network are looked up. */
+/** Files needed for host name resolution. */
 const NAMES: readonly string[] = ["/etc/resolv.conf", "/etc/hosts", "/etc/nsswitch.conf"];
 
 /**
- * Arguments: where it runs, what is shown, `--`, what is hidden, `--`, the program. The new root is made upon /sys,
- * which every system has and nobody is shown.
+ * Script arguments: working directory, visible paths, `--`, hidden paths, `--`, the program. The new root is mounted
+ * over /sys, which exists on every system and is never made visible.
  */
 const ENTER = `set -e
 root=/sys
@@ -59,7 +59,7 @@ cd "$cwd"
 exec env -i setpriv --no-new-privs --bounding-set=-all --inh-caps=-all "$@"
 `;
 
-/** The command that runs another one in namespaces of its own. */
+/** Wraps a command so that it runs in its own namespaces. */
 export function inNamespaces(command: readonly string[], view: View, network: boolean): string[] {
   const flags = "--user --map-root-user --mount --pid --fork --kill-child --ipc".split(" ");
   const shown = outermost([...SYSTEM, ...(network ? NAMES : []), ...view.shown]);
@@ -71,7 +71,7 @@ export function inNamespaces(command: readonly string[], view: View, network: bo
 
 let tried: { readonly why: string | undefined } | undefined;
 
-/** Why this machine lets us make no namespaces; undefined where it does. Tried once on each thread. */
+/** Why namespaces are unavailable on this machine; undefined if they work. Tested once per thread. */
 export function whyNoNamespaces(): string | undefined {
   if (tried === undefined) {
     const [program, ...args] = inNamespaces(["true"], { cwd: "/", shown: [], hidden: [] }, false);

@@ -1,6 +1,6 @@
-// One process for the agents of a module that are not trusted: no shared memory, no environment, no handle but one
-// pipe, and bounds to what it may take of memory, of time and of its worker's attention. Whatever it does, the worst
-// that comes of it is its death, which is a failure of the agents whose turns it had.
+// The process for one module's untrusted agents. It has no shared memory, no environment and no handle except one pipe,
+// and its memory, turn time and message rate are limited. At worst it dies, which fails the agents that had open turns
+// in it.
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
@@ -13,24 +13,24 @@ import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import { type Order, readSaying, type Saying } from "./isolated-messages.ts";
 import { checkExpansion, checkValues } from "./isolated-values.ts";
 
-/** What the process may take. */
+/** Resource limits of the process. */
 export interface IsolationLimits {
-  /** Of its heap, MiB; of all its memory so much and {@link BASE_MIB} more. */
+  /** Heap limit, MiB. Total memory is limited to this plus {@link BASE_MIB}. */
   readonly memoryMb: number;
-  /** One turn, ms. */
+  /** Time limit of one turn, ms. */
   readonly turnMs: number;
-  /** One thing that it says, bytes. */
+  /** Size limit of one message from the process, bytes. */
   readonly frameBytes: number;
   readonly reach: Reach;
   /** The value mode of the mesh. */
   readonly values?: ValueMode | undefined;
 }
 
-/** What is said in a turn, for its agent. */
+/** Callbacks that receive a turn's messages on behalf of its agent. */
 export interface TurnEnd {
   readonly resolve: (done: Extract<Saying, { kind: "done" }>) => void;
   readonly reject: (error: Error) => void;
-  /** A `tell`, an `ask` or a line of log; what it throws ends the process. */
+  /** Handles a `tell`, an `ask` or a log line. If it throws, the process is killed. */
   readonly say: (saying: Saying) => void;
   /** Its abort is passed on to the turn's `ctx.signal` in the process. */
   readonly signal?: AbortSignal | undefined;
@@ -41,21 +41,21 @@ interface OpenTurn extends TurnEnd {
   said: number;
 }
 
-/** What a process of Node takes by itself, MiB. */
+/** Baseline memory of a Node process, MiB. */
 const BASE_MIB = 160;
-/** Sayings of one turn; one that goes on is a flood. */
+/** Maximum messages from the process in one turn; more count as a flood. */
 const SAYINGS_A_TURN = 10_000;
-/** Stray errors in a row. One more is allowed with each look at its memory, which is more than an honest host sends. */
+/** Burst limit for stray errors. Each memory check allows one more, a rate that a well-behaved host stays under. */
 const STRAYS_AT_ONCE = 10 * STRAYS_A_WINDOW;
-/** How often its memory is looked at while it has turns, ms. */
+/** Interval between memory checks, ms. */
 const LOOK_MS = 50;
-/** Time to load its module, ms. */
+/** Timeout for loading the module, ms. */
 const START_MS = 15_000;
-/** Pause before it is started again, ms: doubled with each death without a turn between, up to the longest. */
+/** Restart delay, ms. Doubles with each crash until a turn completes, up to `LONGEST_PAUSE_MS`. */
 const PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 5_000;
 
-/** The process of one module on one thread, started when it is first needed and again when it has died. */
+/** The process of one module on one thread. Started on first use, and restarted after it dies. */
 export class IsolatedProcess {
   readonly #module: string;
   readonly #options: unknown;
@@ -64,14 +64,14 @@ export class IsolatedProcess {
   #child: ChildProcess | undefined;
   #writer: FrameWriter | undefined;
   #ready: Promise<void> | undefined;
-  /** Tells those who wait for the process that there is now; after it was ready, nobody. */
+  /** Rejects the callers waiting for the current process to start. Has no effect once it is ready. */
   #failStart: ((error: Error) => void) | undefined;
   #look: NodeJS.Timeout | undefined;
   #deaths = 0;
   /** Why there is no process. */
   #death = new MeshError("MESH_ISOLATED", "its process has not been started");
   #lastTurn = 0;
-  /** Grows with each process: what an earlier one knew, this one does not. */
+  /** Incremented for each new process, which has none of its predecessor's state. */
   generation = 0;
   snapshots = false;
   /** Its behavior has a `cleanup` hook. */
@@ -85,23 +85,23 @@ export class IsolatedProcess {
     this.#limits = limits;
   }
 
-  /** Runs when the process is there; rejects with MESH_ISOLATED when it cannot be started. */
+  /** Resolves when the process is ready. Rejects with MESH_ISOLATED if it cannot be started. */
   ready(): Promise<void> {
     if (this.#ready !== undefined) return this.#ready;
     const started = this.#start();
     this.#ready = started;
-    // One that could not even be started is tried again by who needs it next.
+    // After a failed start, the next caller retries.
     started.catch(() => {
       if (this.#ready === started) this.#ready = undefined;
     });
     return started;
   }
 
-  /** Begins a turn in the process that there is; its end is heard by `end`, at once when there is none. */
+  /** Starts a turn in the current process and reports the outcome to `end`. Rejects at once if there is no process. */
   begin(make: (turn: number) => Order, end: TurnEnd): void {
     const child = this.#child;
     if (child === undefined) {
-      // It died of what it said behind the word that this turn waited for.
+      // The process was killed for a message that followed the one this turn was waiting for.
       end.reject(this.#death);
       return;
     }
@@ -124,7 +124,7 @@ export class IsolatedProcess {
     return this.#child !== undefined;
   }
 
-  /** Says something to the process; to one that has died, nothing. */
+  /** Sends a command to the process. Does nothing if it has died. */
   send(order: Order): void {
     this.#writer?.send(order);
   }
@@ -188,14 +188,14 @@ export class IsolatedProcess {
     return spawn(program, args, {
       env: {},
       stdio: ["ignore", "ignore", "ignore", "pipe"],
-      // A signal to its own group reaches the processes of that group outside of its namespace too.
+      // Use a separate process group: a signal to the group would also reach members outside the namespace.
       detached: true,
     });
   }
 
   #hear(saying: Exclude<Saying, { kind: "ready" | "unloadable" | "stray" }>): void {
     const turn = this.#turns.get(saying.turn);
-    // Nobody speaks but in an open turn, and so for nobody but its agent.
+    // The process may send only in an open turn, and therefore only as that turn's agent.
     if (turn === undefined) throw new RangeError("it spoke in a turn that is not open");
     if (++turn.said > SAYINGS_A_TURN)
       throw new RangeError(`more than ${SAYINGS_A_TURN} sayings in a turn`);
@@ -212,13 +212,13 @@ export class IsolatedProcess {
     else turn.reject(error as Error);
   }
 
-  /** Where the system tells of it, memory outside of the heap counts too. */
+  /** Kills the process if its resident memory, including off-heap memory, is over the limit. Requires /proc. */
   #weigh(child: ChildProcess): void {
     this.#strays = Math.min(STRAYS_AT_ONCE, this.#strays + 1);
     const pid = child.pid as number;
     let pages: number;
     try {
-      // In namespaces it is the child of the process that made them.
+      // With namespaces, the Node process is a child of the process that created them.
       const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "latin1").split(" ");
       const all = [`${pid}`, ...children.filter(Boolean)];
       pages = all.reduce((sum, one) => sum + pagesOf(one), 0);
@@ -231,13 +231,13 @@ export class IsolatedProcess {
   }
 
   #kill(child: ChildProcess, why: string): void {
-    // What an earlier one still has to say must not end its successor.
+    // Late events from an earlier process must not affect its successor.
     if (this.#child !== child) return;
     child.kill("SIGKILL");
     this.#died(child, why);
   }
 
-  /** Ends what was under way; of a process that had ended before, nothing. */
+  /** Fails the open turns and any pending start. Does nothing if this process's death was already handled. */
   #died(child: ChildProcess, why: string): void {
     if (this.#child !== child) return;
     this.#child = undefined;

@@ -1,24 +1,24 @@
-// What a process that is not trusted may write on its pipe, looked at before it is decoded: decoding makes a hundred
-// bytes of one, and references make a value without end of a few.
+// Validates msgpack from an untrusted process before it is decoded. One byte can decode to a hundred bytes of heap, and
+// references can expand a few bytes without limit.
 import { TAGGED_EXTENSION } from "../mailbox/tagged-values.ts";
 
-/** Values in one frame, those in lists and objects counted. */
+/** Maximum values per frame, including those nested in arrays and objects. */
 const MAX_VALUES = 1 << 18;
 
-/** Bytes behind a token from 0xc0 on: of numbers all there are, of others those of a length. */
+/** Bytes after each token from 0xc0 up: the data size for fixed-size types, otherwise the size of the length field. */
 const BEHIND: readonly number[] = [
   ...[0, 0, 0, 0], // nil, never used, false, true
-  ...[1, 2, 4], // bytes
+  ...[1, 2, 4], // binary
   ...[1, 2, 4], // extensions
   ...[4, 8, 1, 2, 4, 8, 1, 2, 4, 8], // numbers
-  ...[1, 2, 4, 8, 16], // extensions of a fixed length
-  ...[1, 2, 4], // text
-  ...[2, 4, 2, 4], // lists, objects
+  ...[1, 2, 4, 8, 16], // fixed-length extensions
+  ...[1, 2, 4], // strings
+  ...[2, 4, 2, 4], // arrays, maps
 ];
-/** Extensions: `undefined` and dates. All others of msgpackr's decode what follows, or refer to it. */
+/** Extension types for `undefined` and dates. All other msgpackr extensions decode or refer to other values. */
 const PLAIN_EXTENSIONS: readonly number[] = [0, 0xff];
 
-/** RangeError unless the bytes are one value of msgpack, whole, plain and of not too many parts. */
+/** Throws RangeError unless the bytes are exactly one msgpack value, with allowed extensions and within the limit. */
 export function checkValues(bytes: Buffer): void {
   let at = 0;
   let values = 0;

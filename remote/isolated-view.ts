@@ -1,27 +1,27 @@
-// What a process of agents that are not trusted sees of the machine's files: what its module is made of, without what
-// lies among it and is not for strangers.
+// Computes the files that an untrusted process can see: its module and dependencies, minus any private files among
+// them.
 import { existsSync, lstatSync, readdirSync, realpathSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../actors/errors.ts";
 
-/** Folders and files by their paths. */
+/** The visible and hidden paths of an isolated process. */
 export interface View {
-  /** Where it runs. */
+  /** Working directory. */
   readonly cwd: string;
-  /** What it may read, with all that lies in it. */
+  /** Readable paths, including their contents. */
   readonly shown: readonly string[];
-  /** What lies there and is kept from it. */
+  /** Paths inside `shown` that are hidden. */
   readonly hidden: readonly string[];
 }
 
 const OPEN_MODULE =
   "a module that others may read too (chmod go+r): what is its owner's alone is kept from these agents";
-/** Entries of a folder that are looked at. */
+/** Maximum number of entries scanned under one directory. */
 const MAX_ENTRIES = 100_000;
 const OWN_FOLDER = `a folder of its own, of at most ${MAX_ENTRIES} files, for the module and in \`read\``;
 
-/** The view of a module; `read` is what else it may see, `dataDir` the data folder of its mesh. */
+/** Computes a module's view. `read` lists extra readable paths; `dataDir` is the mesh's data directory. */
 export function viewOf(module: string, read: readonly string[], dataDir: string | undefined): View {
   const isSource = import.meta.url.endsWith(".ts");
   const house = resolve(fileURLToPath(new URL(isSource ? ".." : "../..", import.meta.url)));
@@ -38,7 +38,7 @@ export function viewOf(module: string, read: readonly string[], dataDir: string 
   return { cwd: own[0] ?? house, shown: outermost(shown), hidden };
 }
 
-/** What of a folder is its owner's alone, and sockets: keys, tokens, data folders, ways to other programs. */
+/** Finds owner-only entries and special files under a directory: keys, tokens, data directories and sockets. */
 function secretsIn(folder: string): string[] {
   const found: string[] = [];
   const folders = [folder];
@@ -49,7 +49,7 @@ function secretsIn(folder: string): string[] {
       if (++entries > MAX_ENTRIES) throw new InvalidOptionError("agent.module", folder, OWN_FOLDER);
       const path = join(at, name);
       const stats = lstatSync(path, { throwIfNoEntry: false });
-      // What a link leads to is seen where it lies, or not at all.
+      // A symlink's target is visible only if its own location is.
       if (stats === undefined || stats.isSymbolicLink()) continue;
       const isPlain = stats.isFile() || stats.isDirectory();
       if (!isPlain || (stats.mode & 0o077) === 0) found.push(path);
@@ -63,17 +63,17 @@ function namesIn(folder: string): readonly string[] {
   try {
     return readdirSync(folder);
   } catch {
-    // No folder, or one that we may not read either.
+    // Not a directory, or unreadable for this process too.
     return [];
   }
 }
 
-/** A path, and where it leads when it is a link. */
+/** A path and, if it exists, its real path. */
 function bothEnds(path: string): string[] {
   return existsSync(path) ? [path, realpathSync(path)] : [path];
 }
 
-/** Where packages lie that code of a folder may import, and what says how that code is written. */
+/** The `node_modules` directories above a directory, and the nearest `package.json`, which sets the module type. */
 function packagePaths(folder: string): string[] {
   const found: string[] = [];
   let kind: string | undefined;
@@ -86,7 +86,7 @@ function packagePaths(folder: string): string[] {
   }
 }
 
-/** Without what lies in another of them, in order. */
+/** Sorts the paths and removes those nested inside another. */
 export function outermost(paths: readonly string[]): string[] {
   const all = [...new Set(paths)].sort();
   return all.filter((path) => !all.some((folder) => isWithin(path, folder)));

@@ -27,26 +27,26 @@ const NAMES = [
   "tls",
 ] as const;
 
-/** Room in a frame for what is said about its messages, bytes. */
+/** Allowance for the metadata in a frame, bytes. */
 const FRAME_ROOM = 64 * 1024;
 
-/** What is handed on to the node. */
+/** The ports that are passed through to {@link MeshNode}. */
 type Handed = Pick<
   MeshNodePorts,
   "side" | "tail" | "clock" | "later" | "log" | "onLoss" | "onOrders" | "cut" | "isFresh"
 >;
 
-/** What the mesh hands in besides. */
+/** The ports that the mesh provides to {@link openNode}. */
 export interface JoinPorts extends Handed {
-  /** Longest message of the mesh, bytes. */
+  /** The mesh's maximum message size, bytes. */
   readonly maxPayloadBytes: number;
   readonly random: () => number;
   readonly pid: number;
-  /** Undefined where nothing is signed. */
+  /** Undefined if messages are not signed. */
   readonly trust: NodeTrust | undefined;
 }
 
-/** Connects to the other nodes; InvalidOptionError for options that make no sense, MeshError when it cannot be done. */
+/** Connects to the other nodes. Rejects with InvalidOptionError for a bad option, or MeshError if connecting fails. */
 export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<MeshNode> {
   const options = new KindOptions("nodes", nodes, NAMES);
   if (typeof nodes.join === "string") options.text("join");

@@ -6,12 +6,12 @@ import type { Later } from "../runtime/machine/later.ts";
 import type { JournalRegister } from "./journal-register.ts";
 import type { LogEntry, NodeBus } from "./node-bus.ts";
 
-/** An entry of a log, with the time at which it was made, by the clock of its maker. */
+/** An entry in a journal's server-side log. `madeMs` is its creation time by the writer's clock. */
 export type LogWord =
   | { readonly kind: "part"; readonly madeMs: number; readonly part: JournalPart }
   /**
-   * The end: whose journal it is can add nothing more. `at` is where in the journal that was, when what stood before
-   * it is gone.
+   * A seal: the journal's owner can append nothing after it. `at` is the journal position of the seal, kept once the
+   * earlier entries have been deleted.
    */
   | {
       readonly kind: "seal";
@@ -19,18 +19,18 @@ export type LogWord =
       readonly at?: JournalPlace | undefined;
     };
 
-/** In the journal's folder: which of its logs is the last. What those before had open may have come back since. */
+/** File in the journal directory that names the current log. Open messages of earlier logs may have returned since. */
 const NOTE = "log";
 
 interface Noted {
   readonly generation: number;
-  /** In the register: otherwise it has no heir, whoever has sealed it. */
+  /** Whether the log was registered. An unregistered log is never inherited, even if another node sealed it. */
   readonly isEntered: boolean;
 }
 
-/** Between two tries, ms. */
+/** Retry delay, ms. */
 const AGAIN_MS = 250;
-/** What is left at the end gets so long, looked at so often, ms. */
+/** Timeout and polling interval for finishing the copy on close, ms. */
 const PATIENCE_MS = 10_000;
 const LOOK_MS = 10;
 
@@ -40,51 +40,51 @@ export interface JournalCopyPorts {
   readonly clock: Clock;
   readonly later: Later;
   readonly log: Log;
-  /** Somebody has sealed the log of this name. */
+  /** Called when the named log has been sealed. */
   readonly sealed: (log: string) => Promise<void>;
-  /** The server has lost the log or its end: it had come so far in this start, and may have been sealed. */
+  /** The server has lost the log or its tail. The log had reached `at` in this run, and may have been sealed. */
   readonly vanished: (at: JournalPlace | undefined) => void;
   /** Whether others are known to have continued from the log, although the server has lost their seal. */
   readonly hasLostSeal: () => boolean;
   /** False while the journal may hold turns that have to be rolled back before it is copied further. */
   readonly mayCopy: () => boolean;
-  /** After a seal the journal is in another log: resolves when the sectors that this node still has name that one. */
+  /** Called when a new log starts after a seal. Resolves when this node's remaining sectors refer to the new log. */
   readonly renamed: () => Promise<void>;
-  /** Where others find the log should this node be lost. */
+  /** The registry in which other nodes find the log if this node is lost. */
   readonly register: Pick<JournalRegister, "has" | "enter">;
 }
 
 /**
- * Copies the journal of this node to the server as it grows, so that whoever takes its sectors finds their states and
- * messages there. As long as that keeps up, nothing is said to be on disk before it is copied.
+ * Replicates this node's journal to the server as it grows, so that a node taking over its sectors finds their states
+ * and messages there. While replication keeps up, no write is reported as durable before it is copied.
  *
- * **Fencing.** Each entry names the one that it follows. Who takes over puts a seal behind the last one: from then on
- * this node can add nothing, and whatever it promises must wait until it has found out what it still has.
+ * Fencing: each append names the entry that it follows. A node that takes over appends a seal, after which this node
+ * can append nothing. Its acknowledgements must then wait until it knows which sectors it still holds.
  */
 export class JournalCopy {
   readonly #ports: JournalCopyPorts;
   readonly #codec = new PayloadCodec();
-  /** Each seal ends a log, and the next one begins. */
+  /** Incremented whenever a seal ends a log and a new one starts. */
   #generation: number;
   #wasEntered: boolean;
-  /** Up to where it is copied; undefined while that is not known. */
+  /** The journal position copied so far; undefined while unknown. */
   #at: JournalPlace | undefined;
-  /** Where it went on last when the journal had let go of what was next. */
+  /** Where copying last restarted because the journal had already deleted the next segment. */
   #beginning: JournalPlace | undefined;
   #last = 0;
-  /** Up to where this log is known to have been copied; undefined when nothing of it is. */
+  /** The last position known to be in this log; undefined if the log has nothing. */
   #reached: JournalPlace | undefined;
   /** Number of the first entry of each segment. */
   readonly #firsts = new Map<number, number>();
-  /** The log has ended, and the next one is to begin. */
+  /** The log is sealed, and the next one has not started yet. */
   #isSealed = false;
-  /** It has begun, and is not named yet. */
+  /** A new log has started, but the sector records do not name it yet. */
   #isNew = false;
   #isDoubted = false;
   #hasLostData = false;
   #isUnverified = false;
   #isAtWork = false;
-  /** There may be more than the step that is under way has seen. */
+  /** There may be new data that the current step has not seen. */
   #isWanted = false;
   #isClosed = false;
 
@@ -110,26 +110,26 @@ export class JournalCopy {
     return this.#wasEntered;
   }
 
-  /** Whether a log is one of this journal's. */
+  /** Whether a log belongs to this journal. */
   owns(log: string): boolean {
     const { name } = this.#ports.tail;
     return log === name || log.startsWith(`${name}-`);
   }
 
-  /** Everything on disk is copied, and nobody hears of more before that is. */
+  /** Whether replication has caught up, so that further writes are acknowledged only after they are copied. */
   get isInStep(): boolean {
     return this.#ports.tail.isAwaited;
   }
 
-  /** Resolves when it is known whether others have gone on from the journal, or that cannot be known now. */
+  /** Resolves once it is known whether other nodes continued from this journal, or that cannot be checked now. */
   async open(): Promise<void> {
     void this.go();
     while (this.#isAtWork && this.#at === undefined) await this.#wait(LOOK_MS);
   }
 
-  /** Finds the log after one that is sealed. */
+  /** Moves on from a sealed log to the next unsealed one. */
   async #beginAnew(): Promise<void> {
-    // Should it fail on the way, it is begun again.
+    // Reset first, so that the next step starts over if this fails midway.
     this.#at = undefined;
     this.#reached = undefined;
     do {
@@ -141,7 +141,7 @@ export class JournalCopy {
     this.#isNew = true;
   }
 
-  /** Where the log ends; false when it is sealed. */
+  /** Finds the end of the log. Returns false if it is sealed. */
   async #resume(): Promise<boolean> {
     const { bus, tail } = this.#ports;
     const entry = await bus.last(this.name);
@@ -153,27 +153,27 @@ export class JournalCopy {
     if (isShorter || this.#hasLostData) this.#ports.vanished(reached);
     this.#hasLostData = false;
     this.#last = entry?.number ?? 0;
-    // The server gives the numbers of lost entries to new ones.
+    // The server reuses the sequence numbers of lost entries.
     for (const [segment, first] of this.#firsts)
       if (first > this.#last) this.#firsts.delete(segment);
     this.#at = word === undefined ? tail.begin : behind(word.part);
     return true;
   }
 
-  /** The server has lost writes, maybe of this log or its seal: an idle journal is checked and copied again, too. */
+  /** The server has lost writes, possibly of this log or its seal. Rechecks and recopies even an idle journal. */
   doubt(): void {
     this.#isDoubted = true;
     this.#hasLostData = true;
     void this.go();
   }
 
-  /** The server is back, and each of its streams may have lost its end: an idle journal finds out by an empty entry. */
+  /** After a reconnect any stream may have lost its tail. An idle journal checks by appending an empty entry. */
   verify(): void {
     this.#isUnverified = true;
     void this.go();
   }
 
-  /** Copies what there is to copy; at once only one does. */
+  /** Copies all pending data. Only one copy loop runs at a time. */
   async go(): Promise<void> {
     this.#isWanted = true;
     if (this.#isAtWork || this.#isClosed) return;
@@ -187,7 +187,7 @@ export class JournalCopy {
     this.#isAtWork = false;
   }
 
-  /** False when there is nothing to do, or it cannot be done now. */
+  /** Returns false if there is nothing to do, or nothing can be done now. */
   async #step(): Promise<boolean> {
     const { bus, tail, register } = this.#ports;
     if (this.#isClosed) return false;
@@ -203,7 +203,7 @@ export class JournalCopy {
     const at = this.#at as JournalPlace;
     const part = tail.read(at, bus.maxBytes / 4);
     if (part !== undefined) {
-      // A journal that grows all the time would always be a batch ahead.
+      // Hold the journal back, or under constant writes it would always stay one batch ahead.
       if (!tail.isAwaited && part.segment === tail.end.segment) tail.holdBack();
       return this.#append(at === this.#beginning ? { ...part, isBeginning: true } : part);
     }
@@ -225,10 +225,10 @@ export class JournalCopy {
       tail.copied(true);
       return false;
     }
-    // What was to come next is not needed any more: the journal begins later by now.
+    // The journal has deleted the next segment, so restart from its current beginning.
     this.#beginning = tail.begin;
     this.#at = this.#beginning;
-    // It may have been written, and cleaned, further than has been told here: that comes.
+    // The journal may have been written and compacted beyond what this thread knows. A notification will follow.
     return this.#at.segment <= tail.end.segment;
   }
 
@@ -244,7 +244,7 @@ export class JournalCopy {
     this.#isUnverified = false;
     const written = await bus.append(this.name, word, this.#last);
     if (!written.ok) {
-      // Of what became of it the log itself tells.
+      // Reread the log to learn whether the append succeeded.
       this.#at = undefined;
       if (written.why === "unknown") this.#fail("no answer");
       return written.why === "conflict";
@@ -254,25 +254,25 @@ export class JournalCopy {
     this.#reached = this.#at;
     if (part.offset === 0) {
       this.#firsts.set(part.segment, this.#last);
-      // Of a journal that is ahead, what counts of the segments that are gone may not be here yet.
+      // Trim only when caught up: otherwise the live entries of deleted segments may not have been copied yet.
       if (tail.isAwaited) await this.#trim(tail.begin.segment);
     }
     return true;
   }
 
-  /** Lets go of the segments that the journal has let go of. */
+  /** Deletes from the log the segments that the journal has deleted. */
   async #trim(oldest: number): Promise<void> {
     const first = this.#firsts.get(oldest);
     if (first !== undefined) await this.#ports.bus.forget(this.name, first);
     for (const segment of this.#firsts.keys()) if (segment < oldest) this.#firsts.delete(segment);
   }
 
-  /** Ends this log, so that what this node does from now on is not in it, and begins the next. */
+  /** Seals this log and starts the next, so that this node's later writes are not in the old one. */
   async seal(): Promise<void> {
     const { bus, clock } = this.#ports;
     const { name } = this;
     const word = encodeWord(this.#codec, { kind: "seal", madeMs: clock.nowMs() });
-    // It is the next one that counts, whether or not the seal is there.
+    // The next log takes over whether or not the seal was written.
     await bus.append(name, word, undefined);
     this.#isSealed = true;
     while (this.name === name && !this.#isClosed) {
@@ -282,7 +282,7 @@ export class JournalCopy {
     }
   }
 
-  /** Gives up where the server does not answer. */
+  /** Copies the rest of the journal. Gives up if the server does not answer. */
   async #finish(): Promise<void> {
     const { bus, clock, mayCopy } = this.#ports;
     const endMs = clock.nowMs() + PATIENCE_MS;
@@ -309,7 +309,7 @@ export class JournalCopy {
     return this.#at?.segment === end.segment && this.#at.offset === end.offset;
   }
 
-  /** The journal has ended: what is left of it is copied. `forget`: nothing of it is needed any more. */
+  /** Call after the journal has closed. Copies the remainder, or with `forget` deletes the log as no longer needed. */
   async close(forget: boolean): Promise<void> {
     if (!forget) await this.#finish();
     this.#isClosed = true;
@@ -318,24 +318,24 @@ export class JournalCopy {
     if (forget && bus.connected) await this.#forget().catch(() => {});
   }
 
-  /** All or nothing: the next start would go on behind an entry that was still on its way. */
+  /** Deletes the whole log or nothing. Otherwise the next start would continue after an entry still in flight. */
   async #forget(): Promise<void> {
     const { bus, clock } = this.#ports;
     const endMs = clock.nowMs() + PATIENCE_MS;
     while (this.#isAtWork && clock.nowMs() < endMs) await this.#wait(LOOK_MS);
     if (this.#isAtWork || this.#at === undefined || this.#isSealed) return;
     const last = (await bus.entries(this.name, this.#last || undefined)).at(-1);
-    // Otherwise a seal stands behind it, and somebody reads it.
+    // A later entry would be a seal, meaning that another node is reading the log.
     if (last?.number === this.#last) await bus.forget(this.name, this.#last + 1);
   }
 }
 
-/** Whether one place of a journal comes before another. */
+/** Whether one journal position precedes another. */
 export function isBefore(one: JournalPlace, other: JournalPlace): boolean {
   return (one.segment - other.segment || one.offset - other.offset) < 0;
 }
 
-/** Where the next part begins. */
+/** The journal position just after a part. */
 export function behind({ segment, offset, bytes }: JournalPart): JournalPlace {
   return { segment, offset: offset + bytes.length };
 }

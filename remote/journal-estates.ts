@@ -9,27 +9,27 @@ import type { Later } from "../runtime/machine/later.ts";
 import { behind, encodeWord, type LogWord, wordOf } from "./journal-copy.ts";
 import type { LogEntry, NodeBus } from "./node-bus.ts";
 
-/** What was read is kept for so long for the next sector of the same node, ms. */
+/** How long a log that was read stays cached for other sectors of the same node, ms. */
 const KEPT_MS = 10_000;
 
-/** And on the server, for a node that was not lost for good, ms. */
+/** How long a sealed log stays on the server, in case its node returns, ms. */
 const LEFT_MS = 600_000;
 
-/** A journal that nobody writes any more. */
+/** An orphaned journal, which is no longer written. */
 export interface OpenedEstate {
   readonly estate: JournalEstate;
-  /** Its clock less that of whoever has sealed it, ms. */
+  /** The writer's clock minus the clock of the node that sealed the log, ms. */
   readonly offsetMs: number;
-  /** Where it ended; undefined when it never had anything. */
+  /** The journal's end position; undefined if it was always empty. */
   readonly at: JournalPlace | undefined;
-  /** Nothing of it is left but that: only whose journal it is can still read it. */
+  /** Only the seal remains on the server. The journal's owner has the only remaining copy. */
   readonly isGone: boolean;
 }
 
-/** A log as it was read before anybody sealed it. */
+/** A log that was prefetched before it was sealed. */
 interface Foreseen {
   readonly entries: readonly LogEntry[];
-  /** What it comes to if nothing follows, as nothing does of a node that is dead. */
+  /** The parsed journal. Valid if no entries follow, as is the case when the node is dead. */
   readonly estate?: JournalEstate;
 }
 
@@ -37,25 +37,25 @@ interface EstatesPorts {
   readonly bus: NodeBus;
   readonly clock: Clock;
   readonly later: Later;
-  /** Whether what a log has open is still to find an heir. */
+  /** Whether the log's open messages still need a successor node. */
   readonly isOwed: (log: string) => boolean;
 }
 
-/** Reads what lost nodes have left in the logs of their journals. */
+/** Reads the replicated journals of lost nodes. */
 export class JournalEstates {
   readonly #ports: EstatesPorts;
   readonly #codec = new PayloadCodec();
   readonly #callOff = new Set<() => void>();
   #isClosed = false;
   readonly #opened = new Map<string, Promise<OpenedEstate>>();
-  /** What was read of logs before they were opened. */
+  /** Prefetched logs, by name. */
   readonly #foreseen = new Map<string, Promise<Foreseen>>();
 
   constructor(ports: EstatesPorts) {
     this.#ports = ports;
   }
 
-  /** Seals a log and reads it. Rejects when it cannot be had now. */
+  /** Seals a log and reads it. Rejects if it is currently unavailable. */
   open(log: string): Promise<OpenedEstate> {
     const opened = this.#opened.get(log);
     if (opened !== undefined) return opened;
@@ -66,7 +66,7 @@ export class JournalEstates {
     return estate;
   }
 
-  /** Reads ahead what a node has written that may be lost: should it be, its sectors wait only for the rest. */
+  /** Prefetches the log of a node that may be lost, so that a takeover only has to read the remainder. */
   foresee(log: string): void {
     if (this.#opened.has(log) || this.#foreseen.has(log)) return;
     this.#foreseen.set(
@@ -88,7 +88,7 @@ export class JournalEstates {
     return { entries: entries.slice(0, parts.length), estate };
   }
 
-  /** The server has lost its logs: one of the same name is another. */
+  /** Clears the caches after the server has lost its logs, because a log name may now mean different contents. */
   forgetAll(): void {
     this.#opened.clear();
     this.#foreseen.clear();
@@ -99,7 +99,7 @@ export class JournalEstates {
     for (const callOff of this.#callOff) callOff();
   }
 
-  /** Not after the end: it would keep the process alive. */
+  /** Schedules nothing after close, because a timer would keep the process alive. */
   #later(ms: number, act: () => void): void {
     if (this.#isClosed) return;
     const callOff = this.#ports.later(ms, () => {
@@ -118,7 +118,7 @@ export class JournalEstates {
 
   async #read(log: string): Promise<OpenedEstate> {
     const { bus, clock } = this.#ports;
-    // Whether or not it has one: to find that out would take as long as to read it.
+    // Seal unconditionally: checking for an existing seal would take as long as reading the log.
     const seal = { kind: "seal", madeMs: clock.nowMs() } as const;
     const sealed = await bus.append(log, encodeWord(this.#codec, seal), undefined);
     if (!sealed.ok) throw new Error(`log ${log} is not sealed: ${sealed.why}`);
@@ -130,7 +130,7 @@ export class JournalEstates {
       const word = this.#wordOf(entry);
       const sinceMs = word.madeMs - entry.writtenMs;
       if (word.kind === "seal") {
-        // Of several who seal it the first one has.
+        // If several nodes sealed the log, the first seal counts.
         const last = parts.at(-1);
         const at = last === undefined ? word.at : behind(last);
         this.#forgetLater(log, { ...word, at });
@@ -146,7 +146,7 @@ export class JournalEstates {
     throw new Error(`log ${log} has lost its end`);
   }
 
-  /** But for a seal: it tells the node whose log it is that this has ended, and where. */
+  /** Deletes a log except for a seal, which tells its owner that the log has ended, and where. */
   async #forget(log: string, seal: LogWord): Promise<void> {
     const { bus } = this.#ports;
     const kept = await bus.append(log, encodeWord(this.#codec, seal), undefined);
@@ -154,7 +154,7 @@ export class JournalEstates {
   }
 
   async #entries(log: string, known: readonly LogEntry[]): Promise<readonly LogEntry[]> {
-    // With the last one that is known: it is what the next one has to name.
+    // Reread the last known entry too, because the next entry must name it as its predecessor.
     const rest = await this.#ports.bus.entries(log, known.at(-1)?.number);
     return [...known.slice(0, -1), ...rest];
   }
@@ -164,14 +164,14 @@ export class JournalEstates {
   }
 }
 
-/** The files of a journal, as far as they were copied. */
+/** Rebuilds a journal's segment files from the copied parts. */
 function filesOf(parts: readonly JournalPart[]): JournalReader {
   const segments = new Map<string, Uint8Array[]>();
   let next = { segment: -1, offset: 0 };
   for (const part of parts) {
     const { segment, offset, bytes } = part;
     const isNext = segment === next.segment + 1 && offset === 0;
-    // Otherwise the copy was begun anew, from what was the beginning by then.
+    // A gap means that the copy restarted from the journal's beginning at that time.
     const follows = isNext || (segment === next.segment && offset === next.offset);
     if (!follows || part.isBeginning === true) segments.clear();
     const name = segmentName(segment);

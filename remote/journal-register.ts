@@ -4,10 +4,10 @@ import type { Later } from "../runtime/machine/later.ts";
 import type { OrderBook } from "./order-book.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 
-/** After something could not be done, and at most when that goes on, ms. */
+/** First and maximum retry delay, ms. */
 const AGAIN_MS = 500;
 const LONGEST_MS = 60_000;
-/** Between two looks at the lease, ms. */
+/** Polling interval while waiting for the lease, ms. */
 const LOOK_MS = 10;
 
 type Journals = NonNullable<MeshOrders["journals"]>;
@@ -18,15 +18,16 @@ export interface JournalRegisterPorts {
   readonly clock: Clock;
   readonly later: Later;
   readonly log: Log;
-  /** Whether a log is of this node's journal. */
+  /** Whether a log belongs to this node's journal. */
   readonly owns: (log: string) => boolean;
-  /** Seals a log; resolves when this node's own has all that was open there, with false when it cannot have. */
+  /** Seals a log and moves its open messages into this node's journal. Resolves with false if that is impossible. */
   readonly inherit: (log: string) => Promise<boolean>;
 }
 
 /**
- * Who answers for the durable messages in each log at the server, whether or not its node had a sector: that node while
- * it lives, then one heir, and the next should that be lost too. A log is struck out when its messages are in another.
+ * Records which node is responsible for the durable messages in each log on the server, even if the log's node held no
+ * sector. That is the writer while it lives, then one successor, then another if the successor is lost too. A log is
+ * removed once its messages are in another log.
  */
 export class JournalRegister {
   readonly #ports: JournalRegisterPorts;
@@ -48,23 +49,23 @@ export class JournalRegister {
     return { node, incarnation };
   }
 
-  /** Whether others finish what a log of this node has open that it had entered, or have. */
+  /** Whether another node is finishing, or has finished, the open messages of a log that this node had registered. */
   isInherited(log: string): boolean {
     return this.#journals[log]?.isHeir !== false;
   }
 
-  /** Whether all can see that this node answers for a log of its own. */
+  /** Whether the shared record shows this node as responsible for the log. */
   has(log: string): boolean {
     return (
       !this.#ports.orders.isLost && this.#journals[log]?.incarnation === this.#self.incarnation
     );
   }
 
-  /** Enters a log in the place of those that the journal had before. Rejects when that cannot be done now. */
+  /** Registers a log, replacing this journal's earlier logs. Rejects if that is currently impossible. */
   async enter(log: string): Promise<void> {
     const { leases, clock, later } = this.#ports;
     const endMs = clock.nowMs() + leases.longestMs;
-    // Others would take it for that of a dead node.
+    // Without a valid lease, other nodes would treat the log as a dead node's.
     while (clock.nowMs() >= leases.validUntilMs) {
       if (clock.nowMs() > endMs) throw new Error("this node has no lease");
       await new Promise<void>((resolve) => later(LOOK_MS, resolve));
@@ -75,7 +76,7 @@ export class JournalRegister {
     );
   }
 
-  /** Nothing is open in this log of this node's journal. */
+  /** Unregisters this node's log, which must have no open messages. */
   async leave(log: string): Promise<void> {
     await this.#change((journals) => (this.has(log) ? this.#withoutOwn(journals) : undefined));
   }
@@ -86,7 +87,7 @@ export class JournalRegister {
     return Object.fromEntries(kept);
   }
 
-  /** Inherits the logs that nobody answers for. */
+  /** Inherits the logs that no live node is responsible for. */
   look(): void {
     const { clock, log, orders } = this.#ports;
     if (orders.orders.frozen !== null || clock.nowMs() < this.#againMs) return;
@@ -118,7 +119,7 @@ export class JournalRegister {
     );
     if (!this.has(log)) return;
     const isTaken = await this.#ports.inherit(log);
-    // Otherwise it is nobody's again.
+    // On failure, mark the log as unowned again.
     const left = isTaken ? {} : { [log]: { ...keeper, incarnation: "" } };
     await this.#change(({ [log]: _, ...others }) =>
       this.has(log) ? { ...others, ...left } : undefined,

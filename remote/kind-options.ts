@@ -1,13 +1,13 @@
-/** Checks of the options of ready-made agents: each error names the field, its value and what was expected. */
+/** Option validation for the built-in adapters. Each error names the field, its value and what was expected. */
 import { InvalidOptionError } from "../actors/errors.ts";
 import type { Secret } from "../runtime/api/agent-api.ts";
 
-/** The options of one kind, `http` or `llm`, read member by member. */
+/** Reads and validates the options of one adapter, such as `http` or `llm`, field by field. */
 export class KindOptions {
   readonly #field: string;
   readonly #options: Readonly<Record<string, unknown>>;
 
-  /** `known` are the members that there are; InvalidOptionError for any other. */
+  /** `known` lists the valid option names. Throws InvalidOptionError for any other. */
   constructor(field: string, options: unknown, known: readonly string[]) {
     this.#field = field;
     if (typeof options !== "object" || options === null)
@@ -18,7 +18,7 @@ export class KindOptions {
       throw new InvalidOptionError(field, unknown, `members among ${known.join(", ")}`);
   }
 
-  /** A number from `least` to `most`; whole unless `fractions` are taken. */
+  /** A number from `least` to `most`, defaulting to `standard`. Must be an integer unless `fractions` is set. */
   number(name: string, standard: number, least: number, most: number, fractions = false): number {
     const value = this.#options[name] ?? standard;
     const isOne = typeof value === "number" && (fractions || Number.isInteger(value));
@@ -27,36 +27,36 @@ export class KindOptions {
     throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
   }
 
-  /** A switch that is off where nothing is said. */
+  /** A boolean, false by default. */
   flag(name: string): boolean {
     const value = this.#options[name] ?? false;
     if (typeof value === "boolean") return value;
     throw new InvalidOptionError(`${this.#field}.${name}`, value, "true or false");
   }
 
-  /** One of these words, the first where nothing is said. */
+  /** One of `words`, the first by default. */
   oneOf<Word extends string>(name: string, words: readonly Word[]): Word {
     const value = this.#options[name] ?? words[0];
     if (words.includes(value as Word)) return value as Word;
     throw new InvalidOptionError(`${this.#field}.${name}`, value, words.join(" or "));
   }
 
-  /** Text that is not empty; undefined where there is none. */
+  /** A non-empty string; undefined if absent. */
   text(name: string): string | undefined {
     const value = this.#options[name];
     if (value === undefined || (typeof value === "string" && value !== "")) return value;
     throw new InvalidOptionError(`${this.#field}.${name}`, value, "text that is not empty");
   }
 
-  /** A secret, from where it is kept; undefined where there is none. */
+  /** A secret, given directly or as an environment variable; undefined if absent. */
   secret(name: string): string | undefined {
     return readSecret(`${this.#field}.${name}`, this.#options[name]);
   }
 
-  /** The http or https URL of this name; undefined where there is none. */
+  /** An http or https URL; undefined if absent. */
   url(name: string): string | undefined {
     const value = this.text(name);
-    // Places of a template are no part of a URL.
+    // Fill in template placeholders before validating the URL.
     const filled = value?.replaceAll(/\{(?:address|sector|cluster|agent)\}/g, "1");
     if (filled === undefined || /^https?:$/.test(protocolOf(filled))) return value;
     const expected =
@@ -64,14 +64,14 @@ export class KindOptions {
     throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
   }
 
-  /** The URL of this name, which there must be. */
+  /** A required http or https URL. */
   required(name: string): string {
     const value = this.url(name);
     if (value !== undefined) return value;
     throw new InvalidOptionError(`${this.#field}.${name}`, value, "where to POST");
   }
 
-  /** Names, as of capabilities. */
+  /** A list of names, such as capabilities. */
   names(name: string, standard: readonly string[]): readonly string[] {
     const value = this.#options[name] ?? standard;
     if (Array.isArray(value) && value.every((one) => typeof one === "string" && one !== ""))
@@ -79,7 +79,7 @@ export class KindOptions {
     throw new InvalidOptionError(`${this.#field}.${name}`, value, "a list of names");
   }
 
-  /** Origins of http or https, as they stand in URLs; none where nothing is said. */
+  /** A list of http or https origins, normalized; empty by default. */
   origins(name: string): readonly string[] {
     return this.names(name, []).map((value) => {
       if (/^https?:$/.test(protocolOf(value))) return new URL(value).origin;
@@ -88,7 +88,7 @@ export class KindOptions {
     });
   }
 
-  /** Headers by name, their secrets read. */
+  /** HTTP headers by name, with their secrets resolved. */
   headers(name: string): Readonly<Record<string, string>> {
     const value = this.#options[name] ?? {};
     if (typeof value !== "object" || value === null || Array.isArray(value))
@@ -101,7 +101,7 @@ export class KindOptions {
     );
   }
 
-  /** The options of a member that has options of its own; undefined where there are none. */
+  /** A reader for a nested options object; undefined if absent. */
   within(name: string, known: readonly string[]): KindOptions | undefined {
     const value = this.#options[name];
     return value === undefined
@@ -109,7 +109,7 @@ export class KindOptions {
       : new KindOptions(`${this.#field}.${name}`, value, known);
   }
 
-  /** The member as it is, for those that check it themselves. */
+  /** The unvalidated value, for callers that check it themselves. */
   raw(name: string): unknown {
     return this.#options[name];
   }

@@ -1,16 +1,16 @@
 import type { PostHost } from "./lease-records.ts";
 
-/** What has changed for this node. */
+/** A lease change that affects this node. A post is the unit that is leased: one sector. */
 export type LeaseChange =
-  /** A post is its own from now on. */
+  /** This node now holds the post. */
   | { readonly kind: "gained"; readonly post: number; readonly epoch: number }
-  /** A post is still its own, under another epoch: the bucket is another one. */
+  /** This node still holds the post, but under a new epoch because the bucket was replaced. */
   | { readonly kind: "renumbered"; readonly post: number; readonly epoch: number }
-  /** A post is another's by now: what this node still does there does not count. */
+  /** Another node has taken the post. Any work that this node still does there is void. */
   | { readonly kind: "lost"; readonly post: number }
-  /** It is to give this one up in good order, and then to `release` it. */
+  /** This node must hand the post over gracefully, then call `release`. */
   | { readonly kind: "to-give-up"; readonly post: number }
-  /** Somebody else holds it, or nobody. */
+  /** Another node holds the post, or none does. */
   | { readonly kind: "elsewhere"; readonly post: number; readonly host: PostHost | undefined }
-  /** It was declared dead, and begins anew under another incarnation. */
+  /** This node was declared dead, and restarts under a new incarnation. */
   | { readonly kind: "declared-dead" };

@@ -39,29 +39,29 @@ import { NodesThreats } from "./nodes-threats.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import type { Reloads } from "./workers/reloads.ts";
 
-/** What joining other nodes takes. */
+/** Dependencies of {@link MeshNodes}. */
 export interface MeshNodesPorts {
   readonly options: NodeOptions;
   readonly headquarters: Headquarters;
   readonly journal: MeshJournal | undefined;
   readonly maxPayloadBytes: number;
   readonly dataDir: string | undefined;
-  /** Nothing of what was before is to count. */
+  /** Start fresh, ignoring the state of any earlier run. */
   readonly isFresh: boolean;
-  /** Undefined where nothing is signed. */
+  /** Undefined if messages are not signed. */
   readonly trust: NodeTrust | undefined;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** The module of `remote/` that knows NATS. */
+/** The module in `remote/` that connects to NATS. */
 interface JoinModule {
   readonly openNode: (options: NodeOptions, ports: object) => Promise<JoinedNode>;
 }
 
 /**
- * The mesh among other nodes, from its start to its end: what all of them tell of themselves, what one asks of another,
- * and what all are to do (docs/architecture.md, "Several nodes, one mesh").
+ * The multi-node layer of a mesh, from join to close: status gossip, requests between nodes, and the shared
+ * configuration that all nodes apply. See docs/architecture.md.
  */
 export class MeshNodes implements Nodes, OtherNodes {
   readonly #ports: MeshNodesPorts;
@@ -82,11 +82,11 @@ export class MeshNodes implements Nodes, OtherNodes {
   readonly children: NodesChildren;
   readonly inspections: NodesInspections;
   readonly healer: NodesHealer;
-  /** Where modules are reloaded; there when the mesh has its workers. */
+  /** Mesh-wide module reloads. Set once the mesh has its workers, if it has reloadable modules. */
   reloads: NodesReloads | undefined;
   readonly #operations: NodesOperations;
   readonly #handover: NodesHandover;
-  /** By the names of what other nodes tell. */
+  /** Listeners for broadcasts from other nodes, by broadcast name. */
   readonly #told = new Map<string, (word: unknown) => void>();
   #node: JoinedNode | undefined;
   #name = "";
@@ -174,17 +174,17 @@ export class MeshNodes implements Nodes, OtherNodes {
     };
   }
 
-  /** From now on modules are reloaded at all nodes. */
+  /** Enables module reloads across all nodes. */
   reload(reloads: Reloads): void {
     this.reloads = new NodesReloads(reloads, this, systemLater);
     const { questions } = this.#side;
     questions.answers = { ...questions.answers, ...this.reloads.answers };
   }
 
-  /** Connects; throws when that cannot be done. Nothing is run before {@link join}. */
+  /** Connects to the server, or throws. No sector runs here before {@link join}. */
   async open(): Promise<void> {
     const { options, headquarters, journal, maxPayloadBytes, trust, clock, log } = this.#ports;
-    // By URL: what is above is handed in, and only a mesh with nodes loads it.
+    // Imported by URL because `remote/` is a higher layer, and only a multi-node mesh needs to load it.
     const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
     const module = `../remote/join-nodes.${extension}`;
     const { openNode } = (await import(new URL(module, import.meta.url).href)) as JoinModule;
@@ -222,17 +222,17 @@ export class MeshNodes implements Nodes, OtherNodes {
       this.hostOf(addressOf(topology, coordinatorOf(topology, sector)));
   }
 
-  /** Resolves when every sector is run by some node, and those of this one are ready. */
+  /** Resolves when every sector runs on some node and this node's sectors are ready. */
   async join(signal: AbortSignal | undefined): Promise<void> {
     await this.#node?.join(signal);
   }
 
-  /** A node that has just begun to run: resolves when it stands still, if its mesh does. */
+  /** Called just after this node starts. If the mesh is frozen, resolves when this node is frozen too. */
   standAsOrdered(): Promise<void> {
     return this.#freezer.obeyed(this.joined.orders);
   }
 
-  /** Whom the key store of this node has revoked, or renewed, no other node believes, or all do again. */
+  /** Publishes the revocations and renewals in this node's key store, so that all nodes apply them. */
   #tellRevoked(): void {
     const { trust, log } = this.#ports;
     if (trust?.revoked.isUntold !== true) return;
@@ -267,7 +267,7 @@ export class MeshNodes implements Nodes, OtherNodes {
     });
     const { mode } = this.#ports.headquarters.guards.modes;
     if (!node.leads || node.orders.mode === mode) return;
-    // Its own decision; also the one that could not be told before.
+    // The leading node publishes its mode. This also retries a change that could not be published earlier.
     node
       .order(({ forced }) => (forced ? {} : { mode }))
       .catch((error) => {
@@ -290,7 +290,7 @@ export class MeshNodes implements Nodes, OtherNodes {
     await this.#node?.leave(drainMs);
   }
 
-  /** When the journal has ended: only then it has what the agents were at last, from which other nodes go on. */
+  /** Call after the journal has closed: only then does it hold the final states that other nodes resume from. */
   async close(): Promise<void> {
     const node = this.#node;
     this.#node = undefined;
@@ -323,7 +323,7 @@ export class MeshNodes implements Nodes, OtherNodes {
     return this.#side.questions.ask(key, question, words, timeoutMs);
   }
 
-  /** Ends a worker of another node, by a name such as `two/worker-1`, or a child; undefined for anything else. */
+  /** Kills a worker on another node (such as `two/worker-1`) or a child. Returns undefined for any other target. */
   kill(target: string): Promise<unknown> | undefined {
     const child = this.children.kill(target);
     if (child !== undefined) return child;
@@ -358,7 +358,7 @@ export class MeshNodes implements Nodes, OtherNodes {
   }
 
   tellOthers(name: string, word: unknown): void {
-    // Without a server it would be kept, and told when it is no longer so.
+    // While disconnected, the broadcast would be buffered and arrive stale.
     if (this.#node?.status().connected !== true) return;
     for (const node of this.others) this.ask(node, "hear", [name, word]).catch(() => {});
   }
@@ -371,7 +371,7 @@ export class MeshNodes implements Nodes, OtherNodes {
     return this.#node?.hostOf(address);
   }
 
-  /** The status of this node with that of the others in it; as it is before it has joined. */
+  /** Merges this node's status with that of the other nodes. Returns `own` unchanged before joining. */
   statusOf(own: MeshStatus): MeshStatus {
     if (this.#node === undefined) return own;
     return { ...this.#news.status(own), nodes: this.#node.status() };
@@ -386,7 +386,7 @@ export class MeshNodes implements Nodes, OtherNodes {
   }
 }
 
-/** By which all nodes know a cut that they begin from, and what they are to do by it. */
+/** The identifier that all nodes use for the cut they start from, and the shared configuration that it implies. */
 function cutStartOf(cut: Cut): object {
   const { takenMs, epoch, routes, guards } = cut;
   return {
