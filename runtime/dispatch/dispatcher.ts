@@ -86,6 +86,8 @@ export interface ThreadPorts {
   readonly overhear?: ((actor: string, message: unknown) => void) | undefined;
   /** Gets the warning about this thread's first lossy conversion of a value. */
   readonly warn?: ((text: string) => void) | undefined;
+  /** Calls `then` when no promise can continue without the event loop. Without it, the next cycle counts as that. */
+  readonly afterMicrotasks?: ((then: () => void) => void) | undefined;
   /** Called at each failpoint; what it throws ends the cycle there and then. Nobody has one but the simulator. */
   readonly failpoint?: (point: Failpoint) => void;
 }

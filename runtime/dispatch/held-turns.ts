@@ -50,9 +50,15 @@ export class HeldTurns {
 
   /** One of its sends, to `target`, waits no more. */
   release(cell: AgentCell, target: number): void {
+    this.withdraw(cell, target);
+    if (cell.sendsWaiting === 0) this.#free.push(cell);
+  }
+
+  /** The same for a turn that is ending anyway. */
+  withdraw(cell: AgentCell, target: number): void {
     const { waitsOn } = this.#dispatcher.view.registry;
     if (waitsOn[cell.self] === target) waitsOn[cell.self] = -1;
-    if (--cell.sendsWaiting === 0) this.#free.push(cell);
+    cell.sendsWaiting--;
   }
 
   /** Ends the turns that nothing holds any more; these may send too. */

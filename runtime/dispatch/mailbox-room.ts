@@ -1,5 +1,6 @@
 import type { Registry } from "../../coordination/registry.ts";
 import { boundsAcrossNodes, hasRoom, type MailboxBounds } from "../../mailbox/overflow.ts";
+import type { DeferredLoad } from "./deferred-sends.ts";
 
 /** Messages, and the share of a mailbox's room, for which one look at it is trusted. */
 const TRUSTED_MESSAGES = 32;
@@ -49,6 +50,12 @@ export class MailboxRoom {
       if (this.#bytes >= 0) return true;
     }
     return this.#look(target, bytes, cycle);
+  }
+
+  /** The same, exactly, when `ahead` more is going to arrive before it. */
+  hasBehind(target: number, bytes: number, ahead: Readonly<DeferredLoad>): boolean {
+    const depth = this.#depth[target] + ahead.messages;
+    return hasRoom(this.#boundsOf(target), depth, this.#heldBytes[target] + ahead.bytes, bytes);
   }
 
   #boundsOf(target: number): MailboxBounds {

@@ -230,17 +230,22 @@ export class Operations implements TimerTarget {
 
   /** Tells main what the agent says, where somebody wants to know. Throws when it cannot be encoded. */
   respond(slot: number, agent: number, result: Result): void {
+    const respondent = this.respondentOf(slot, agent, result);
+    if (respondent < 0) return;
+    const value = result.state === -1 ? result.conflict : result.value;
+    this.#dispatcher.outbox.respond(respondent, this.#partOf(slot).operation, result.state, value);
+  }
+
+  /** The agent in whose name {@link respond} sends this result; −1 when it is not sent. */
+  respondentOf(slot: number, agent: number, result: Result): number {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     const whose = part.standIns.get(bit)?.straggler ?? bit;
     const isActing = part.isActing(bit);
     // Whoever was first counts, and not what a stand-in finds wrong.
-    if (!part.waitsFor(whose) && !isActing) return;
-    const { outbox } = this.#dispatcher;
-    if (result.state === -1) {
-      if (whose === bit) outbox.respond(agent, part.operation, -1, result.conflict);
-    } else if (part.has(OperationFlag.ANSWERS) && !isActing)
-      outbox.respond(part.firstAgent + whose, part.operation, 1, result.value);
+    if (!part.waitsFor(whose) && !isActing) return -1;
+    if (result.state === -1) return whose === bit ? agent : -1;
+    return part.has(OperationFlag.ANSWERS) && !isActing ? part.firstAgent + whose : -1;
   }
 
   /** Whether the agent's turn is on behalf of another one. */

@@ -8,25 +8,25 @@ import { Admission } from "./admission.ts";
 import type { AgentCell } from "./cell.ts";
 import { framesACommit } from "./commit-size.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
+import { type DeferredLoad, DeferredSends } from "./deferred-sends.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { FramePlacer } from "./frame-placer.ts";
 import { emptyHeader, type Header, urgency } from "./header.ts";
 import { HeldTurns } from "./held-turns.ts";
 import { MailboxRoom } from "./mailbox-room.ts";
-import { MAX_WAITING_BYTES, SendBacklog, type WaitingSend } from "./send-backlog.ts";
+import { MAX_WAITING, MAX_WAITING_BYTES, SendBacklog, type WaitingSend } from "./send-backlog.ts";
 import { isDurable, SendMarks } from "./send-marks.ts";
 import { deadlineAfter, SEQUENCES_AN_EPOCH } from "./send-options.ts";
 import { traceSend } from "./send-trace.ts";
 import { isLastWord, StagedSends } from "./staged-sends.ts";
 import { isPatient } from "./standstill.ts";
+import type { TurnSends } from "./turn-sends.ts";
 import type { TimerId, TimerTarget } from "./wheel.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
 /** What became of one attempt to send. */
 type Sent = "sent" | "full" | "no-room" | "dropped" | "rejected";
 
-/** Messages that a thread lets wait; beyond these a send is rejected at once. */
-const MAX_WAITING = 65_536;
 /** Answers that a thread lets wait, bytes; beyond these an answer is replaced by a refusal. */
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
 const NO_ROOM_TO_ANSWER = "its answer found no room: too many answers wait for the asker's thread";
@@ -52,6 +52,8 @@ export class Outbox implements TimerTarget {
    * restart. They must not wait behind messages: a full mailbox may wait for the very answer.
    */
   readonly #posts: SendBacklog;
+  readonly #deferred = new DeferredSends();
+  #isFlushScheduled = false;
   readonly #room: MailboxRoom;
   readonly #admission: Admission;
   readonly #marks: SendMarks;
@@ -198,6 +200,8 @@ export class Outbox implements TimerTarget {
     if (receipt !== undefined) return receipt;
     const length = spans.enclose(this.#header, bare, cell);
     const barred = this.#admission.bars(kind, source, target, priority);
+    if (cell?.extras?.sends !== undefined && this.#defers(cell, cell.extras.sends))
+      return this.#defer(length, cell, cell.extras.sends, barred);
     if (barred >= 0) return this.#drop(length, barred, cell);
     traceSend(this.#dispatcher, this.#header, cell?.slot ?? 0);
     const waits = this.#held || this.#backlog.holdsBack(this.#header);
@@ -221,6 +225,101 @@ export class Outbox implements TimerTarget {
         return REJECTED;
       default:
         return this.#wait(length, cell);
+    }
+  }
+
+  /** Whether the prepared message has to wait for the outcome of its turn: see {@link DeferredSends}. */
+  #defers(cell: AgentCell, turn: TurnSends): boolean {
+    if (isDurable(this.#header)) return cell.behavior.snapshot !== undefined;
+    return this.#deferred.holdsBack(turn, this.#header.target);
+  }
+
+  /**
+   * Keeps the prepared message with its turn. Whether it is rejected or dropped is decided now, because the handler may
+   * look at the receipt. A dead letter is deferred too: it could be replayed.
+   */
+  #defer(length: number, cell: AgentCell, turn: TurnSends, bar: number): Receipt {
+    const header = { ...this.#header };
+    if (bar < 0) traceSend(this.#dispatcher, header, cell.slot);
+    const waits = this.#held || this.#backlog.holdsBack(header);
+    const ahead = this.#deferred.loadOf(header.target);
+    const overflow =
+      bar >= 0 ? "dropped" : waits ? "no-room" : this.#overflow(header, length, ahead);
+    if (overflow === "rejected" || this.#deferred.isFull(length)) return REJECTED;
+    if (overflow === "no-room" && this.#backlog.isFull(length)) return REJECTED;
+    const code = bar >= 0 ? bar : DeadLetterCode.MAILBOX_FULL;
+    if (overflow === "dropped" && !isDurable(header)) return this.#drop(length, code, cell);
+    const receipt = overflow === "dropped" ? undefined : new WaitingReceipt();
+    const entry: WaitingSend = {
+      header,
+      bytes: this.#dispatcher.codec.bytes.slice(0, length),
+      length,
+      receipt,
+      cell: cell.self === header.target ? undefined : cell,
+      sender: cell,
+      slot: 0,
+      isAdmitted: overflow === undefined,
+    };
+    this.#marks.waits(entry);
+    if (overflow === "dropped") entry.barred = code;
+    if (header.kind === FrameKind.ASK) this.#waitingAsks.set(header.sequence, entry);
+    this.#deferred.add(turn, entry);
+    this.#scheduleFlush();
+    return receipt ?? DROPPED;
+  }
+
+  /**
+   * A handler that awaits may be waiting for what it has sent. By the time the microtask queue is empty, a throw that
+   * followed the send has reached its turn, through however many async functions.
+   */
+  #scheduleFlush(): void {
+    const { afterMicrotasks } = this.#dispatcher.ports;
+    if (afterMicrotasks === undefined) this.retrySoon();
+    if (afterMicrotasks === undefined || this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    afterMicrotasks(() => {
+      this.#isFlushScheduled = false;
+      if (this.#deferred.length === 0) return;
+      this.#flushSuspended();
+      this.#dispatcher.nudge();
+    });
+  }
+
+  #flushSuspended(): void {
+    for (const turn of this.#deferred.turns) if (!turn.isSettled) this.flush(turn);
+  }
+
+  /** Sends what a turn has deferred. What finds no room waits like any other send. */
+  flush(turn: TurnSends): void {
+    if (this.#deferred.length > 0) for (const entry of this.#deferred.take(turn)) this.#send(entry);
+  }
+
+  #send(entry: WaitingSend): void {
+    if (entry.sender !== undefined) entry.sender.sendsLoose++;
+    if (!this.#held && !this.#backlog.holdsBack(entry.header) && this.#retryOne(entry)) {
+      this.#release(entry);
+      this.#dispatcher.touch();
+      return;
+    }
+    entry.isAdmitted = false;
+    this.#backlog.push(entry);
+    if (entry.cell !== undefined) entry.cell.sendsWaiting++;
+    this.retrySoon();
+  }
+
+  /** Drops the durable sends of the agent's open turn that have not left: the turn is rolled back. */
+  dropDurable(cell: AgentCell): void {
+    const turn = cell.extras?.sends;
+    if (turn === undefined) return;
+    const isDropped = (entry: WaitingSend): boolean => entry.turn === turn && entry.slot === 0;
+    for (const entry of cell.sendsLoose > 0 ? this.#backlog.remove(isDropped) : []) {
+      this.#release(entry);
+      if (entry.cell !== undefined) this.#heldTurns.withdraw(entry.cell, entry.header.target);
+      entry.receipt?.settle("dropped");
+    }
+    for (const entry of this.#deferred.take(turn)) {
+      if (isDropped(entry)) entry.receipt?.settle("dropped");
+      else this.#send(entry);
     }
   }
 
@@ -272,10 +371,20 @@ export class Outbox implements TimerTarget {
   }
 
   /** What the overflow policy makes of a message whose mailbox is full; undefined when it may go. */
-  #overflow({ kind, priority, target }: Header, length: number): Sent | undefined {
+  #overflow(
+    { kind, priority, target }: Header,
+    length: number,
+    ahead?: Readonly<DeferredLoad>,
+  ): Sent | undefined {
     if (kind === FrameKind.SIGNAL || priority >= 3) return undefined;
     const { plan, ledger } = this.#dispatcher;
-    if (this.#room.has(target, FRAME_BYTES + length, ledger.cycle)) return undefined;
+    const bytes = FRAME_BYTES + length;
+    if (
+      ahead === undefined
+        ? this.#room.has(target, bytes, ledger.cycle)
+        : this.#room.hasBehind(target, bytes, ahead)
+    )
+      return undefined;
     const policy = plan.bounds.overflow[priority];
     if (policy === "reject") return "rejected";
     if (policy === "drop-newest") return "dropped";
@@ -358,6 +467,7 @@ export class Outbox implements TimerTarget {
   }
 
   #retry(): void {
+    if (this.#dispatcher.ports.afterMicrotasks === undefined) this.#flushSuspended();
     this.#posts.retry((entry) => {
       this.#takeUp(entry);
       if (!this.#place(entry.length)) return false;
@@ -440,6 +550,7 @@ export class Outbox implements TimerTarget {
   /** A message whose target waits in a ring of agents that wait for each other's room passes the bound. */
   #offerAgain(entry: WaitingSend): Sent {
     const { header, sender, length, slot } = entry;
+    if (entry.isAdmitted === true) return this.#place(length) ? "sent" : "full";
     const isStaged = slot !== 0;
     const sent = this.#offer(length, isStaged);
     if (sent !== "no-room" || sender === undefined) return sent;
@@ -561,9 +672,10 @@ export class Outbox implements TimerTarget {
     return this.#backlog.holdingBytes;
   }
 
-  /** Sends that wait for room. */
+  /** Sends that wait for room, or for the outcome of their turn. */
   get waiting(): number {
-    return this.#backlog.length + this.#posts.length + this.#dispatcher.burials.waiting;
+    const { burials } = this.#dispatcher;
+    return this.#backlog.length + this.#posts.length + this.#deferred.length + burials.waiting;
   }
 
   /** Gives up the messages that still wait for room: the mesh stops, and they are dead letters. */

@@ -4,6 +4,8 @@ import type { Header } from "./header.ts";
 import type { TurnSends } from "./turn-sends.ts";
 import type { Replaced, WriteAheadState } from "./write-ahead.ts";
 
+/** Messages that a thread lets wait; beyond these a send is rejected at once. */
+export const MAX_WAITING = 65_536;
 /** Messages that a thread lets wait, bytes; beyond these a send is rejected at once. */
 export const MAX_WAITING_BYTES: number = 64 * 1024 * 1024;
 
@@ -24,6 +26,8 @@ export interface WaitingSend {
   digest?: number;
   /** Of a durable one that waits only for room to be stored as a dead letter: the code of the reason. */
   barred?: number;
+  /** Of a deferred one: its mailbox had room when it was sent, so the overflow policy is not applied again. */
+  isAdmitted?: boolean;
   /** Of a durable one from outside: see `write-ahead.ts`. */
   ahead?: WriteAheadState;
   replaces?: Replaced | undefined;
@@ -92,12 +96,26 @@ export class SendBacklog {
   ): WaitingSend {
     const bytes = payload.slice(0, length);
     const entry = { header: { ...header }, bytes, length, receipt, cell, sender, slot };
+    this.push(entry);
+    return entry;
+  }
+
+  /** The same for an entry that has its own copies already. */
+  push(entry: WaitingSend): void {
+    const { header, length, cell } = entry;
     this.#entries.push(entry);
     const queue = this.#bounds.queueOf(header);
     this.#queues.set(queue, (this.#queues.get(queue) ?? 0) + 1);
     this.#bytes += length;
     if (cell !== undefined) this.#holdingBytes += length;
-    return entry;
+  }
+
+  /** Takes the entries out for which `isGone` is true, and returns them. */
+  remove(isGone: (entry: WaitingSend) => boolean): WaitingSend[] {
+    const gone = this.#entries.filter(isGone);
+    if (gone.length > 0) this.#entries = this.#entries.filter((entry) => !isGone(entry));
+    for (const entry of gone) this.#uncount(entry, this.#bounds.queueOf(entry.header));
+    return gone;
   }
 
   /** All entries, oldest first. */
@@ -124,12 +142,16 @@ export class SendBacklog {
         kept.push(entry);
         continue;
       }
-      this.#bytes -= entry.length;
-      if (entry.cell !== undefined) this.#holdingBytes -= entry.length;
-      const left = (this.#queues.get(queue) ?? 1) - 1;
-      if (left === 0) this.#queues.delete(queue);
-      else this.#queues.set(queue, left);
+      this.#uncount(entry, queue);
     }
     this.#entries = kept.concat(this.#entries);
+  }
+
+  #uncount(entry: WaitingSend, queue: number): void {
+    this.#bytes -= entry.length;
+    if (entry.cell !== undefined) this.#holdingBytes -= entry.length;
+    const left = (this.#queues.get(queue) ?? 1) - 1;
+    if (left === 0) this.#queues.delete(queue);
+    else this.#queues.set(queue, left);
   }
 }

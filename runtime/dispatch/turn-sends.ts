@@ -39,6 +39,8 @@ export interface TurnSends {
   isOver: boolean;
   /** It ended unfinished, and will be repeated. */
   isCutOff: boolean;
+  /** Its handler has returned or thrown, so its deferred sends wait for the end of the turn. */
+  isSettled: boolean;
 }
 
 /** What a predecessor's turn had sent: notes in custody. */
@@ -211,6 +213,7 @@ export class OpenSends {
       place: notes.reduce((next, { note }) => Math.max(next, note.place + 1), brought.length),
       isOver: false,
       isCutOff: false,
+      isSettled: false,
     };
   }
 

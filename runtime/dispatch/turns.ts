@@ -32,7 +32,7 @@ import { turnsMsACommit } from "./commit-size.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { failureText, MAX_REASON } from "./failure-text.ts";
-import { rollBackTurn } from "./rollback.ts";
+import { confirmTurn, rollBackTurn } from "./rollback.ts";
 import { isTraced } from "./spans.ts";
 import { unstashRunning } from "./stashes.ts";
 import { isThenable, Suspensions } from "./suspensions.ts";
@@ -203,17 +203,34 @@ export class Turns {
       if (isThenable(result)) result.then(undefined, ignore);
       return;
     }
-    if (isThenable(result)) this.#suspend(cell, result);
-    else if (cell.sendsWaiting > 0 && !this.#stage(cell)) {
+    if (isThenable(result)) {
+      this.#suspend(cell, result);
+      return;
+    }
+    let snapshot = 0;
+    try {
+      if (cell.extras?.sends !== undefined) snapshot = confirmTurn(this.#dispatcher, cell, result);
+    } catch (error) {
+      this.#measure(cell);
+      this.fail(cell, error);
+      return;
+    }
+    if (cell.sendsWaiting > 0 && !this.#stage(cell)) {
+      this.#discard(cell, snapshot);
       this.#hold(cell);
       this.#whenSent(cell, result);
     } else {
       // What an agent sends itself holds nobody up, and is not to be lost either.
       if (cell.sendsLoose > 0) this.#stage(cell);
       this.#measure(cell);
-      this.#complete(cell, result);
+      this.#complete(cell, result, snapshot);
       if (cell.sendsWaiting > 0) this.#holdUntilSent(cell);
     }
+  }
+
+  /** Frees a prepared snapshot, if there is one: its turn has failed, or will take another when it ends. */
+  #discard(cell: AgentCell, snapshot: number): void {
+    if (snapshot !== 0) this.#dispatcher.agents.checkpoints.discard(cell.self, snapshot);
   }
 
   /** Gives the message to the hook of the behavior that it is for. */
@@ -299,6 +316,8 @@ export class Turns {
     // The incarnation may have ended meanwhile: its message was dealt with then.
     if (!cell.alive || cell.slot !== slot || !cell.busy) return;
     const { view, ports, arrivals, standstill } = this.#dispatcher;
+    const sends = cell.extras?.sends;
+    if (sends !== undefined) sends.isSettled = true;
     if (standstill.stands) {
       standstill.whenGoing(() => this.#resume(cell, slot, value, error));
       return;
@@ -309,12 +328,22 @@ export class Turns {
     // Continuations run between cycles, and a long row of them is both a backlog and progress.
     this.#dispatcher.stalls?.busy(nowMs);
     view.control[CONTROL_CYCLES]++;
+    let snapshot = 0;
+    try {
+      if (error === undefined && sends !== undefined)
+        snapshot = confirmTurn(this.#dispatcher, cell, value);
+    } catch (thrown) {
+      this.#resume(cell, slot, undefined, thrown ?? new Error("threw without a reason"));
+      return;
+    }
     if (error === undefined && cell.sendsWaiting > 0 && !this.#stage(cell)) {
+      this.#discard(cell, snapshot);
       this.#whenSent(cell, value);
       return;
     }
     const { journal } = this.#dispatcher;
     if (journal !== undefined && this.#isPromised(cell, slot) && !journal.hasRoom) {
+      this.#discard(cell, snapshot);
       journal.whenRoom(() => this.#resume(cell, slot, value, error));
       return;
     }
@@ -326,7 +355,7 @@ export class Turns {
     if (error === undefined) arrivals.answered(cell.self, slot, sinceMs);
     registry.currentSinceMs[cell.self] = 0;
     cell.busy = false;
-    if (error === undefined) this.#complete(cell, value);
+    if (error === undefined) this.#complete(cell, value, snapshot);
     else this.fail(cell, error);
     this.#holdUntilSent(cell);
     this.wake(cell.self);
@@ -355,7 +384,8 @@ export class Turns {
     end?.();
   }
 
-  #complete(cell: AgentCell, returned: unknown): void {
+  /** `prepared` is the turn's snapshot if that has been taken already, else 0. */
+  #complete(cell: AgentCell, returned: unknown, prepared: number): void {
     const { view, answers, operations, ledger, agents } = this.#dispatcher;
     const slot = cell.slot;
     const type = view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
@@ -367,6 +397,7 @@ export class Turns {
       return;
     }
     if (isShunned(this.#marks, cell, type)) {
+      this.#discard(cell, prepared);
       this.spend(cell, "its keys were revoked while it worked");
       if (extras?.stopping === true) agents.failures.ended(cell);
       return;
@@ -374,20 +405,20 @@ export class Turns {
     // Undefined for a refusal. Results have a state, so they are spared the slower look.
     let result: Result | undefined;
     // Saving and answering can both fail, and neither may count unless both succeed.
-    let snapshot = 0;
+    let snapshot = prepared;
     try {
       if (kind === FrameKind.SIGNAL) result = ready();
       else if ((returned as Result | undefined)?.state === 1 || !isRefusal(returned))
         result = asResult(returned);
       const onlyLooks = kind === FrameKind.OPERATION && operations.onlyLooks(slot);
-      if (cell.behavior.snapshot !== undefined && !onlyLooks)
+      if (snapshot === 0 && cell.behavior.snapshot !== undefined && !onlyLooks)
         snapshot = agents.checkpoints.prepare(cell);
       if (result !== undefined) {
         if (kind === FrameKind.ASK) answers.answer(slot, result, cell.behavior.durable === true);
         else if (kind === FrameKind.OPERATION) operations.respond(slot, cell.self, result);
       }
     } catch (error) {
-      if (snapshot !== 0) agents.checkpoints.discard(cell.self, snapshot);
+      this.#discard(cell, snapshot);
       this.fail(cell, error);
       return;
     }
@@ -504,9 +535,11 @@ export class Turns {
 
   /** Ends the message of a turn that will not complete, telling whoever asked why, and what was `thrown`. */
   spend(cell: AgentCell, reason: string, thrown?: unknown): void {
-    const { view, answers, operations, ledger, plan } = this.#dispatcher;
+    const { view, agents, answers, operations, outbox, ledger, plan } = this.#dispatcher;
     const slot = cell.slot;
     if (slot === 0) return;
+    if (cell.behavior.snapshot !== undefined && agents.checkpoints.survivesFailure(cell.behavior))
+      outbox.dropDurable(cell);
     unstashRunning(cell);
     const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
     observeOutcome(view.registry, cell.self, false);
@@ -552,6 +585,8 @@ export class Turns {
   }
 
   #endTurn(cell: AgentCell): void {
+    // What is still deferred belongs to a turn that is not rolled back, such as one that timed out.
+    if (cell.extras?.sends !== undefined) this.#dispatcher.outbox.flush(cell.extras.sends);
     this.#dispatcher.sends.end(cell);
     cell.slot = 0;
     const { extras } = cell;

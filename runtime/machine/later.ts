@@ -14,6 +14,12 @@ export function turnOfEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
+/** Calls `then` once the microtask queue is empty, and never between two microtasks. */
+export function afterMicrotasks(then: () => void): void {
+  // From a callback of the event loop, a tick alone would run before the promises that the callback has settled.
+  queueMicrotask(() => nextTick(then));
+}
+
 /** Lets all promises go on that can, without a turn of the event loop. */
 export function microtasksDone(): Promise<void> {
   return new Promise(nextTick);

@@ -7,6 +7,7 @@ import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { Estate } from "../dispatch/estates.ts";
 import type { MainSink } from "../dispatch/main-sink.ts";
 import { seededRandom, systemClock } from "../machine/clock.ts";
+import { afterMicrotasks } from "../machine/later.ts";
 import type { GatherPlan } from "../operations/gather.ts";
 import { Gathers } from "../operations/gathers.ts";
 import { barePlan } from "../plan/bare-plan.ts";
@@ -135,6 +136,7 @@ class Stage {
       session: undefined,
       warn() {},
       overhear: undefined,
+      afterMicrotasks,
     };
     this.#shard = new Dispatcher(this.#plan, view, ports);
     await bootShard(this.#shard, [behavior], { blameless: true, current: 0 });

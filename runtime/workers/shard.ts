@@ -16,6 +16,7 @@ import { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { SavedState } from "../dispatch/requests.ts";
 import type { Death } from "../dispatch/succession.ts";
 import { seededRandom, systemClock } from "../machine/clock.ts";
+import { afterMicrotasks } from "../machine/later.ts";
 import { createLog, type LogOptions } from "../machine/log.ts";
 import { catchStrayErrors, crashThread } from "../machine/stray-errors.ts";
 import { openTelemetry } from "../machine/telemetry.ts";
@@ -140,6 +141,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     session,
     warn,
     overhear: isLoud ? overhear : undefined,
+    afterMicrotasks,
   };
   const dispatcher = new Dispatcher(plan, view, ports);
   catchStrayErrors((error, skipped) => dispatcher.agents.failures.stray(error, skipped));
