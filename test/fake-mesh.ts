@@ -275,6 +275,8 @@ export class FakeMesh {
       ready: addressed,
       conflict: 0,
       transit: 0,
+      refused: 0,
+      refusals: [],
       skipped: 0,
       elapsedMs: 12.5,
     };

@@ -99,6 +99,10 @@ function renderBroadcast(outcome: BroadcastOutcome, paint: Paint): string {
     lines.push(paint.yellow(`${share} were skipped${skipReasons(outcome.skippedBy)}`));
   }
   if (conflict > 0) lines.push(paint.yellow(`${formatNumber(conflict)} of them in CONFLICT`));
+  if (outcome.refused > 0) {
+    const [{ code }] = outcome.refusals;
+    lines.push(paint.yellow(`${formatNumber(outcome.refused)} refused it, the first with ${code}`));
+  }
   if (!achieved) {
     const wanted = `${formatShare(quorum, 1)} of the agents were to acknowledge`;
     lines.push(`${paint.red("quorum missed")}: ${wanted}`);

@@ -37,6 +37,7 @@ import type {
   Operation,
   PipelineOptions,
   PipelineResult,
+  RefusalReport,
   Routes,
   SkipCounts,
 } from "./operation-api.ts";
@@ -423,8 +424,12 @@ export interface BroadcastResult {
   readonly addressed: number;
   readonly ready: number;
   readonly conflict: number;
-  /** Not heard of in time; includes agents whose handler failed. */
+  /** Addressed and neither READY nor in CONFLICT: not heard of in time, failed or `refused`. */
   readonly transit: number;
+  /** Agents in `transit` whose handler refused the message. */
+  readonly refused: number;
+  /** Who they are, and why they refused. */
+  readonly refusals: readonly RefusalReport[];
   /** Selected and not sent to. */
   readonly skipped: number;
   /** The same by reason. */

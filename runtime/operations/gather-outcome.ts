@@ -124,8 +124,8 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   };
 }
 
-/** Only those that their sectors have reported too, so that the counts add up. */
-function refusalsOf(gathers: readonly Gather[], topology: Topology): RefusalReport[] {
+/** The refusals of agents that their sectors have reported too, so that the counts add up. */
+export function refusalsOf(gathers: readonly Gather[], topology: Topology): RefusalReport[] {
   const { agentsPerSector } = topology;
   const reports: RefusalReport[] = [];
   for (const { refusals, shares } of gathers) {

@@ -25,7 +25,7 @@ import { ClassTurns, type TurnPorts } from "./class-turns.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { type Forecasts, questionOf } from "./forecasts.ts";
 import type { Gather, GatherEnd, GatherPlan, SectorShare } from "./gather.ts";
-import { gatherOutcome, type OutcomeFacts, progressOf } from "./gather-outcome.ts";
+import { gatherOutcome, type OutcomeFacts, progressOf, refusalsOf } from "./gather-outcome.ts";
 import type { GatherAbout } from "./gathers.ts";
 import {
   type Attempt,
@@ -139,7 +139,9 @@ export class Orchestrator {
         }
         const selected = addressed + skipped;
         const skippedBy = skippedByOf(ended, skippedBySectors(dispatcher.view, ended));
-        resolve({ selected, addressed, ready, conflict, transit, skipped, skippedBy, elapsedMs });
+        const refusals = refusalsOf([ended], dispatcher.view.topology);
+        const counts = { selected, addressed, ready, conflict, transit, skipped, skippedBy };
+        resolve({ ...counts, refused: refusals.length, refusals, elapsedMs });
       };
       const operation = gathers.nextOperation();
       const shares = gathers.sharesOf(attempt.agents);
