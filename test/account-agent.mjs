@@ -39,6 +39,15 @@ function handle(state, { add = 0, next }, ctx) {
       return setTimeout(60_000, undefined, { signal: AbortSignal.abort() });
     case "relay":
       return ctx.ask("sector-2/cluster-1/agent-1", { next: "return-refusal" });
+    case "failing-timer":
+      ctx.timers.once(0, { add: 1, next: "throw" });
+      break;
+    case "failing-signal": {
+      const watched = ctx.spawn(child);
+      ctx.watch(watched);
+      ctx.stop(watched);
+      break;
+    }
     case "stop":
       ctx.stop();
       break;
@@ -66,6 +75,7 @@ export function createAgent({
     act(state, { atT }, ctx) {
       if (atT !== undefined) return handle(state, atT, ctx);
     },
+    signal: (state, _signal, ctx) => handle(state, { add: 1, next: "throw" }, ctx),
     snapshot: (state) => state,
     restore(saved) {
       if (saved.balance >= brokenFrom || (brokenFile !== undefined && existsSync(brokenFile)))

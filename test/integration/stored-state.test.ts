@@ -1,11 +1,13 @@
 // Stored state through reloads, isolated processes, the command line and HTTP.
 import { execFile } from "node:child_process";
-import { mkdtempSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { readCut } from "../../runtime/freeze/cut-file.ts";
 import { agentModule, call, createMesh, until } from "../mesh.ts";
+import { Person } from "../person.ts";
 import { BIN, environmentOf } from "../program.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
@@ -80,6 +82,56 @@ test("an isolated agent refuses, and keeps its state through failures", async ()
   expect(mesh.status().restarts.agents).toBe(0);
   expect(await call(mesh, ONE, {})).toBe(100);
   await rejection(1, "fail").toMatchObject({ code: "MESH_AGENT_FAILED" });
+  expect(await call(mesh, ONE, {})).toBe(100);
+});
+
+/** Options of a mesh of accounts in which ONE has 100 stored; with `isBroken` that cannot be restored. */
+function accounts(dataDir: string, isBroken = false) {
+  const agentOptions = isBroken ? { brokenFrom: 100 } : {};
+  return { ...small, agent: agentModule("account"), agentOptions, dataDir };
+}
+
+async function storeHundred(): Promise<string> {
+  const dataDir = newDirectory();
+  await using mesh = await createMesh(accounts(dataDir));
+  await call(mesh, ONE, { add: 100 });
+  await call(mesh, TWO, { add: 1 });
+  return dataDir;
+}
+
+test("a state that does not restore outlives the compaction of its segment", async () => {
+  const dataDir = await storeHundred();
+  const segments = () =>
+    readdirSync(join(dataDir, "journal")).filter((name) => name.endsWith(".journal"));
+  {
+    await using mesh = await createMesh(accounts(dataDir, true));
+    expect(mesh.status().unrestored?.addresses).toEqual([ONE]);
+    const old = segments();
+    expect(old).not.toEqual([]);
+    const filler = { text: "x".repeat(60_000) };
+    const isCompacted = async () => {
+      await Promise.all(Array.from({ length: 8 }, () => mesh.tell(TWO, filler, { durable: true })));
+      return !segments().some((name) => old.includes(name));
+    };
+    await until("the compaction", isCompacted, 50_000);
+  }
+  await using mesh = await createMesh(accounts(dataDir));
+  expect(await call(mesh, ONE, {})).toBe(100);
+}, 90_000);
+
+test("a state that does not restore is in a backup", async () => {
+  const dataDir = await storeHundred();
+  const [backups, folder] = [newDirectory(), join(newDirectory(), "restored")];
+  const broken = await run(dataDir, ["health", `backup --to ${backups}`], { BROKEN_FROM: "100" });
+  expect(broken.said).toMatch(/stored states +1 could not be restored/);
+  const backup = join(backups, readdirSync(backups)[0]);
+  const person = new Person({ cwd: dataDir });
+  expect(
+    await person.run("restore", backup, "--data", folder, "--json"),
+    broken.said + person.talk,
+  ).toBe(0);
+  const from = await readCut(JSON.parse(person.out).state);
+  await using mesh = await createMesh({ ...accounts(folder), from });
   expect(await call(mesh, ONE, {})).toBe(100);
 });
 

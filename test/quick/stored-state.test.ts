@@ -52,6 +52,21 @@ describe("a failure", () => {
     expect(await balance(mesh)).toBe(110);
   });
 
+  test.each(["failing-timer", "failing-signal"])(
+    "of a %s restores the last snapshot",
+    async (next) => {
+      const dataDir = newDirectory();
+      {
+        await using mesh = await start({ dataDir });
+        await call(mesh, ONE, { add: 100, next });
+        await until("the restart", () => mesh.status().restarts.agents === 1);
+        expect(await balance(mesh)).toBe(100);
+      }
+      await using mesh = await start({ dataDir });
+      expect(await balance(mesh)).toBe(100);
+    },
+  );
+
   test.each([
     { onFailure: undefined, stores: false, expected: 0 },
     { onFailure: "restore", stores: false, expected: 100 },
@@ -236,10 +251,32 @@ test("a refusal reaches every kind of caller, and is neither a failure nor a con
   expect(result).toMatchObject({ addressed: 6, transit: 6, refused: 6, failed: 0, conflict: 0 });
   expect(result.refusals[0]).toMatchObject({ code: "NO_FUNDS", message: REFUSED.message });
   expect([...result.outcomes()][0]).toMatchObject({ failed: false, refusal: { code: "NO_FUNDS" } });
+  for (const next of ["return-refusal", "throw-refusal"]) {
+    const broadcast = await mesh.broadcast({ next }, { select: "sector-2" });
+    expect(broadcast).toMatchObject({
+      selected: 3,
+      ready: 0,
+      conflict: 0,
+      skipped: 0,
+      transit: 3,
+      refused: 3,
+    });
+    expect(broadcast.refusals).toContainEqual({
+      address: FAR,
+      code: "NO_FUNDS",
+      message: REFUSED.message,
+    });
+  }
   mesh.tell(ONE, refusing);
   await until("the dead letter", () => mesh.deadLetters.summary().total.refused === 1);
   expect(mesh.status()).toMatchObject({ restarts: { agents: 0 }, messages: { conflicts: 0 } });
   expect(mesh.incidents()).toEqual([]);
+});
+
+test("a broadcast does not count a failure as a refusal", async () => {
+  await using mesh = await start();
+  const result = await mesh.broadcast({ next: "throw" }, { select: ONE });
+  expect(result).toMatchObject({ addressed: 1, transit: 1, refused: 0, refusals: [] });
 });
 
 test("restart resets stored states, counts them and can be undone; keepState keeps them", async () => {

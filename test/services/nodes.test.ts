@@ -117,7 +117,7 @@ describe("two nodes", () => {
     const seen = await a.do<{ worker: string; state: { value: string } }>("inspect", inB);
     assert.match(seen.worker, /^b\/worker-\d$/);
     assert.match(seen.state.value, /total: 300/);
-    assert.deepEqual(await a.do("restart", inB), { restarted: 1 });
+    assert.equal((await a.do<{ restarted: number }>("restart", inB)).restarted, 1);
     assert.equal((await count(a, inB)).total, 0);
     await until("b's agents in a's registry", async () => {
       const { agents, sectors } = await a.do<MeshStatus>("status");
