@@ -42,16 +42,18 @@ const LIMITS: readonly Limits[] = [
 const NON_ERROR = "NonError";
 const MAX_NAME = 100;
 const MAX_FRAME = 400;
+/** Characters of a stack that is kept as it is, where there is room. */
+const WHOLE_STACK = 3000;
 const OWN_FIELDS = new Set(["name", "message", "code", "stack", "cause", "errors", "__proto__"]);
 const FIRST_FRAME = /\n\s+at /;
-const encoder = new TextEncoder();
+const SURROGATE = /[\ud800-\udfff]/;
 
 /** Describes any thrown value in at most `maxBytes` of JSON (from 400 up). Never throws. */
 export function describeError(thrown: unknown, maxBytes: number = MAX_DETAILS_BYTES): ErrorDetails {
   let details: ErrorDetails | undefined;
   for (const limits of LIMITS) {
     details = detailsOf(thrown, limits, new Set());
-    if (encoder.encode(JSON.stringify(details)).length <= maxBytes) break;
+    if (Buffer.byteLength(JSON.stringify(details)) <= maxBytes) break;
   }
   return details as ErrorDetails;
 }
@@ -80,7 +82,12 @@ const BUILT_IN = new Map<string, new (message: string) => Error>(
  */
 export function reviveError(details: ErrorDetails, depth: number = 0): Error {
   const { name, message, code, stack, properties, cause, errors } = details;
-  const error = new (BUILT_IN.get(name) ?? Error)(String(message));
+  const text = String(message);
+  // A stack of this place would only be formatted in order to be replaced, which is most of the cost.
+  const { stackTraceLimit } = Error;
+  Reflect.set(Error, "stackTraceLimit", undefined);
+  const error = new (BUILT_IN.get(name) ?? Error)(text);
+  Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
   const hide = (key: string, value: unknown): void => {
     Object.defineProperty(error, key, { value, writable: true, configurable: true });
   };
@@ -158,6 +165,8 @@ function hasFrames(stack: unknown): stack is string {
 
 /** Cuts the message and the frames separately, so that a long message does not push the frames out. */
 function stackOf(stack: string, limits: Limits): string {
+  // The usual stack, which needs no cutting.
+  if (limits === LIMITS[0] && stack.length <= WHOLE_STACK) return cut(stack, WHOLE_STACK);
   const at = stack.search(FIRST_FRAME);
   const head = cut(at < 0 ? stack : stack.slice(0, at), limits.text + MAX_NAME);
   const frames = at < 0 ? [] : stack.slice(at + 1).split("\n", limits.frames);
@@ -206,5 +215,5 @@ function guarded<T>(get: () => T, fallback: T): T {
 /** Also replaces half a surrogate pair, which UTF-8 cannot carry. */
 function cut(text: string, length: number): string {
   const short = text.length > length ? `${text.slice(0, length - 1)}…` : text;
-  return short.replaceAll(/\p{Surrogate}/gu, "\ufffd");
+  return SURROGATE.test(short) ? short.replaceAll(/\p{Surrogate}/gu, "\ufffd") : short;
 }
