@@ -31,10 +31,7 @@ testWith("nats-server")(
     const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_WORKERS: "1" };
     await using one = new Terminal(cwd, places, small);
     await using two = new Terminal(cwd, places, small);
-    const { typed } = consoleOf(
-      "docs/multi-node.md",
-      "mesh-30k start --config mesh.yaml --node one",
-    );
+    const { typed } = consoleOf("docs/multi-node.md", "mesh-30k start --config mesh.yaml");
     one.type(typed[0]);
     two.type(typed[1]);
     await Promise.all([one.says(/mesh ready/), two.says(/mesh ready/)]);
