@@ -111,6 +111,8 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   /**
    * What this agent would make of `message` if `context` were its context: one branch of two that a conflict of
    * contexts is reconciled by. Only looks: it changes neither the state nor its arguments, and sends nothing.
+   *
+   * Like `resend` and `provenance`, it is called between turns, also while a turn awaits.
    */
   branch?(state: State, context: unknown, message: unknown): unknown;
   /**
@@ -135,6 +137,9 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    * What the agent has loaded and works from, and no turn changes (data, as in a message): instructions, a catalogue, the
    * digest of a model. Its hash is looked at with every heartbeat; an agent whose context is no longer what it was is
    * restarted, and quarantined if that does not bring it back (spec 6.1).
+   *
+   * It is hashed each time, so keep it small: return a digest of anything large. After `mesh.restart`, the newly loaded
+   * context is the reference.
    */
   context?(state: State): unknown;
   /**

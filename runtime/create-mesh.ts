@@ -6,6 +6,10 @@ import type { Mesh, MeshOptions } from "./api/mesh-api.ts";
 /**
  * Starts a mesh and resolves when all its agents are ready.
  *
+ * An error that an agent module throws while it is loaded or configured is not retried: this rejects with
+ * MESH_AGENT_MODULE, or with the code of the MeshError that `configure` threw. It also rejects when a worker dies five
+ * times in a row before its agents are ready.
+ *
  * @example
  * await using mesh = await createMesh({ agent: new URL("./counter.js", import.meta.url), topology: { sectors: 10 } });
  * const answer = await mesh.ask("sector-1/cluster-1/agent-1", { add: 2 });

@@ -5,7 +5,12 @@ export interface FreezeOptions {
    * the mesh's data folder, nowhere without one. Only a whole mesh has a state to preserve.
    */
   readonly file?: string | false;
-  /** How long to wait for all workers to stand still, ms. Default 10,000. */
+  /**
+   * How long to wait for all workers to stand still, ms. Default 10,000.
+   *
+   * A worker that is late is named and pauses at its next boundary, or is replaced by the watchdog. No state is saved
+   * until a freeze reaches all workers.
+   */
   readonly timeoutMs?: number;
 }
 

@@ -42,7 +42,11 @@ export interface Operation<Payload = unknown> {
   readonly ttlMs?: number;
   /** Complexity of the payload against a usual one. Default 1. */
   readonly payloadWeight?: number;
-  /** Only agents with all of these are addressed; who lacks one answers CAPABILITY_MISMATCH. */
+  /**
+   * Only agents with all of these are addressed; who lacks one answers CAPABILITY_MISMATCH.
+   *
+   * Checked at selection and again by the sector, so an agent that has lost one in between is in CONFLICT.
+   */
   readonly requiresCapabilities?: readonly string[];
   /** Default: the message's own id. */
   readonly correlationId?: string;
@@ -89,6 +93,8 @@ export interface GatherOptions {
   /**
    * The question has one right answer: whoever contradicts at least three peers, two thirds of all who answered, is
    * quarantined (spec 6.1 BYZANTINE_BEHAVIOR). Default false: opinions may differ. Implies `answers`.
+   *
+   * Answers are compared by value, whatever the order of their keys. One nested over 200 levels deep is not compared.
    */
   readonly oneTruth?: boolean;
   /** What it throws rejects the operation, when that has ended. */
@@ -284,6 +290,9 @@ export interface CascadeOptions extends Omit<GatherOptions, "quorum"> {
    * Of priority-first: how long people (class F) of the selection have, ms. They are asked at once, and not waited
    * for: see `people` of the result, which there is then though nobody else can be READY in time. Default: they are not
    * asked.
+   *
+   * An agent of CLASS_F_HUMAN is a person only by choice: `topology.classes`, the `human` or `trace` kind, or a
+   * separate module for that class. If only people are selected, the cascade rejects with MESH_NOBODY.
    */
   readonly peopleTimeoutMs?: number;
 }

@@ -106,6 +106,9 @@ export interface Trust {
    * A token by which one agent may have others do what they guard (`guarded`, docs/agents.md): by the sector of those
    * others, or by the root. InvalidOptionError names what is wrong; MESH_KEYS where there is no key store, MESH_TOKEN
    * where the level is not `all`.
+   *
+   * A token has at most four links, each no wider than the one before. It is valid only for its holder, and ends when
+   * any holder or granter is revoked.
    */
   grant(wish: TokenWish): Uint8Array;
   /** A part of a token for another agent, as its holder could pass it on; throws as {@link Trust.grant} does. */

@@ -16,7 +16,13 @@ const LEAST_STALL_MS = 10;
 /** A longer gap between two pulses of the main thread is a pause, ms. Pulses come at most 80 ms apart. */
 export const LEAST_PAUSE_MS = 250;
 
-/** Writes the stalls of one thread. Only that thread may use it. */
+/**
+ * Writes the stalls of one thread. Only that thread may use it.
+ *
+ * A busy worker also does not count against an agent in these ways: latency between two threads is capped at 1 ms, a
+ * mailbox makes an agent `degraded` only while it waits behind the agent's own open turn, and an impedance spike is
+ * judged without the mailbox and failures.
+ */
 export class StallLog {
   readonly #control: Float64Array;
 
