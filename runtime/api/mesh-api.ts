@@ -219,6 +219,10 @@ export interface DeadLetters {
    * Sends a dead letter again to its target; true when it was accepted and so left the list. Of another node's letter
    * its name goes along; MESH_NODE_SILENT when that does not answer. A durable letter is sent durably and at most
    * once, also across a crash; MESH_JOURNAL_DISK when the journal cannot be written, and then the letter stays.
+   *
+   * A durable letter is sent from outside the mesh, with its priority and without a TTL. If it is refused at once, for
+   * example by an open breaker, the result is false and the letter stays; if it dies later, it becomes a new letter. A
+   * letter that cannot be decoded, or was for a spawned child of an earlier run, cannot be replayed.
    */
   replay(id: number, node?: string): Promise<boolean>;
 }
@@ -374,6 +378,16 @@ export interface Mesh extends AsyncDisposable {
    * Changes agents over to what their module's file says now, between two turns and with their states; a version that
    * cannot be loaded is refused, one whose agents fail within a window is taken back. `module` is a file's name, path
    * or URL; default all that are files. What the module imports is not loaded again.
+   *
+   * - A version is also refused when it ends its trial thread, takes over 20 s to load, or has a capability that the
+   *   mesh lacks.
+   * - `configure` runs again, `become` ends, and spawned children keep their behavior. Timers continue unless `restore`
+   *   starts new ones. If a `restore` throws, all agents roll back.
+   * - A rollback keeps the agents' current states where the old version can restore them, and otherwise returns to the
+   *   states from before the reload. A worker that does not roll back is replaced; one that an operator kills causes no
+   *   rollback.
+   * - Running versions are copied to `.reloaded/` in the data directory, or to the temporary directory, so a replaced
+   *   worker gets the same version. New files that a module writes beside `import.meta.url` are deleted with the copy.
    */
   reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]>;
   /** Who leads and coordinates, and in which term. */
@@ -390,9 +404,21 @@ export interface Mesh extends AsyncDisposable {
   /**
    * Stops all agents, or those of a sector, a cluster or one, between two messages; of the whole mesh the state is
    * preserved in a file where there is a data folder (spec 7.1). Resolves when they stand still, or names who is late.
+   *
+   * Rejects with MESH_FROZEN if it is frozen already, and with MESH_FREEZE_BUSY during another freeze or thaw of the
+   * whole mesh. After MESH_NOT_PRESERVED the mesh is frozen but its state was not saved.
+   *
+   * While the mesh is frozen, `restart` and `kill` of agents reject with MESH_FROZEN; a killed worker's replacement is
+   * frozen too. `stop` drains nothing: waiting messages become dead letters, and are in the file.
+   *
+   * Frozen parts may be nested. In a part, awaiting turns finish and spawned children keep running.
    */
   freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult>;
-  /** Lets what is frozen go on: all of it, or the part of that scope. */
+  /**
+   * Lets what is frozen go on: all of it, or the part of that scope.
+   *
+   * Rejects with MESH_NOT_FROZEN when there is nothing to thaw. A scope thaws only that part, not others inside it.
+   */
   thaw(scope?: string): Promise<ThawResult>;
   /** The state of the mesh while it is frozen as a whole, as plain data. */
   cut(): Cut;
@@ -406,6 +432,10 @@ export interface Mesh extends AsyncDisposable {
   /**
    * Drains within `deadlineMs` (default 10,000), then stops in reverse order of start. Rejects, after it has stopped, when
    * the disk did not take the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log (MESH_CONFLICT_LOG).
+   *
+   * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. `stopped` hooks get 2 s. At
+   * the deadline running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is
+   * cut off rejects with MESH_STOPPED and continues at the next start.
    */
   stop(options?: { readonly deadlineMs?: number }): Promise<void>;
 }
@@ -441,7 +471,11 @@ export interface BroadcastResult {
 export interface MailboxOptions {
   /** Messages waiting at one agent. Default 1,024. */
   readonly maxMessages?: number;
-  /** Bytes waiting at one agent. Default 1 MiB. */
+  /**
+   * Bytes waiting at one agent. Default 1 MiB.
+   *
+   * Each message counts with a header of 64 bytes.
+   */
   readonly maxBytes?: number;
   /** By priority 0…3. Default: drop-oldest, block, block, block. */
   readonly overflow?: readonly [OverflowPolicy, OverflowPolicy, OverflowPolicy, OverflowPolicy];
