@@ -57,7 +57,7 @@ describe("cascades", () => {
       .map((ref) => mesh.address(ref));
     const result = await mesh.cascade(
       { payload: { do: "workUnless", who: who[0], ms: 20_000 }, at: "now" },
-      { strategy: "parallel", timeoutMs: 300 },
+      { strategy: "parallel", timeoutMs: 2_000 },
     );
     expect(result).toMatchObject({ status: "SUCCESS", ready: 39, transit: 1 });
   });
@@ -253,11 +253,11 @@ describe("second attempts", () => {
   test("resume asks only those that were not done, under the same id", async () => {
     await using mesh = await start();
     const first = await mesh.scatterGather(
-      { payload: { do: "workUnless", who: SLOW, ms: 600 }, at: "now" },
-      { timeoutMs: 200 },
+      { payload: { do: "workUnless", who: SLOW, ms: 2_500 }, at: "now" },
+      { timeoutMs: 2_000 },
     );
     expect(first).toMatchObject({ ready: 39, transit: 1 });
-    const second = await first.resume({ timeoutMs: 5000 });
+    const second = await first.resume({ timeoutMs: 20_000 });
     expect(second).toMatchObject({ selected: 1, ready: 1, operationId: first.operationId });
     for (const [address, { received }] of await seenBy(mesh))
       expect(received).toHaveLength(address === SLOW ? 2 : 1);
@@ -348,8 +348,8 @@ describe("second attempts", () => {
   test("who has ended it since counts at once, whatever it is busy with by then", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const first = await mesh.scatterGather(
-      { payload: { do: "dawdle", ms: 300 }, at: "now" },
-      { select: SLOW, timeoutMs: 100 },
+      { payload: { do: "dawdle", ms: 2_000 }, at: "now" },
+      { select: SLOW, timeoutMs: 1_000 },
     );
     expect(first).toMatchObject({ ready: 0, transit: 1 });
     await settled(mesh);

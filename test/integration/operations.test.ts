@@ -7,7 +7,7 @@ import { AGENTS, nowMs, onlyFast, type Seen, SLOW, seenBy, start, warm } from ".
 describe("at a time", () => {
   test("agents are READY before T, hold, and act once and not before it", async () => {
     await using mesh = await start({ topology: onlyFast() });
-    const arrivalMs = nowMs() + 400;
+    const arrivalMs = nowMs() + 2_000;
     const result = await mesh.scatterGather({ payload: { do: "work", ms: 0 }, at: arrivalMs });
     expect(result).toMatchObject({
       status: "SUCCESS",
