@@ -1,4 +1,4 @@
-/** The other end of the control socket: a line to a mesh in another process. */
+/** Client side of the control socket: a connection to a mesh in another process. */
 
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
@@ -16,7 +16,7 @@ import {
   type Response,
 } from "./protocol.ts";
 
-/** A mesh greets at once, even while its shards hang; one that does not has stopped its main thread. */
+/** Timeout for the greeting. A mesh greets even while its shards hang, so silence means a blocked main thread. */
 const HELLO_MS = 5_000;
 
 interface Pending {
@@ -25,7 +25,7 @@ interface Pending {
   readonly onProgress?: (progress: string) => void;
 }
 
-/** A line over a unix socket. */
+/** A mesh connection over a Unix socket. */
 export class ControlClient implements MeshLine {
   readonly #socket: Socket;
   readonly #gone = new AbortController();
@@ -37,7 +37,7 @@ export class ControlClient implements MeshLine {
     this.#socket = socket;
   }
 
-  /** Connects to the mesh of a data folder; NoMeshError when none listens there. */
+  /** Connects to the mesh of a data directory. Rejects with NoMeshError if none is listening. */
   static async connect(
     data: string,
     env: Readonly<Record<string, string | undefined>>,
@@ -55,7 +55,7 @@ export class ControlClient implements MeshLine {
     return client;
   }
 
-  /** Says by which face commands come, and gives up, for good, what goes beyond a role. */
+  /** Declares the front end of this connection, and permanently lowers its role to `role`. */
   narrow(face: "socket" | "mcp", role?: Role): void {
     this.#send({ as: { face, ...(role !== undefined && { role }) } });
   }
@@ -122,7 +122,7 @@ export class ControlClient implements MeshLine {
 
   close(): void {
     this.#socket.end();
-    // Whether the other end closes too is not worth waiting for.
+    // Do not wait for the server to close its side.
     this.#socket.unref();
   }
 
@@ -225,7 +225,7 @@ function unreachable(error: NodeJS.ErrnoException, data: string, path: string): 
   return new ConsoleError("CONSOLE_SOCKET", `control socket ${path}: ${error.message}`);
 }
 
-/** The process that a silent mesh has written down, for the person who must look after it. */
+/** The pid in the pid file, for the error about an unresponsive mesh. */
 function writtenPid(data: string): string {
   try {
     return readFileSync(pidPath(data), "utf8").trim();

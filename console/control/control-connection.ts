@@ -1,4 +1,4 @@
-/** One console at the control socket: what it asked, and what it has been told. */
+/** Server side of one control socket connection. */
 
 import type { Socket } from "node:net";
 import type { ErrorDetails } from "../../actors/error-details.ts";
@@ -20,11 +20,11 @@ import {
   readRequest,
 } from "./protocol.ts";
 
-/** Requests of one console that may be under way at once. */
+/** Maximum concurrent requests per connection. */
 const MAX_UNDER_WAY = 64;
-/** Answers that may wait for a console that does not read them. */
+/** Maximum bytes buffered for a client that does not read. Beyond that it is disconnected. */
 const MAX_UNREAD_BYTES = 64 * 1_048_576;
-/** Time that a console has to read what it was still told. */
+/** Time a client gets to read pending output before its socket is destroyed. */
 const LAST_WORDS_MS = 500;
 
 /** Serves one socket until it closes. */
@@ -34,7 +34,7 @@ export class ControlConnection {
   readonly #mesh: Promise<Mesh>;
   readonly #gate: Gate | undefined;
   #caller: Caller;
-  /** How to end what is under way, by request id. */
+  /** Cancel functions of running requests, by request id. */
   readonly #underWay = new Map<number, () => void>();
 
   constructor(socket: Socket, commands: readonly Command[], mesh: Promise<Mesh>, gate?: Gate) {
@@ -49,7 +49,7 @@ export class ControlConnection {
       () => this.#refuse(`a request is longer than ${MAX_REQUEST_BYTES} bytes`),
     );
     socket.on("data", (chunk) => lines.push(chunk));
-    // A console that vanishes is no failure of the mesh.
+    // A client that disconnects abruptly must not crash the mesh.
     socket.on("error", () => socket.destroy());
     socket.on("close", () => {
       lines.close();
@@ -57,16 +57,16 @@ export class ControlConnection {
     });
   }
 
-  /** Says who answers here. */
+  /** Sends the greeting. */
   hello(who: Omit<Hello, "protocol">): void {
     this.#send({ hello: { protocol: PROTOCOL, ...who } });
   }
 
-  /** Ends everything under way and closes the socket. */
+  /** Cancels all running requests and closes the socket. */
   close(): void {
     this.#endAll();
     this.#socket.end();
-    // Someone who never reads must not keep a stopping mesh waiting.
+    // A client that never reads must not delay shutdown.
     setTimeout(() => this.#socket.destroy(), LAST_WORDS_MS).unref();
   }
 
@@ -109,7 +109,7 @@ export class ControlConnection {
     const abort = new AbortController();
     this.#underWay.set(id, () => abort.abort(new Error("cancelled")));
     try {
-      // A slow reader misses progress instead of piling it up; after the answer there is none.
+      // Drop progress for a slow reader instead of buffering it. None is sent after the result.
       const tell = (progress: string): void => {
         if (this.#underWay.has(id) && !this.#socket.writableNeedDrain) this.#send({ id, progress });
       };
@@ -129,7 +129,7 @@ export class ControlConnection {
       () => this.#run(request, abort.signal),
       everyMs,
       (data) => {
-        // A slow reader misses pictures instead of piling them up.
+        // Drop updates for a slow reader instead of buffering them.
         if (!this.#socket.writableNeedDrain) this.#send({ id, data, more: true });
       },
       (error) => {
@@ -175,7 +175,7 @@ export class ControlConnection {
 
   #send(response: Response): void {
     if (!this.#socket.writable) return;
-    // `data: undefined` would vanish from the line, and with it the answer.
+    // JSON.stringify would omit `data: undefined`, so send null.
     const line = JSON.stringify(response, (_, value) => (value === undefined ? null : value));
     this.#socket.write(`${line}\n`);
     if (this.#socket.writableLength > MAX_UNREAD_BYTES) this.#socket.destroy();

@@ -1,7 +1,7 @@
 /**
- * The control socket of a running mesh: every command of the table, for whoever may open a file of mode 0600: its
- * owner, whom the mesh takes for themselves (Node does not tell who is at the other end of a socket). It reads shared
- * memory and passes messages on, so it answers while every shard is blocked.
+ * The control socket of a running mesh, which serves every mesh command. Access is by file mode 0600, and every client
+ * is treated as the owner, because Node does not expose peer credentials. The socket only reads shared memory and
+ * forwards messages, so it responds even while every shard is blocked.
  */
 import { chmodSync, unlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
@@ -16,19 +16,19 @@ import { ControlClient } from "./control-client.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { withLock } from "./lock.ts";
 
-/** Consoles at once; one more is told so and closed. */
+/** Maximum concurrent clients. Further ones get an error and are closed. */
 const MAX_CLIENTS = 64;
 
 /** What {@link openControl} needs. */
 export interface ControlOptions {
-  /** Data folder. */
+  /** Data directory. */
   readonly data: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly commands: readonly Command[];
   readonly size: Size;
-  /** The mesh, once it is there: the socket is taken before the boot, so that two boots never meet. */
+  /** Resolves when the mesh has started. The socket is bound before the boot, so that two boots cannot overlap. */
   readonly mesh: Promise<Mesh>;
-  /** What every command goes through; without one nobody keeps watch. */
+  /** Authorizes and audits every command. Without a gate, neither happens. */
   readonly gate?: Gate;
 }
 
@@ -40,14 +40,14 @@ export interface Control {
 }
 
 /**
- * Opens the control socket of a data folder. The socket of a dead mesh is replaced; that of a living one
- * is refused with its process id.
+ * Opens the control socket of a data directory. Replaces a stale socket. If a mesh is already running, rejects with
+ * CONSOLE_RUNNING and its process id.
  */
 export async function openControl(options: ControlOptions): Promise<Control> {
   const { data, env } = options;
   const path = socketPath(data, env);
   makeFolders(data, path);
-  // Two that start at once must not both find the old socket dead, and each remove the other's new one.
+  // Without the lock, two concurrent starts could both find the socket stale and remove each other's new one.
   const server = await withLock(`${path}.lock`, async () => {
     await refuseLiving(data, env);
     removeIfThere(path);
@@ -56,7 +56,7 @@ export async function openControl(options: ControlOptions): Promise<Control> {
   try {
     writeFileSync(pidPath(data), `${process.pid}\n`, { mode: 0o600 });
   } catch (error) {
-    // A socket that listens would keep the process alive.
+    // A listening socket would keep the process alive.
     server.net.close();
     removeIfThere(pidPath(data));
     throw new ConsoleError("CONSOLE_SOCKET", `${pidPath(data)}: ${sentenceOf(error)}`);
@@ -84,7 +84,7 @@ async function refuseLiving(
   try {
     living = await ControlClient.connect(data, env);
   } catch (error) {
-    // Nobody listens: either there is no socket, or its process has died.
+    // Nothing is listening: either there is no socket, or its process has died.
     if (error instanceof NoMeshError) return;
     throw error;
   }
@@ -103,7 +103,7 @@ function listen(path: string, options: ControlOptions): Promise<Listening> {
     net.once("error", (error) => {
       reject(new ConsoleError("CONSOLE_SOCKET", `control socket ${path}: ${sentenceOf(error)}`));
     });
-    // The socket is made while listen runs: the mask leaves no moment in which others may open it.
+    // `listen` creates the socket file synchronously. The umask keeps it private from the first moment.
     const mask = process.umask(0o177);
     try {
       net.listen(path, () => {

@@ -1,4 +1,4 @@
-/** What a mesh that no longer runs has left in its data folder: its conflicts can be read without it. */
+/** Offline access to a stopped mesh's conflict log. */
 import { existsSync } from "node:fs";
 import { type ConflictLog, promised } from "../../runtime/api/conflict-log.ts";
 import { PostgresLog } from "../../runtime/conflicts/postgres-log.ts";
@@ -8,7 +8,7 @@ import { ConsoleError, EXIT } from "../terminal/exit.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Reads the log of conflicts of a data folder, or of the store that MESH_STORE names; nothing is changed there. */
+/** Opens the conflict log read-only, from the store in MESH_STORE or else from the data directory. */
 export async function readLog<T>(
   dataDir: string,
   env: Environment,

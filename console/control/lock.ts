@@ -1,4 +1,4 @@
-/** A short lock between processes, which waits for its turn. */
+/** A short-lived lock between processes, acquired by polling. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MeshError } from "../../actors/errors.ts";
 import { type FolderLock, lockFolder } from "../../runtime/machine/folder-lock.ts";
@@ -7,7 +7,7 @@ import { ConsoleError } from "../terminal/exit.ts";
 const RETRY_MS = 25;
 const RETRIES = 400;
 
-/** Runs `task` while no other process runs its own under the same path. CONSOLE_LOCKED after ten seconds. */
+/** Runs `task` while holding the lock at `path`. Rejects with CONSOLE_LOCKED after waiting ten seconds. */
 export async function withLock<T>(path: string, task: () => Promise<T>): Promise<T> {
   const lock = await take(path);
   try {

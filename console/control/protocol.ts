@@ -1,35 +1,34 @@
 /**
- * The words of the control socket: one JSON document a line, both ways.
+ * The control socket protocol: one JSON document per line, in both directions.
  *
- *     server  {"hello":{"protocol":3,"version":"0.1.0","pid":4711,"size":{…}}}
- *     client  {"id":1,"command":"status","arguments":{}}
- *     server  {"id":1,"data":{…}}                          or {"id":1,"error":{"code":"…","message":"…"}}
- *     client  {"id":3,"command":"cascade","arguments":{…},"progress":true}
- *     server  {"id":3,"progress":"…"}                      as often as there is something new, then the data
- *     client  {"id":4,"command":"route","arguments":{…},"order":"…"}   with others of one yes: one change for `undo`
- *     client  {"id":2,"command":"top","arguments":{},"everyMs":1000}
- *     server  {"id":2,"data":{…},"more":true}              again and again, until
- *     client  {"cancel":2}
+ *   server  {"hello":{"protocol":3,"version":"0.1.0","pid":4711,"size":{…}}}
+ *   client  {"id":1,"command":"status","arguments":{}}
+ *   server  {"id":1,"data":{…}}                          or {"id":1,"error":{"code":"…","message":"…"}}
+ *   client  {"id":3,"command":"cascade","arguments":{…},"progress":true}
+ *   server  {"id":3,"progress":"…"}                      zero or more times, then the data
+ *   client  {"id":4,"command":"route","arguments":{…},"order":"…"}   one `undo` reverts a whole order
+ *   client  {"id":2,"command":"top","arguments":{},"everyMs":1000}
+ *   server  {"id":2,"data":{…},"more":true}              repeated until
+ *   client  {"cancel":2}
  *
- *     client  {"as":{"face":"mcp","role":"observe"}}       from here on with no more than this role
+ *   client  {"as":{"face":"mcp","role":"observe"}}       lowers the role of this connection
  *
- * What cannot be read is answered with an error whose id is null; nothing that a client writes can do more
- * than the commands do.
+ * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
  */
 import type { ErrorDetails } from "../../actors/error-details.ts";
 import type { Size } from "../command/line.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 
-/** Raised when an older console could not understand a newer mesh. */
+/** Protocol version. Increment it when an older console could not understand a newer mesh. */
 export const PROTOCOL = 3;
 
-/** Longest line that the mesh reads: no message it could deliver is longer. */
+/** Longest request line. No deliverable message is longer. */
 export const MAX_REQUEST_BYTES: number = 16 * 1_048_576;
 
-/** Longest line that a console reads: every row of the largest useful list. */
+/** Longest response line, enough for every row of the largest useful list. */
 export const MAX_RESPONSE_BYTES: number = 512 * 1_048_576;
 
-/** What the mesh says first. */
+/** The server's greeting. */
 export interface Hello {
   readonly protocol: number;
   readonly version: string;
@@ -37,7 +36,7 @@ export interface Hello {
   readonly size: Size;
 }
 
-/** What a console asks. */
+/** A line from the client. */
 export type Request = CallRequest | CancelRequest | AsRequest;
 
 /** Runs a command, once or (with `everyMs`) until it is cancelled. */
@@ -46,23 +45,23 @@ export interface CallRequest {
   readonly command: string;
   readonly arguments: Record<string, unknown>;
   readonly everyMs?: number | undefined;
-  /** Whether the asker wants to hear how far it is; not with `everyMs`. */
+  /** Requests progress messages. Not allowed with `everyMs`. */
   readonly progress?: boolean;
-  /** The same for all that one yes of a person does; not with `everyMs`. */
+  /** Shared by all commands confirmed together. Not allowed with `everyMs`. */
   readonly order?: string;
 }
 
-/** Ends what was asked under an id. */
+/** Cancels the request with this id. */
 export interface CancelRequest {
   readonly cancel: number;
 }
 
-/** Says by which face, and gives up what goes beyond a role; what was given up is not had again. */
+/** Declares the front end, and permanently lowers the connection's role. */
 export interface AsRequest {
   readonly as: { readonly face: "socket" | "mcp"; readonly role?: Role };
 }
 
-/** What the mesh answers. */
+/** A line from the server. */
 export type Response =
   | { readonly hello: Hello }
   | { readonly id: number; readonly data: unknown; readonly more?: boolean }
@@ -80,7 +79,7 @@ const MIN_EVERY_MS = 100;
 const MAX_EVERY_MS = 3_600_000;
 const MAX_ORDER = 100;
 
-/** Reads a line of a client; gives the sentence that says what is wrong with it. */
+/** Parses a request line. Returns an error message if it is invalid. */
 export function readRequest(line: string): Request | string {
   let document: unknown;
   try {

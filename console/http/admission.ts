@@ -1,10 +1,10 @@
 /**
- * Who is let in over HTTP. The last step is for those who want what is not for everybody:
+ * Authentication and rate limiting of HTTP requests. The last step applies only to protected routes:
  *
- *     Host, Origin ─▶ URL ─▶ rate ─▶ token or login, else not too many wrong ones
+ *   Host, Origin ─▶ URL ─▶ rate ─▶ token or login, with a limit on wrong tokens
  *
- * Neighbours share an address (those of a machine, those behind a proxy), so who has a credential that holds is counted
- * apart from who has none.
+ * Clients on one machine or behind one proxy share an address, so requests with a valid credential are rate-limited
+ * separately from those without.
  */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
@@ -26,27 +26,27 @@ import {
 } from "./visitor.ts";
 
 const CALLERS = 1_024;
-/** Requests, and wrong tokens, of one address: so many at once, and a second. */
+/** Per-address rate limits for requests and for wrong tokens. */
 const REQUESTS = { burst: 400, perSecond: 200, callers: CALLERS };
 const WRONG_TOKENS = { burst: 20, perSecond: 1, callers: CALLERS };
-/** What a path is read against: only the path counts. */
+/** Dummy base URL for parsing request paths. */
 const BASE = "http://localhost";
 
 /** What {@link Admission} needs. */
 export interface AdmissionOptions {
   readonly gate: Gate;
   readonly token: string;
-  /** Name under which browsers reach it, beside the addresses of this machine. */
+  /** Host name that browsers use, in addition to this machine's addresses. */
   readonly name: string | undefined;
   readonly isTls: boolean;
-  /** What the server is bound to; the port is known once it listens. */
+  /** The bind address. The port is known only once the server listens. */
   readonly host: string;
   readonly port: () => number;
   /** Milliseconds, monotonic. */
   readonly nowMs: () => number;
 }
 
-/** Lets requests in, or throws why not. */
+/** Admits requests, or throws the reason for rejecting them. */
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #requests = new RequestBudget(REQUESTS);
@@ -56,7 +56,7 @@ export class Admission {
     this.#options = options;
   }
 
-  /** What is checked of everybody; what they want. */
+  /** Runs the checks that apply to every request, and returns its path and query. */
   admit(request: IncomingMessage): { readonly path: string; readonly query: URLSearchParams } {
     const { gate, host, name, isTls } = this.#options;
     const refusal = refusalOf(request.headers, { host, name, isTls });
@@ -81,19 +81,19 @@ export class Admission {
     return { path: pathname, query: searchParams };
   }
 
-  /** Who asks, with what they may; whoever tries one wrong token after another waits. */
+  /** Authenticates a request. Repeated wrong tokens are rate-limited. */
   visitor(request: IncomingMessage, query: URLSearchParams, face: FaceName = "http"): Visitor {
     try {
       return visitorOf(request, query, this.place(request), face);
     } catch (error) {
-      // Whose session is over, or who brings nothing, has to be told so.
+      // Do not rate-limit an expired session or a missing credential: those clients need the real error.
       if (codeOf(error) === "CONSOLE_UNAUTHORIZED" && tokenGiven(request, query) !== undefined)
         this.#spend(this.#wrong, addressOf(request), "too many wrong tokens");
       throw error;
     }
   }
 
-  /** Programs have the token; a page has no use for what they speak, and its cookie is not to be put to it. */
+  /** Authenticates an MCP or A2A client by token. A session cookie is refused, since no page uses these protocols. */
   program(request: IncomingMessage, query: URLSearchParams, face: "mcp" | "a2a"): Caller {
     const { caller, session } = this.visitor(request, query, face);
     if (session === undefined) return caller;
@@ -101,7 +101,7 @@ export class Admission {
     throw new HttpError(401, "CONSOLE_UNAUTHORIZED", sentence, "authorization");
   }
 
-  /** What is seen of a login: by which name and port this is reached. */
+  /** The host name, port and origins under which this server accepts logins. */
   place(request?: IncomingMessage): VisitPlace {
     const { gate, token, host, name, isTls } = this.#options;
     const port = this.#options.port();
@@ -109,12 +109,12 @@ export class Admission {
     const id = name ?? own;
     const at = (scheme: string, standard: number): string =>
       `${scheme}://${id}${port === standard ? "" : `:${port}`}`;
-    // Beyond this machine a proxy in front may speak TLS, at its own port.
+    // On a non-loopback address, a reverse proxy may terminate TLS on its own port.
     const proxied =
       isTls || isLoopback(host) || id === "localhost" ? [] : [`https://${id}`, at("https", 443)];
     const origins = id === "" ? [] : [...proxied, isTls ? at("https", 443) : at("http", 80)];
     const wasTls = isTls || request?.headers.origin?.startsWith("https:") === true;
-    // Plain HTTP from beyond this machine comes by something in front, of which there may be several.
+    // Non-loopback plain HTTP comes through proxies, of which there may be several, so the peer is not the browser.
     const seesBrowser = isTls || isLoopback(host);
     return { gate, token, party: { id, origins }, port, isTls: wasTls, seesBrowser };
   }

@@ -1,18 +1,18 @@
-/** The files of the dashboard: what the build has put beside us, and nothing else. */
+/** Serves the dashboard's built static files, and nothing else. */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { extname } from "node:path";
 import { SAFE_HEADERS } from "./http-answer.ts";
 
-/** Types of the files that are served; others are not. */
+/** Content types by extension. Files with other extensions are not served. */
 const TYPES: Readonly<Record<string, string>> = {
   ".html": "text/html; charset=utf-8",
   ".css": "text/css; charset=utf-8",
   ".js": "text/javascript; charset=utf-8",
   ".svg": "image/svg+xml",
 };
-/** Nothing but what we serve ourselves, and no code in the page. */
+/** Content Security Policy: same-origin resources only, and no inline code. */
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
   "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -47,7 +47,7 @@ export class Assets {
     return this.#files.has(path);
   }
 
-  /** Sends the file at `path`, or that it has not changed. */
+  /** Sends the file at `path`, or 304 if the client's ETag matches. */
   send(path: string, request: IncomingMessage, response: ServerResponse): void {
     const asset = this.#files.get(path);
     if (asset === undefined) throw new RangeError(`path: expected that of an asset, got ${path}`);
@@ -72,7 +72,7 @@ export class Assets {
   }
 }
 
-/** Beside the built console; for its source, in the build. */
+/** The dashboard directory: next to the built console, or in dist/ when running from source. */
 function builtDashboard(): URL {
   const place = import.meta.url.endsWith(".ts") ? "../../dist/dashboard/" : "../../dashboard/";
   return new URL(place, import.meta.url);

@@ -1,6 +1,6 @@
 /**
- * What the viewers of a mesh are shown, read once for all of them: cells of each column that somebody looks at, the
- * status, the operations, the load. Without a viewer there is no timer and nothing is read; only events are recorded.
+ * Samples a mesh once for all dashboard viewers: the cells of each viewed column, the status, operations and load.
+ * Without viewers no timer runs and nothing is sampled; only events are recorded.
  */
 import {
   CELL_COLUMNS,
@@ -15,16 +15,16 @@ import { toPlain } from "../terminal/plain.ts";
 import { EventLog } from "./event-log.ts";
 import { type LoadReading, LoadSamples, processUsage } from "./load-samples.ts";
 
-/** Frames of cells a second: of a mesh of up to {@link CELLS_A_FRAME} agents; of larger ones in proportion fewer. */
+/** Interval between cell frames, ms. It grows in proportion for meshes above {@link CELLS_A_FRAME} agents. */
 const FRAME_MS = 80;
 const CELLS_A_FRAME = 200_000;
 const STATUS_MS = 1_000;
 
-/** Somebody who looks. */
+/** A consumer of the feed. */
 export interface FeedViewer {
-  /** Undefined while they look away. */
+  /** Undefined while the viewer is paused. */
   readonly column: CellColumnName | undefined;
-  /** Takes a frame, or misses it: then the next one is a whole one. */
+  /** Delivers a frame. A viewer that skips one uses `whole` for the next. */
   frame(column: CellColumnName, delta: Uint8Array, whole: () => Uint8Array): void;
   message(message: FeedMessage): void;
 }
@@ -61,12 +61,12 @@ export class FeedSource {
     this.#events.close();
   }
 
-  /** Whether anything is read. */
+  /** Whether the mesh is being sampled. */
   get isLive(): boolean {
     return this.#frames !== undefined;
   }
 
-  /** Shows the mesh to `viewer`, or again after a pause. */
+  /** Adds a viewer, or resumes one after a pause, and sends it the current state. */
   add(viewer: FeedViewer): void {
     this.#viewers.add(viewer);
     const status = this.#mesh.status();
@@ -86,7 +86,7 @@ export class FeedSource {
     this.#statuses = setInterval(() => this.#onSecond(), STATUS_MS).unref();
   }
 
-  /** With the last viewer the timers end. */
+  /** Removes a viewer. The timers stop with the last one. */
   delete(viewer: FeedViewer): void {
     this.#viewers.delete(viewer);
     if (this.#viewers.size > 0) return;
@@ -172,7 +172,7 @@ export class FeedSource {
   }
 
   #status(status: MeshStatus): FeedMessage {
-    // Of the indicators only the present: their history is for `kpis`.
+    // Send only the current KPIs; the `kpis` command has their history.
     const { operations, hourly, daily, ...kpis } = this.#mesh.kpis();
     return {
       nowMs: this.#nowMs(),

@@ -1,4 +1,4 @@
-/** The live feed: WebSockets whose viewers are shown what {@link FeedSource} reads. */
+/** The live feed: sends what {@link FeedSource} samples to WebSocket clients. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocket, WebSocketServer } from "ws";
@@ -13,15 +13,15 @@ import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { packageVersion } from "../terminal/version.ts";
 import { FeedSource, type FeedViewer } from "./feed-source.ts";
 
-/** Viewers at once. */
+/** Maximum concurrent viewers. */
 export const MAX_VIEWERS = 32;
-/** A request of a page is a few words. */
+/** Requests from the page are tiny. */
 const MAX_REQUEST_BYTES = 1_024;
-/** What may wait for a viewer who reads slowly; beyond it frames are missed. */
+/** Maximum bytes buffered for a slow viewer. Beyond that, frames are skipped. */
 const MAX_UNREAD_BYTES = 1_048_576;
-/** Whoever does not answer for two of these has gone. */
+/** Ping interval. A viewer that has not answered by the next ping is disconnected. */
 const PING_MS = 15_000;
-/** Codes of RFC 6455 and its registry. */
+/** WebSocket close codes (RFC 6455). */
 const GOING_AWAY = 1001;
 const POLICY = 1008;
 
@@ -34,7 +34,7 @@ export class Feed {
   readonly #server = new WebSocketServer({
     noServer: true,
     maxPayload: MAX_REQUEST_BYTES,
-    // Frames of cells change little, and what changes does not repeat.
+    // Frames are already deltas, which compress poorly.
     perMessageDeflate: false,
     handleProtocols: (offered) => (offered.has(FEED_PROTOCOL) ? FEED_PROTOCOL : false),
   });
@@ -48,24 +48,24 @@ export class Feed {
     this.#source = new FeedSource(mesh, nowMs);
   }
 
-  /** How many look. */
+  /** Number of connected viewers. */
   get viewers(): number {
     return this.#server.clients.size;
   }
 
-  /** Whether anything is read for viewers. */
+  /** Whether the mesh is being sampled. */
   get isLive(): boolean {
     return this.#source.isLive;
   }
 
-  /** Makes a viewer of a request to upgrade, which has been checked. */
+  /** Completes an already authorized upgrade request and adds its viewer. */
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#server.handleUpgrade(request, socket, head, (webSocket) => {
       new Viewer(webSocket, this.#source, this.#hello());
     });
   }
 
-  /** Says goodbye to all. */
+  /** Closes all viewers, and terminates those still open after 500 ms. */
   close(): void {
     for (const client of this.#server.clients) client.close(GOING_AWAY, "the mesh stops");
     this.#server.close();
@@ -100,15 +100,15 @@ export type FeedSocket = Pick<
   "bufferedAmount" | "readyState" | "send" | "ping" | "close" | "terminate" | "on"
 >;
 
-/** One page that looks. */
+/** One connected dashboard page. */
 export class Viewer implements FeedViewer {
   readonly #socket: FeedSocket;
   readonly #source: FeedSource;
   readonly #pings: NodeJS.Timeout;
   #column: CellColumnName = "impedance";
-  /** Looks away, or is not there yet. */
+  /** True while the page is paused, and before it is first added. */
   #paused = true;
-  /** Has the frame that the next delta follows from. */
+  /** Whether the page has the frame on which the next delta is based. */
   #inStep = false;
   #answered = true;
 
@@ -120,7 +120,7 @@ export class Viewer implements FeedViewer {
     socket.on("pong", () => {
       this.#answered = true;
     });
-    // A viewer that vanishes is no failure of the mesh.
+    // A viewer that disconnects abruptly must not crash the mesh.
     socket.on("error", () => socket.terminate());
     socket.on("close", () => {
       clearInterval(this.#pings);
@@ -145,7 +145,7 @@ export class Viewer implements FeedViewer {
   }
 
   message(message: FeedMessage): void {
-    // What is said once must not be missed: a viewer who cannot keep up even with words begins anew.
+    // Messages are sent once and cannot be skipped, so a viewer that falls behind must reconnect.
     if (this.#isBehind) this.#socket.terminate();
     else this.#socket.send(JSON.stringify(message));
   }

@@ -1,4 +1,4 @@
-/** What goes back over HTTP: JSON, and errors as JSON with the field that is wrong. */
+/** HTTP responses: JSON documents, and JSON errors that name the invalid field. */
 import type { ServerResponse } from "node:http";
 import type { ErrorDetails } from "../../actors/error-details.ts";
 import { isRefusal } from "../../actors/refusal.ts";
@@ -7,7 +7,7 @@ import { RefusedError } from "../operator/role.ts";
 import { codeOf, sentenceOf, UNEXPECTED_CODE } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";
 
-/** An error that knows its status. */
+/** An error with an HTTP status. */
 export class HttpError extends Error {
   readonly status: number;
   readonly code: string;
@@ -30,7 +30,7 @@ export class HttpError extends Error {
   }
 }
 
-/** An error as it is sent. */
+/** The body of an error response. */
 export interface ErrorDocument {
   readonly error: {
     readonly code: string;
@@ -38,15 +38,15 @@ export interface ErrorDocument {
     readonly field?: string;
     /** What the agent threw. */
     readonly cause?: ErrorDetails;
-    /** What an assertion is missing for. */
+    /** The command that needs a step-up assertion. */
     readonly step?: { readonly command: string; readonly arguments: unknown };
   };
 }
 
-/** The arguments of the command that was asked for, undefined where none was given. */
+/** The arguments of the requested command; undefined for those not given. */
 export type Asked = Readonly<Record<string, unknown>>;
 
-/** Sent with everything: no sniffing, no frames, nothing told to other sites. */
+/** Security headers on every response: no MIME sniffing, framing, referrer or cross-origin access. */
 export const SAFE_HEADERS: Readonly<Record<string, string>> = Object.freeze({
   "x-content-type-options": "nosniff",
   "referrer-policy": "no-referrer",
@@ -55,7 +55,7 @@ export const SAFE_HEADERS: Readonly<Record<string, string>> = Object.freeze({
   "x-frame-options": "DENY",
 });
 
-/** By code of the error: what the asker did wrong, or what the mesh cannot do now. */
+/** HTTP status by error code. */
 const STATUSES: Readonly<Record<string, number>> = {
   CONSOLE_USAGE: 400,
   MESH_INVALID_OPTION: 400,
@@ -69,7 +69,7 @@ const STATUSES: Readonly<Record<string, number>> = {
   CONSOLE_NO_LETTER: 404,
   CONSOLE_NO_MCP: 501,
   MESH_NO_A2A: 501,
-  // Not what was named is missing, but what the mesh would need for it.
+  // Not 404: these mean that the mesh lacks a resource, not that the target is unknown.
   MESH_NO_ROOM: 409,
   MESH_NO_JOURNAL: 409,
   MESH_NO_DESK: 409,
@@ -87,21 +87,21 @@ const STATUSES: Readonly<Record<string, number>> = {
   CONSOLE_AUDIT: 503,
 };
 
-/** The status that an error of any kind means. */
+/** The HTTP status for any thrown value. */
 export function statusOf(error: unknown): number {
   if (error instanceof HttpError) return error.status;
-  // Its code is the agent's own, and may look like any of ours.
+  // An agent's refusal has its own code, which could collide with ours.
   if (isRefusal(error)) return 422;
   const code = codeOf(error);
   const known = STATUSES[code];
   if (known !== undefined) return known;
-  // MESH_NO_AGENT, MESH_NO_CONFLICT, …: what was named is not there.
+  // MESH_NO_AGENT, MESH_NO_CONFLICT, …: the target does not exist.
   if (code.startsWith("MESH_NO_")) return 404;
-  // Whatever else the mesh or its console says no to, it could do at another time.
+  // Other known errors depend on the mesh's current state, hence 409.
   return /^(?:MESH|CONSOLE)_/.test(code) && code !== UNEXPECTED_CODE ? 409 : 500;
 }
 
-/** An error as JSON, with the argument that is wrong. */
+/** Builds the error response, naming the invalid argument if possible. */
 export function errorDocument(error: unknown, asked: Asked = {}): ErrorDocument {
   const message = sentenceOf(error);
   const field = fieldOf(error, message, asked);
@@ -148,13 +148,13 @@ export function sendError(response: ServerResponse, error: unknown, asked: Asked
   sendJson(response, statusOf(error), errorDocument(error, asked), headers);
 }
 
-/** The argument that is wrong, by the name that whoever asked knows it by. */
+/** Finds the name of the request argument that caused an error. */
 function fieldOf(error: unknown, message: string, asked: Asked): string | undefined {
   const { field, value } = (error ?? {}) as { field?: unknown; value?: unknown };
   const isArgument = (name: string): boolean => Object.hasOwn(asked, name);
   const own = typeof field === "string" ? field : undefined;
   if (error instanceof HttpError || (own !== undefined && isArgument(own))) return own;
-  // What is said of an argument begins with its name, or has it as it is written on the command line.
+  // An error about an argument starts with its name, or mentions it in command-line form.
   const first = /^(?:[a-z-]+: )?([a-z][A-Za-z]*): /.exec(message)?.[1];
   if (first !== undefined && isArgument(first)) return first;
   const written = [...message.matchAll(/<([a-z-]+)>|--([a-z-]+)/g)]
@@ -163,7 +163,7 @@ function fieldOf(error: unknown, message: string, asked: Asked): string | undefi
     )
     .filter(isArgument);
   if (written.length > 0) return written.find((name) => asked[name] !== undefined) ?? written[0];
-  // The mesh has names of its own for what commands give it: there the argument is known by its value.
+  // The mesh's option names differ from the commands' argument names, so match by the rejected value.
   const names = Object.keys(asked);
   const given = names.find((name) => !MESSAGES.includes(name) && isValueOf(asked[name], value));
   if (given !== undefined) return given;
@@ -173,12 +173,12 @@ function fieldOf(error: unknown, message: string, asked: Asked): string | undefi
   return own;
 }
 
-/** Whether a value that was refused is the argument, one of a list, or the list as text. */
+/** Whether a rejected value is the argument, one of its elements, or the whole list as text. */
 function isValueOf(argument: unknown, refused: unknown): boolean {
   if (argument === undefined || refused === undefined) return false;
   const parts = [argument].flat();
   return parts.includes(refused) || parts.join(", ") === refused;
 }
 
-/** What a mesh may find too long, and what it never takes for a name. */
+/** Payload arguments: they can be too large, and are never used as names. */
 const MESSAGES: readonly string[] = ["message", "task"];

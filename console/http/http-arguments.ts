@@ -1,18 +1,18 @@
-/** The arguments of a command in a request: a JSON object in the body, or the query. */
+/** Reads a command's arguments from a JSON body or the query string. */
 import type { IncomingMessage } from "node:http";
 import type { MeshCommand } from "../command/command.ts";
 import { HttpError } from "./http-answer.ts";
 
-/** Bytes of a body: no message that the mesh takes is longer. */
+/** Maximum size of a request body, bytes. */
 export const MAX_BODY_BYTES: number = 1_048_576;
-/** Objects and lists within each other in one argument. */
+/** Maximum nesting of objects and arrays in one argument. */
 const MAX_DEPTH = 1_000;
-/** In a query, who asks: no argument of any command. */
+/** Query parameter for authentication. It is never a command argument. */
 const TOKEN = "token";
-/** Characters of a path with its query. */
+/** Maximum length of the path and query, in characters. */
 export const MAX_TARGET_LENGTH = 8_192;
 
-/** Reads the arguments where they stand: those of a POST in its body, others in the query. HttpError as below. */
+/** Reads the arguments from the body of a POST, or otherwise from the query. Throws HttpError for invalid input. */
 export async function argumentsIn(
   request: IncomingMessage,
   command: MeshCommand,
@@ -20,7 +20,7 @@ export async function argumentsIn(
 ): Promise<Record<string, unknown>> {
   if (request.method !== "POST") return argumentsInQuery(command, query);
   const name = [...query.keys()].find((key) => key !== TOKEN);
-  // Whoever wrote `dryRun` there meant it.
+  // Reject rather than ignore query arguments: ignoring `dryRun` would make a real change.
   if (name !== undefined) {
     const sentence = `${name}: expected in the body of a POST, as JSON, got it in the query`;
     throw new HttpError(400, "CONSOLE_USAGE", sentence, name);
@@ -28,7 +28,7 @@ export async function argumentsIn(
   return argumentsInBody(request);
 }
 
-/** Reads the JSON object in a body; an empty one has no arguments. HttpError names what is wrong. */
+/** Reads a JSON object from the body; an empty body means no arguments. Throws HttpError for invalid input. */
 export async function argumentsInBody(request: IncomingMessage): Promise<Record<string, unknown>> {
   const bytes = await readBody(request);
   if (bytes.length === 0) return {};
@@ -54,7 +54,7 @@ export async function argumentsInBody(request: IncomingMessage): Promise<Record<
   return document as Record<string, unknown>;
 }
 
-/** HttpError when a value is so deep that whoever follows it by recursion would run out of stack. */
+/** Throws HttpError if a value is nested deeply enough to overflow the stack of recursive code. */
 export function checkDepth(field: string, value: unknown): void {
   if (!isDeeper(value, MAX_DEPTH)) return;
   const most = `${field}: expected at most ${MAX_DEPTH} objects and lists within each other`;
@@ -66,7 +66,7 @@ function isDeeper(value: unknown, levels: number): boolean {
   return levels === 0 || Object.values(value).some((inner) => isDeeper(inner, levels - 1));
 }
 
-/** Reads the arguments in a query: text as on a command line, several of one name where it may be repeated. */
+/** Reads arguments from the query, parsed as on the command line. Only repeatable arguments may occur twice. */
 export function argumentsInQuery(
   command: MeshCommand,
   query: URLSearchParams,
@@ -103,7 +103,7 @@ export async function readBody(request: IncomingMessage): Promise<Buffer> {
       "CONSOLE_BODY",
       `body: expected at most ${MAX_BODY_BYTES} bytes`,
       "body",
-      // What is still on its way is not read.
+      // The rest of the body is not read, so the connection cannot be reused.
       { connection: "close" },
     );
   if (Number(request.headers["content-length"] ?? 0) > MAX_BODY_BYTES) throw tooLong();

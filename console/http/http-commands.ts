@@ -1,10 +1,9 @@
 /**
- * Commands over HTTP: the arguments are those of the command line, the answer is what `--json` prints. Who
- * accepts a stream hears of progress first:
+ * Commands over HTTP. The arguments are those of the CLI, and the response is what `--json` prints. A client that
+ * accepts a stream receives progress first:
  *
- *     Accept: text/event-stream      event: progress / data / error, each with a JSON document
- *     Accept: application/x-ndjson   {"progress":"…"} as often as there is something new, then {"data":…} or
- *                                    {"error":…}
+ *   Accept: text/event-stream      event: progress / data / error, each with a JSON document
+ *   Accept: application/x-ndjson   {"progress":"…"} zero or more times, then {"data":…} or {"error":…}
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
@@ -26,12 +25,12 @@ import {
 } from "./http-answer.ts";
 import { argumentsIn } from "./http-arguments.ts";
 
-/** Commands of all callers that may run at once. */
+/** Maximum concurrent commands across all callers. */
 export const MAX_UNDER_WAY = 64;
-/** A stream says something this often, so that neither end takes the other for gone. */
+/** Interval between keep-alive writes on a stream. */
 const KEEP_ALIVE_MS = 15_000;
 
-/** One request, and what aborts when whoever sent it may ask no more. */
+/** A request, its response, and a signal that aborts when the caller's session ends. */
 interface Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
@@ -58,7 +57,7 @@ export class HttpCommands {
     return this.#commands.filter((command): command is MeshCommand => command.needs === "mesh");
   }
 
-  /** Answers a request for `command`; what is wrong with it is answered too, as long as no answer has begun. */
+  /** Handles a request for `command`. Errors are sent as responses, or thrown if the response has already started. */
   async answer(
     command: MeshCommand,
     request: IncomingMessage,
@@ -73,12 +72,12 @@ export class HttpCommands {
     );
     try {
       const args = await argumentsIn(request, command, query);
-      // It may have ended while the body came in.
+      // The session may have ended while the body was being read.
       const ended = watch?.caller.ended;
       ended?.throwIfAborted();
       Object.assign(asked, args);
       Object.assign(asked, checkArguments(command, args));
-      // Some change the mesh with some arguments only, and none in a dry run.
+      // Whether a command changes the mesh depends on its arguments; a dry run never does.
       if (request.method !== "POST" && command.changesWith(asked)) {
         throw new HttpError(
           405,
@@ -121,7 +120,7 @@ export class HttpCommands {
     }
   }
 
-  /** Runs a command for a caller who has no answer of their own, within the same bound. */
+  /** Runs a command for a caller that writes its own response, under the same concurrency limit. */
   async run(
     mesh: Mesh,
     name: string,
@@ -152,7 +151,7 @@ export class HttpCommands {
     return abort;
   }
 
-  /** Calls off all that is under way. */
+  /** Cancels all running commands. */
   close(): void {
     for (const abort of this.#ends) abort.abort(new Error("the mesh stops"));
   }
@@ -192,7 +191,7 @@ async function stream(
     KEEP_ALIVE_MS,
   );
   try {
-    // A slow reader misses progress instead of piling it up.
+    // Drop progress for a slow reader instead of buffering it.
     const data = await run((progress) => {
       if (!response.writableNeedDrain) say("progress", progress);
     });

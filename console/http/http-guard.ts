@@ -1,13 +1,13 @@
 /**
- * Who may ask at all. A page of another site can have its name resolved to 127.0.0.1 (DNS rebinding) and then
- * talk to us from the browser of somebody on this machine: its Host is that name, and its Origin is not ours.
+ * Host and Origin checks against DNS rebinding and cross-site requests. Another site can resolve its name to 127.0.0.1
+ * and reach this server from a local browser, but such a request has a foreign Host or Origin.
  */
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 import { isLoopback } from "../command/listen-address.ts";
 
-/** Why a request is not answered. */
+/** Why a request is rejected. */
 export interface Refusal {
   readonly status: number;
   readonly code: string;
@@ -17,15 +17,15 @@ export interface Refusal {
 
 /** What a request is checked against. */
 export interface GuardRules {
-  /** What the server is bound to. */
+  /** The bind address. */
   readonly host: string;
-  /** Name under which browsers reach it, beside the addresses of this machine. */
+  /** Host name that browsers use, in addition to this machine's addresses. */
   readonly name?: string | undefined;
-  /** It speaks TLS itself; beyond loopback a proxy in front may do so for it. */
+  /** Whether the server terminates TLS itself. On a non-loopback address, a proxy may do so instead. */
   readonly isTls?: boolean;
 }
 
-/** Checks Host and Origin; undefined when both may be. */
+/** Checks the Host, Origin and Sec-Fetch headers. Returns undefined if the request is allowed. */
 export function refusalOf(headers: IncomingHttpHeaders, rules: GuardRules): Refusal | undefined {
   const host = hostOf(headers.host);
   if (host === undefined || !(host === rules.name || isOurs(host, rules.host))) {
@@ -40,7 +40,7 @@ export function refusalOf(headers: IncomingHttpHeaders, rules: GuardRules): Refu
   }
   const site = headers["sec-fetch-site"];
   if (site === "cross-site" || site === "same-site") {
-    // A link that somebody follows may open the page; nothing else may come from elsewhere.
+    // Following a link may open the page; every other cross-site request is rejected.
     if (headers["sec-fetch-mode"] !== "navigate") {
       return refused("sec-fetch-site", "pages of other origins are not answered");
     }
@@ -54,7 +54,7 @@ export function tokenOf(headers: IncomingHttpHeaders, query: URLSearchParams): s
   return bearer?.[1] ?? query.get("token") ?? undefined;
 }
 
-/** Compares in a time that does not tell how much of it was right. */
+/** Compares tokens in constant time. */
 export function isToken(given: string | undefined, token: string): boolean {
   if (given === undefined) return false;
   const one = Buffer.from(given);
@@ -62,13 +62,13 @@ export function isToken(given: string | undefined, token: string): boolean {
   return one.length === other.length && timingSafeEqual(one, other);
 }
 
-/** The host of a Host header, without port and brackets, in small letters. */
+/** The lowercase host of a Host header, without port and brackets. */
 function hostOf(header: string | undefined): string | undefined {
   const match = /^(?:\[([0-9a-f:.]+)\]|([^:[\]\s/@]+))(?::\d{1,5})?$/i.exec(header ?? "");
   return (match?.[1] ?? match?.[2])?.toLowerCase();
 }
 
-/** A number cannot be rebound, a name can. */
+/** Whether the Host is acceptable. An IP address cannot be rebound, but a name can. */
 function isOurs(host: string, bound: string): boolean {
   if (isLoopback(bound)) return isLoopback(host);
   return isIP(host) !== 0 || host === "localhost" || host === bound.toLowerCase();

@@ -1,22 +1,22 @@
-/** The token that opens the HTTP face: made anew by each start, or kept in a file. */
+/** The HTTP access token: generated at each start, or kept in a file. */
 import { randomBytes } from "node:crypto";
 import { closeSync, fstatSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isDiskFull } from "../../runtime/machine/disk-full.ts";
 import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;
-/** Below this somebody could try them all. */
+/** Shorter tokens could be brute-forced. */
 const MIN_LENGTH = 32;
 const MAX_LENGTH = 512;
 
-/** 256 random bits, as text that a URL can hold. */
+/** 256 random bits as base64url. */
 export function randomToken(): string {
   return randomBytes(TOKEN_BYTES).toString("base64url");
 }
 
 /**
- * The token in a file that only its owner may open; one that does not exist is made, with a random token.
- * ConsoleError when others may read it, or it holds no token.
+ * Reads the token from a file, or creates the file with a random token. Throws ConsoleError if other users can access
+ * the file or it holds no valid token.
  */
 export function tokenFromFile(path: string): string {
   const found = readIfThere(path);
@@ -58,7 +58,7 @@ function readIfThere(path: string): { readonly text: string; readonly mode: numb
     throw new ConsoleError("CONSOLE_TOKEN", `http-token-file: ${path}: ${sentenceOf(error)}`);
   }
   try {
-    // Of the file that was opened, not of what stands under its name by now.
+    // Stat the open file, not the path, which may have been replaced.
     return { text: readFileSync(file, "utf8"), mode: fstatSync(file).mode };
   } finally {
     closeSync(file);

@@ -1,14 +1,14 @@
 /**
- * The cookie that keeps a session: no script reads it, no other site sends it, and where TLS is spoken it goes over
- * nothing else. Cookies know no ports, hence the port in its name: two meshes of one machine are two logins.
+ * The session cookie: HttpOnly, SameSite=Strict, and Secure over TLS. Cookies are not scoped by port, so the name
+ * includes the port to keep two meshes on one machine apart.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { ABSOLUTE_MS } from "../operator/login-sessions.ts";
 
-/** Where the face listens. */
+/** Where the HTTP server listens. */
 export interface CookiePlace {
   readonly port: number;
-  /** Whether the browser spoke TLS, to it or to a proxy in front. */
+  /** Whether the browser used TLS, directly or to a proxy. */
   readonly isTls: boolean;
 }
 
@@ -17,7 +17,7 @@ export function tokenInCookie(
   headers: IncomingHttpHeaders,
   place: CookiePlace,
 ): string | undefined {
-  // A read does not say whether a proxy spoke TLS: over it the browser sends the one, else the other.
+  // A GET does not reveal whether a proxy terminated TLS, so accept either cookie name.
   const names = [nameOf({ ...place, isTls: true }), nameOf({ ...place, isTls: false })];
   for (const part of (headers.cookie ?? "").split(";")) {
     const [key, value] = part.trim().split("=");
@@ -26,14 +26,14 @@ export function tokenInCookie(
   return undefined;
 }
 
-/** `Set-Cookie` for a new session; without a token, for one that is over. */
+/** `Set-Cookie` value for a new session. Without a token, it clears the cookie. */
 export function sessionCookie(token: string | undefined, place: CookiePlace): string {
   const age = token === undefined ? 0 : ABSOLUTE_MS / 1_000;
   const secure = place.isTls ? "; Secure" : "";
   return `${nameOf(place)}=${token ?? ""}; Path=/; HttpOnly; SameSite=Strict; Max-Age=${age}${secure}`;
 }
 
-/** The prefix has browsers refuse it from other hosts and over anything but TLS. */
+/** The `__Host-` prefix makes browsers accept the cookie only from this host and over TLS. */
 function nameOf({ port, isTls }: CookiePlace): string {
   return `${isTls ? "__Host-" : ""}mesh-30k-${port}`;
 }

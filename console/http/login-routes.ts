@@ -1,14 +1,15 @@
 /**
- * Logging in over HTTP. Bodies and answers are JSON; what changes something has to come from a page of ours.
+ * The login routes. Bodies and responses are JSON. Requests other than GET and HEAD must come from the dashboard's
+ * origin.
  *
- *     GET    /v1/login                      who is logged in, and how one can be
- *     POST   /v1/login/options              ──▶ for navigator.credentials.get
- *     POST   /v1/login                      {"assertion": …}                    ──▶ a session, in a cookie
- *     POST   /v1/login/break-glass          {"passphrase": …, "code": …}        ──▶ a session that looks and freezes
- *     POST   /v1/login/enrol-options        {"invitation": …}                   ──▶ for navigator.credentials.create
- *     POST   /v1/login/enrol                {"invitation": …, "credential": …}  ──▶ enrolled, and a session
- *     POST   /v1/login/step-up              {"command": …, "arguments": …}      ──▶ for navigator.credentials.get
- *     DELETE /v1/login                      logged out
+ *   GET    /v1/login                 current session and available login methods
+ *   POST   /v1/login/options         ──▶ options for navigator.credentials.get
+ *   POST   /v1/login                 {"assertion": …}                    ──▶ session cookie
+ *   POST   /v1/login/break-glass     {"passphrase": …, "code": …}        ──▶ session that can read and freeze
+ *   POST   /v1/login/enrol-options   {"invitation": …}                   ──▶ options for navigator.credentials.create
+ *   POST   /v1/login/enrol           {"invitation": …, "credential": …}  ──▶ enrolment and session cookie
+ *   POST   /v1/login/step-up         {"command": …, "arguments": …}      ──▶ options for navigator.credentials.get
+ *   DELETE /v1/login                 logs out
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type Command, checkArguments } from "../command/command.ts";
@@ -21,9 +22,9 @@ import { argumentsInBody } from "./http-arguments.ts";
 import { sessionCookie, tokenInCookie } from "./login-cookie.ts";
 import { addressOf, expectOwnPage, type VisitPlace } from "./visitor.ts";
 
-/** What a page is told of logins. */
+/** The login state that the dashboard receives. */
 export interface LoginDocument {
-  /** Whoever is logged in; null when nobody is, by this browser. */
+  /** This browser's session; null if it is not logged in. */
   readonly session: {
     readonly who: string;
     readonly role: Role;
@@ -32,11 +33,11 @@ export interface LoginDocument {
     readonly idleMs: number;
     readonly absoluteMs: number;
   } | null;
-  /** What the token alone may do. */
+  /** The role of the token without a login. */
   readonly tokenRole: Role | "none";
   readonly isEnrolled: boolean;
   readonly hasBreakGlass: boolean;
-  /** The name that authenticators know this place by; null when it has none. */
+  /** The WebAuthn relying party id; null if the server has no host name. */
   readonly name: string | null;
   /** Where to log in. */
   readonly origin: string | null;
@@ -50,7 +51,7 @@ export function isLoginPath(path: string): boolean {
   return path === ROUTES || path.startsWith(`${ROUTES}/`);
 }
 
-/** Answers for logins. */
+/** Handles the login routes. */
 export class LoginRoutes {
   readonly #commands: readonly Command[];
   readonly #place: (request: IncomingMessage) => VisitPlace;
@@ -60,7 +61,7 @@ export class LoginRoutes {
     this.#place = place;
   }
 
-  /** Answers a request for a path of logins. */
+  /** Handles a request for a login path. */
   async answer(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const place = this.#place(request);
     const what = `${request.method} ${path.slice(ROUTES.length)}`;
@@ -158,7 +159,7 @@ export class LoginRoutes {
   }
 }
 
-/** The session of this browser; undefined when it has none, or none any more. */
+/** This browser's session; undefined if it has none or it has ended. */
 function sessionBy(
   request: IncomingMessage,
   place: VisitPlace,
@@ -186,7 +187,7 @@ function textIn(body: Record<string, unknown>, name: string): string {
   );
 }
 
-/** An address of digits is no name that an authenticator could keep a key for. */
+/** WebAuthn requires a host name; an IP address cannot be a relying party id. */
 function expectName({ party }: VisitPlace): void {
   if (party.id !== "") return;
   throw new HttpError(

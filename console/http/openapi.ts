@@ -1,4 +1,4 @@
-/** The HTTP face as an OpenAPI 3.1 document, made of the same table and schemas that the routes are made of. */
+/** Generates the OpenAPI 3.1 document from the same command table and schemas as the routes. */
 import { argumentsSchema, isRequired, type MeshCommand } from "../command/command.ts";
 import { packageVersion } from "../terminal/version.ts";
 
@@ -139,7 +139,7 @@ function describe(command: MeshCommand): Json {
     summary: command.help,
     ...(command.details !== undefined && { description: command.details }),
     tags: [command.changes ? "changes" : "looks"],
-    // The least role that can do everything it offers.
+    // The lowest role that can use every action of the command.
     "x-role": command.role,
     security: SECURITY,
     responses: {

@@ -1,11 +1,11 @@
-/** How much each caller may ask: a bucket that fills at a steady rate, for as many callers as are remembered. */
+/** Per-caller rate limiting with token buckets, for a bounded number of callers. */
 
 /** What {@link RequestBudget} allows. */
 export interface BudgetOptions {
-  /** Requests that may come at once. */
+  /** Bucket capacity. */
   readonly burst: number;
   readonly perSecond: number;
-  /** Callers remembered; of more, who has not asked for longest is forgotten, and begins anew. */
+  /** Maximum callers tracked. The least recently seen is evicted and later starts with a full bucket. */
   readonly callers: number;
 }
 
@@ -14,7 +14,7 @@ interface Bucket {
   atMs: number;
 }
 
-/** Token buckets by caller. Time is an argument, ms of any clock that does not go back. */
+/** Token buckets by caller. Time is passed in, as ms of any monotonic clock. */
 export class RequestBudget {
   readonly #options: BudgetOptions;
   readonly #buckets = new Map<string, Bucket>();
@@ -23,7 +23,7 @@ export class RequestBudget {
     this.#options = options;
   }
 
-  /** Takes one; 0 when there was one, otherwise how long until there is, ms. */
+  /** Takes a token. Returns 0 on success, or else the ms until one is available. */
   take(caller: string, nowMs: number): number {
     const bucket = this.#bucketOf(caller, nowMs);
     if (bucket.left >= 1) {
@@ -39,7 +39,7 @@ export class RequestBudget {
     const bucket = known ?? { left: burst, atMs: nowMs };
     bucket.left = Math.min(burst, bucket.left + ((nowMs - bucket.atMs) * perSecond) / 1_000);
     bucket.atMs = nowMs;
-    // Behind all others: the first is then who has not asked for longest.
+    // Reinsert at the end, so that the first entry is the least recently used.
     this.#buckets.delete(caller);
     if (known === undefined && this.#buckets.size >= callers) {
       for (const first of this.#buckets.keys()) {

@@ -1,21 +1,21 @@
-/** Certificate and key of the HTTP face, read anew when they are renewed. */
+/** Loads the HTTP server's certificate and key, and reloads them after a renewal. */
 
 import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { ConfigError, sentenceOf } from "../terminal/exit.ts";
 
-/** How often it is looked whether they were renewed, ms. */
+/** Interval between checks for renewed files, ms. */
 export const RENEWAL_LOOK_MS: number = 60_000;
 
-/** What TLS is spoken with. */
+/** A certificate chain and its private key. */
 export interface TlsFiles {
   readonly cert: Buffer;
   readonly key: Buffer;
-  /** Reads both again; undefined while neither has changed, or while they do not fit together yet. */
+  /** Rereads both files. Returns undefined if neither has changed, or if they do not match yet. */
   renewed(): { readonly cert: Buffer; readonly key: Buffer } | undefined;
 }
 
-/** Nothing older is spoken. */
+/** Only TLS 1.3 is accepted. */
 export const TLS_VERSIONS = { minVersion: "TLSv1.3", maxVersion: "TLSv1.3" } as const;
 
 /** Reads both files; ConfigError names the one that is wrong. */
@@ -48,7 +48,7 @@ export function readTls(certPath: string, keyPath: string): TlsFiles {
         seen = state;
         return next;
       } catch {
-        // One of the two is not written yet, or cannot be reached now; the old ones hold meanwhile.
+        // One file is not written yet or is unreadable. Keep using the old pair.
         return undefined;
       }
     },

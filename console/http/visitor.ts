@@ -1,8 +1,8 @@
 /**
- * Who asks over HTTP: whoever has the token, or whoever is logged in.
+ * Identifies an HTTP caller by token or by login session.
  *
- *     bearer, ?token=, subprotocol ──▶ token right?          ──▶ caller with the token's role
- *     cookie ──▶ same origin said? ──▶ session still open?   ──▶ caller with the operator's role
+ *   bearer, ?token=, subprotocol ──▶ token valid?     ──▶ caller with the token's role
+ *   cookie ──▶ Origin present?   ──▶ session active?  ──▶ caller with the operator's role
  */
 import type { IncomingMessage } from "node:http";
 import { TOKEN_PROTOCOL_PREFIX } from "../../dashboard/wire.ts";
@@ -15,28 +15,28 @@ import { HttpError } from "./http-answer.ts";
 import { isToken, tokenOf } from "./http-guard.ts";
 import { type CookiePlace, tokenInCookie } from "./login-cookie.ts";
 
-/** Says that a request comes from the page itself, not from a person: it keeps no session from becoming idle. */
+/** Marks a request as background polling by the page, so that it does not reset the session's idle timer. */
 export const BACKGROUND_HEADER = "mesh-background";
-/** Carries the assertion that steps up, as base64url of its JSON. */
+/** Carries the step-up assertion, as base64url of its JSON. */
 export const STEP_UP_HEADER = "mesh-step-up";
 const MAX_STEP_UP = 12_288;
 
-/** Whoever asks. */
+/** An authenticated HTTP caller. */
 export interface Visitor {
   readonly caller: Caller;
   readonly session: OpenSession | undefined;
 }
 
-/** What a face knows of itself. */
+/** The server's identity and credentials, needed to authenticate a request. */
 export interface VisitPlace extends CookiePlace {
   readonly token: string;
   readonly gate: Gate;
   readonly party: RelyingParty;
-  /** Whether those who connect are browsers, and not something in front of it. */
+  /** Whether the peer address is the browser's own, not a proxy's. */
   readonly seesBrowser: boolean;
 }
 
-/** Who asks; RefusedError, or HttpError when nobody can be told. `face`: for the audit log. */
+/** Authenticates a request. Throws RefusedError, or HttpError without a valid credential. `face` is audited. */
 export function visitorOf(
   request: IncomingMessage,
   query: URLSearchParams,
@@ -67,12 +67,12 @@ export function visitorOf(
   });
 }
 
-/** The token that a request carries, right or wrong. */
+/** The token in a request, valid or not. */
 export function tokenGiven(request: IncomingMessage, query: URLSearchParams): string | undefined {
   return tokenOf(request.headers, query) ?? tokenInProtocols(request);
 }
 
-/** Whether a request carries a credential that holds, whatever it opens. */
+/** Whether a request has a valid credential, regardless of its role. */
 export function isKnown(
   request: IncomingMessage,
   query: URLSearchParams,
@@ -84,15 +84,14 @@ export function isKnown(
   return kept !== undefined && place.gate.logins.sessions.has(kept);
 }
 
-/** Address of whoever asks. */
+/** The normalized peer address. */
 export function addressOf(request: IncomingMessage): string {
   return clientAddress(request.socket.remoteAddress ?? "") ?? "";
 }
 
 /**
- * A browser sends the cookie by itself, so that what changes something must also say that it comes from a page of ours.
- * Browsers always say so of what is not a mere read, and that what they say is our own origin has been checked
- * (http-guard.ts).
+ * CSRF protection: browsers send the cookie automatically, so any request other than a plain read must have an Origin
+ * header. Browsers always set it on such requests, and http-guard.ts has already checked its value.
  */
 export function expectOwnPage(request: IncomingMessage, { gate }: VisitPlace): void {
   const isRead =
@@ -121,7 +120,7 @@ function assertionIn({ headers }: IncomingMessage): unknown {
   }
 }
 
-/** Scripts of a page cannot set headers of a WebSocket, only its subprotocols. */
+/** Browser scripts cannot set WebSocket headers, only subprotocols. */
 function tokenInProtocols(request: IncomingMessage): string | undefined {
   const offered = (request.headers["sec-websocket-protocol"] ?? "").split(",");
   const found = offered.map((word) => word.trim()).find((w) => w.startsWith(TOKEN_PROTOCOL_PREFIX));

@@ -1,20 +1,20 @@
-/** Which makes of authenticators may be enrolled. */
+/** Allowlist of authenticator models that may be enrolled. */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { ConfigError, sentenceOf } from "../terminal/exit.ts";
 
-/** What an authenticator has to be; what is undefined or empty is not asked. */
+/** Requirements for an authenticator. An undefined or empty field imposes none. */
 export interface AllowedMakes {
-  /** Makes by their AAGUID, in small letters. */
+  /** Allowed models by AAGUID, in lower case. */
   readonly aaguids: readonly string[] | undefined;
-  /** Certificates of makers (PEM): an authenticator then has to prove that it is of one of them. */
+  /** Manufacturer root certificates (PEM). If given, an authenticator needs an attestation that chains to one. */
   readonly roots: readonly string[];
 }
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const AAGUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
-/** Reads what `start` was told; undefined when any may be enrolled. ConfigError says what is wrong with it. */
+/** Builds the allowlist from the settings; undefined if any model is allowed. Throws ConfigError for bad input. */
 export function allowedMakes(
   aaguids: readonly string[] | undefined,
   rootsPath: string | undefined,

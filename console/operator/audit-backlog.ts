@@ -3,7 +3,7 @@ import type { AuditEntry } from "./audit-entry.ts";
 /** Entries kept in memory while the audit log cannot be written; more are only counted. */
 export const MAX_WAITING_ENTRIES = 1_000;
 
-/** Audit entries on their way to the log. Those that it does not take wait here, in order, until it does. */
+/** Buffers audit entries, in order, while the log cannot be written. */
 export class AuditBacklog {
   readonly #append: (entry: AuditEntry, isUrgent: boolean) => void;
   readonly #waiting: AuditEntry[] = [];
@@ -21,18 +21,18 @@ export class AuditBacklog {
     return this.#waiting.length;
   }
 
-  /** Entries that never will be. */
+  /** Entries that were dropped because the buffer was full. */
   get dropped(): number {
     return this.#dropped;
   }
 
-  /** Writes an entry behind those that wait; throws when the log cannot be written. */
+  /** Writes the buffered entries and then this one. Throws if the log cannot be written. */
   write(entry: AuditEntry, isUrgent: boolean): void {
     this.flush();
     this.#append(entry, isUrgent);
   }
 
-  /** The same, but an entry that cannot be written waits. */
+  /** Like {@link write}, but buffers the entry instead of throwing. */
   writeOrKeep(entry: AuditEntry, isUrgent: boolean): void {
     try {
       this.write(entry, isUrgent);
@@ -46,7 +46,7 @@ export class AuditBacklog {
     }
   }
 
-  /** Writes what waits, and how many entries were dropped; throws when the log cannot be written. */
+  /** Writes the buffered entries and the number of dropped ones. Throws if the log cannot be written. */
   flush(): void {
     while (this.#waiting.length > 0) {
       this.#append(this.#waiting[0], false);

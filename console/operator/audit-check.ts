@@ -1,4 +1,4 @@
-/** Reading an audit log again: what it says, and whether it is what was written. */
+/** Reads and verifies an audit log. */
 import { createReadStream, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -23,33 +23,33 @@ import {
 /** What `audit verify` finds. */
 export interface AuditVerdict {
   readonly ok: boolean;
-  /** Where the log first is not what it was; null when it is whole. */
+  /** The first integrity fault; null if the log is intact. */
   readonly fault: string | null;
   readonly entries: number;
-  /** First and last number of those that are kept. */
+  /** Numbers of the first and last retained entries. */
   readonly first: number;
   readonly last: number;
-  /** Hash of the last: whoever notes it elsewhere can tell later whether the log still contains it. */
+  /** Hash of the last entry. Stored elsewhere, it can later prove that the log still contains that entry. */
   readonly head: string;
   readonly checkpoints: number;
-  /** Entries behind the last checkpoint: chained, and not yet signed. */
+  /** Entries after the last checkpoint, which are chained but not yet signed. */
   readonly unsigned: number;
-  /** Of the key that signed the checkpoints; null when there is none. */
+  /** Fingerprint of the key that signed the checkpoints; null if there is none. */
   readonly signer: string | null;
   readonly segments: number;
 }
 
-/** What a log is held against, beside its own anchor. */
+/** External facts to verify a log against, in addition to its anchor. */
 export interface AuditExpectation {
-  /** Fingerprint of the key that has to have signed; default: the one written beside the log. */
+  /** Fingerprint of the required signing key. Default: the public key stored with the log. */
   readonly signer?: string | undefined;
   /** A head that was noted earlier. */
   readonly head?: ChainHead | undefined;
-  /** Of the running mesh, which knows how long its log is. */
+  /** The head according to the running mesh. */
   readonly live?: ChainHead | undefined;
 }
 
-/** Follows a log from its oldest segment to its end. */
+/** Verifies a log from its oldest segment to its end. */
 export async function checkAudit(
   paths: AuditPaths,
   expected: AuditExpectation = {},
@@ -66,7 +66,7 @@ export async function checkAudit(
 class AuditRun {
   readonly #paths: AuditPaths;
   readonly #expected: AuditExpectation;
-  /** Fingerprint of the key that has to have signed. */
+  /** Fingerprint of the required signing key. */
   readonly #signer: string | undefined;
   readonly #key: Uint8Array | undefined;
   readonly #anchor: ChainHead;
@@ -100,7 +100,7 @@ class AuditRun {
   async segment(name: string, mayBeTorn: boolean): Promise<void> {
     const path = join(this.#paths.folder, name);
     let isFirst = true;
-    // The last line of a log that is being written, or that was cut short by a kill, has no end yet.
+    // The last line may be incomplete if the log is being written or the process was killed.
     const torn = mayBeTorn && !endsWithLine(path);
     let held: string | undefined;
     for await (const line of createInterface({ input: createReadStream(path, "utf8") })) {
@@ -204,7 +204,7 @@ class AuditRun {
     return isEarlyCheckpoint(this.#log, before, entry, key) ? fingerprintOf(key) : undefined;
   }
 
-  /** An entry of the log's own: a checkpoint, what it let go, what it found when it was opened. */
+  /** Checks one of the log's own entries: a checkpoint, a rotation or a recovery note. */
   #own(entry: AuditEntry, before: ChainHead, number: number): void {
     const { what, more = {} } = entry;
     if (what === "rotated") this.#let.add(Number(more.through));
@@ -226,19 +226,19 @@ function endsWithLine(path: string): boolean {
   return text === "" || text.endsWith("\n");
 }
 
-/** Which entries are wanted. */
+/** A filter for audit entries. */
 export interface AuditQuery {
   readonly who?: string | undefined;
   readonly what?: string | undefined;
   readonly outcome?: string | undefined;
   readonly number?: number | undefined;
-  /** Only behind this number. */
+  /** Only entries after this number. */
   readonly after?: number | undefined;
-  /** The newest so many. */
+  /** Maximum number of entries; the newest are kept. */
   readonly limit: number;
 }
 
-/** The newest entries that fit, oldest first; checkpoints are left out unless they are asked for. */
+/** The newest matching entries, oldest first. Checkpoints are omitted unless requested. */
 export async function readAudit(paths: AuditPaths, query: AuditQuery): Promise<NumberedEntry[]> {
   const found: NumberedEntry[] = [];
   for (const name of [...segmentsOf(paths.folder)].reverse()) {
@@ -258,7 +258,7 @@ export async function readAudit(paths: AuditPaths, query: AuditQuery): Promise<N
   return found.slice(-query.limit);
 }
 
-/** Whether an entry is among those that are wanted. */
+/** Whether an entry matches the query. */
 export function fits(number: number, entry: AuditEntry, query: AuditQuery): boolean {
   if (query.after !== undefined && number <= query.after) return false;
   if (query.number !== undefined) return number === query.number;

@@ -1,36 +1,36 @@
 import type { AuditStore, StoredAudit } from "../../runtime/api/store-api.ts";
 import type { AuditEntry } from "./audit-entry.ts";
 
-/** Entries that are handed on at once of those that the store lacks. */
+/** Maximum missing entries copied to the store in a catch-up. */
 const MOST = 5_000;
-/** Between two tries to find out what the store has, ms. */
+/** Minimum interval between catch-up attempts, ms. */
 const TRY_MS = 10_000;
 
-/** An entry as the store has it: with the log that it is of, and its number there. */
+/** An entry in the shared store, with the id of its log and its number in that log. */
 export interface CopiedEntry extends AuditEntry {
   readonly log: string;
   readonly number: number;
 }
 
-/** What a copy is made of. */
+/** The log to copy. */
 export interface AuditSource {
-  /** Names the log. */
+  /** The log's id. */
   readonly log: string;
-  /** The newest entries behind `number`, oldest first, `limit` at most. */
+  /** The newest `limit` entries after `number`, oldest first. */
   since(number: number, limit: number): Promise<readonly CopiedEntry[]>;
 }
 
 /**
- * Copies an audit log into the store that several nodes share. The log on disk is the one that counts: it is written
- * first, and whatever the store lacks after an outage or a kill is read from there.
+ * Replicates an audit log to the store that nodes share. The log on disk is authoritative: it is written first, and
+ * entries that the store missed during an outage or a crash are read back from it.
  */
 export class AuditCopy {
   readonly #source: AuditSource;
   readonly #store: AuditStore;
   readonly #nowMs: () => number;
-  /** Whether the store has all that was written. */
+  /** Whether the store has caught up. */
   #isLevel = false;
-  /** What is written while the log is read. */
+  /** Entries written during a catch-up. */
   #held: CopiedEntry[] | undefined;
   #triedMs = Number.NEGATIVE_INFINITY;
 
@@ -41,7 +41,7 @@ export class AuditCopy {
     this.#catchUp();
   }
 
-  /** Hands on an entry that was just written. */
+  /** Forwards an entry that was just written. */
   add(entry: CopiedEntry): void {
     if (this.#isLevel) this.#store.add(entry);
     else if (this.#held !== undefined) this.#held.push(entry);
@@ -51,7 +51,7 @@ export class AuditCopy {
   #catchUp(): void {
     this.#triedMs = this.#nowMs();
     this.#begin().catch(() => {
-      // The store is out of reach, which the mesh tells of: a later entry tries again.
+      // The store is unreachable, which the mesh reports. A later entry triggers a retry.
       this.#held = undefined;
     });
   }
@@ -70,7 +70,7 @@ export class AuditCopy {
   }
 }
 
-/** Number of an entry of this log; 0 when it is of another. */
+/** The number of a stored entry; 0 if it belongs to another log. */
 function numberIn(stored: StoredAudit | undefined, log: string): number {
   const entry = stored?.entry as Partial<CopiedEntry> | undefined;
   return entry?.log === log && entry.number !== undefined ? entry.number : 0;

@@ -1,32 +1,32 @@
-/** What stands in the audit log: who did what by which door, and what came of it; no secrets. */
+/** Audit log entries: who ran what through which front end, and the outcome. Secrets are redacted. */
 import type { FaceName, RefusalReason, Role } from "./role.ts";
 
-/** What came of it. `begun` is written before a command that changes the mesh is run. */
+/** The outcome of an action. `begun` is written before a command that changes the mesh runs. */
 export type AuditOutcome = "begun" | "done" | "failed" | "error" | "refused";
 
 /** One entry. */
 export interface AuditEntry {
-  /** ms since 1970, by the clock that people read. */
+  /** Wall-clock time, ms since 1970. */
   readonly atMs: number;
-  /** `command`: run by somebody; `access`: logins, sessions, enrolments; `log`: the log's own. */
+  /** `command`: a command run by a caller. `access`: logins, sessions, enrolments. `log`: the log's own records. */
   readonly kind: "command" | "access" | "log";
   /** The command, or what happened: `login`, `session-end`, `enrol`, `start`, `checkpoint`, … */
   readonly what: string;
   readonly who: string;
   readonly role?: Role | undefined;
   readonly face?: FaceName | undefined;
-  /** Arguments without secrets, cut to what can be kept. */
+  /** The arguments, redacted and truncated. */
   readonly args?: Readonly<Record<string, unknown>> | undefined;
   readonly outcome: AuditOutcome;
   readonly reason?: RefusalReason | undefined;
   /** Why it was refused or failed. */
   readonly why?: string | undefined;
-  /** Ties `begun` to what came of it. */
+  /** Links a `begun` entry to its outcome. */
   readonly run?: string | undefined;
   readonly elapsedMs?: number | undefined;
-  /** This look again, so many times within the minute after it was first written. */
+  /** How often the same read or refusal recurred in the minute after it was first logged. */
   readonly repeated?: number | undefined;
-  /** Facts of a kind of its own. */
+  /** Extra fields specific to this kind of entry. */
   readonly more?: Readonly<Record<string, unknown>> | undefined;
 }
 
@@ -35,50 +35,50 @@ export interface NumberedEntry extends AuditEntry {
   readonly number: number;
 }
 
-/** Characters of the arguments in an entry; longer ones are cut, and say so. */
+/** Maximum characters of arguments in an entry. Longer ones are truncated and marked as such. */
 export const MAX_ARGS_LENGTH = 2_048;
-/** Of one text in them. */
+/** Maximum characters of one string in the arguments. */
 const MAX_TEXT = 256;
 const MAX_MEMBERS = 32;
 const MAX_DEPTH = 6;
 
-/** Names of what is secret: those with such a word in them, those that end in one, and those that are one. */
+/** Names of secrets: words that may appear anywhere in the name, at its end, or as the whole name. */
 const WITHIN = "passw|passphrase|pwd|secret|token|credential|authori[sz]ation|cookie|private|jwt";
 const AT_END = "pass|keys?|otp";
 const WHOLE = "pw|pin|code";
 const SECRET_MEMBER = new RegExp(`${WITHIN}|(?:${AT_END})$|^(?:${WHOLE})$`, "i");
-/** The same where it stands in a text. */
+/** The same names, as a pattern for free text. */
 const SECRET_NAME = String.raw`(?:[\w-]*(?:${WITHIN})[\w-]*|[\w-]*(?:${AT_END})|${WHOLE})`;
 const HIDDEN = "•••";
-/** What looks like a credential wherever it stands: headers, PEM, keys with known beginnings, users in URLs. */
+/** Credentials recognized by form: headers, PEM keys, keys with known prefixes, and user info in URLs. */
 const SECRET_TEXT = new RegExp(
   String.raw`(?<=\b(?:cookie|authori[sz]ation)\s*:\s*)[^\s"'][^\r\n"']*|` +
     String.raw`\b(?:bearer|basic)\s+[\w.~+/=-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*|` +
     String.raw`\b(?:sk|pk|ghp|gho|xox[abp]|glpat|AKIA)[-_]?[A-Za-z0-9_-]{12,}|` +
     // JSON Web Tokens, and this mesh's own (trust/capability-token.ts, trust/token-chain.ts).
     String.raw`\beyJ[\w-]+\.[\w.-]+|\bTTNL(?:VA|Rw)[\w-]+|` +
-    // A password may have any sign in it.
+    // A password may contain any character.
     String.raw`(?<=://)(?:[^/?#@\s]+|[^/?#@\s:]*:[^\s"']*)@`,
   "gi",
 );
 /**
- * A secret's name and what it is said to be, in a query, a header, a line of settings or JSON, quoted or not: up to the
- * quote that ends it, all of what is an object or a list, else a word.
+ * A secret's name and value in a query, a header, a settings line or JSON. The value extends to its closing quote, to
+ * the end of the text if it is an object or array, and otherwise to the end of the word.
  */
 const SECRET_VALUE = new RegExp(
   String.raw`(?<![\w-])(?<name>${SECRET_NAME}(?:\\*["'])?\s*[=:]\s*|--${SECRET_NAME}\s+)` +
     String.raw`(?:(?<quote>\\*["'])[\s\S]*?(?:(?<!\\)\k<quote>|$)|[[{][\s\S]*|[^\s&;,"'\\)}\]]+)`,
   "gi",
 );
-/** Characters of a text that are looked at; what is beyond them is not kept. */
+/** Characters of a string that are scanned. The rest is dropped. */
 const MAX_READ = 4 * MAX_TEXT;
 
-/** How much more may be looked at, in characters and values: whoever is refused must not have us read for long. */
+/** Remaining scan budget in characters and values, so that a refused caller cannot cause expensive redaction. */
 interface Reading {
   left: number;
 }
 
-/** Arguments as they may be kept: members with a secret's name hidden, long ones cut. */
+/** Arguments that are safe to log: members with secret names are hidden, and long values truncated. */
 export function withoutSecrets(args: Readonly<Record<string, unknown>>): Record<string, unknown> {
   const kept = tamed(args, 0, { left: 4 * MAX_ARGS_LENGTH }) as Record<string, unknown>;
   const written = JSON.stringify(kept);
@@ -86,7 +86,7 @@ export function withoutSecrets(args: Readonly<Record<string, unknown>>): Record<
   return { cut: written.slice(0, MAX_ARGS_LENGTH), length: written.length };
 }
 
-/** A text as it may be kept: what looks like a secret hidden, and cut. */
+/** Text that is safe to log: apparent secrets are hidden, and long text is truncated. */
 export function textWithoutSecrets(text: string): string {
   const plain = text
     .slice(0, MAX_READ)

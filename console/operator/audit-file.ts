@@ -1,13 +1,13 @@
 /**
- * How the audit log lies on disk: segments of lines, oldest first, in a folder of their own.
+ * On-disk format of the audit log: line-based segment files in their own directory.
  *
- *     audit/0000000000000001.log   first line   mesh-30k-audit 1 LOG COUNT HASH     where the chain was before
- *                                  then         NUMBER HASH JSON                    one entry a line
- *     audit/anchor                 how long the chain is known to have been
- *     audit/signer.sealed, signer.pub           what signs checkpoints and anchors, those of the log of conflicts too
+ *   audit/0000000000000001.log        first line: mesh-30k-audit 1 LOG COUNT HASH (the chain head before it)
+ *                                     then one entry per line: NUMBER HASH JSON
+ *   audit/anchor                      the known minimum length of the chain
+ *   audit/signer.sealed, signer.pub   the key that signs checkpoints and anchors, also for the conflict log
  *
- * A segment is named after the number of its first entry. Entries are chained (coordination/log-chain.ts) across
- * segments. A checkpoint is an entry that signs the count and hash before it.
+ * A segment is named after the number of its first entry. Entries are hash-chained across segments
+ * (coordination/log-chain.ts). A checkpoint is an entry that signs the count and hash before it.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -15,17 +15,17 @@ import type { ChainHead } from "../../coordination/log-chain.ts";
 import { nativeSignatures } from "../../trust/native-signatures.ts";
 import type { AuditEntry } from "./audit-entry.ts";
 
-/** What an anchor's signature calls the log: it is read before the log is. */
+/** The log name used in anchor signatures. It is fixed, because the anchor is read before the log's id is known. */
 export const ANCHORED = "audit";
 
-/** What the signatures of checkpoints call a log. */
+/** The log name used in checkpoint signatures. */
 export function signedName(log: string): string {
   return `audit/${log}`;
 }
 
 /**
- * Whether the holder of `key` signed a checkpoint behind `head` as those of the first logs are signed: with its moment,
- * and without the key.
+ * Whether `key` signed the checkpoint after `head` in the legacy format, which covers the timestamp and does not embed
+ * the key.
  */
 export function isEarlyCheckpoint(
   log: string,
@@ -39,7 +39,7 @@ export function isEarlyCheckpoint(
   return verifier?.verify(new TextEncoder().encode(statement), signature) === true;
 }
 
-/** Where the parts of a log are. */
+/** The paths of an audit log. */
 export interface AuditPaths {
   readonly dataDir: string;
   readonly folder: string;
@@ -51,12 +51,12 @@ export function auditPaths(dataDir: string): AuditPaths {
   return { dataDir, folder, anchor: join(folder, "anchor") };
 }
 
-/** True when a data folder has an audit log. */
+/** True if a data directory has an audit log. */
 export function hasAudit(dataDir: string): boolean {
   return segmentsOf(auditPaths(dataDir).folder).length > 0;
 }
 
-/** The segments of a folder by name, oldest first. */
+/** The segment file names in a directory, oldest first. */
 export function segmentsOf(folder: string): readonly string[] {
   if (!existsSync(folder)) return [];
   return readdirSync(folder)
@@ -68,9 +68,9 @@ export function segmentName(firstNumber: number): string {
   return `${String(firstNumber).padStart(16, "0")}.log`;
 }
 
-/** What the first line of a segment says. */
+/** The header line of a segment. */
 export interface SegmentHead {
-  /** Names the log: 32 hexadecimal digits, drawn when it was begun. */
+  /** The log's id: 32 random hex digits, chosen when the log was created. */
   readonly log: string;
   readonly before: ChainHead;
 }
@@ -89,7 +89,7 @@ export function writeLine(number: number, hash: string, text: string): string {
   return `${number} ${hash} ${text}\n`;
 }
 
-/** A line as it is read. */
+/** A parsed entry line. */
 export interface AuditLine {
   readonly number: number;
   readonly hash: string;
@@ -101,7 +101,7 @@ export function readLine(line: string): AuditLine | undefined {
   return match === null ? undefined : { number: Number(match[1]), hash: match[2], text: match[3] };
 }
 
-/** The entry in a line; undefined when it is none. */
+/** Parses an entry's JSON; undefined if it is not an entry. */
 export function entryOf(text: string): AuditEntry | undefined {
   try {
     const entry: unknown = JSON.parse(text);

@@ -1,9 +1,9 @@
 /**
- * The audit log of a running mesh: append-only, chained, signed at checkpoints, and bounded by letting its oldest
- * segments go. Every entry is handed to the system before `write` returns, so that it outlives a kill of the process;
- * what changes the mesh is on disk and anchored within {@link SYNC_MS}, a single command at once.
+ * The audit log writer: append-only, hash-chained, signed at checkpoints, and bounded by deleting its oldest segments.
+ * Every entry reaches the OS before `write` returns, so it survives a process kill. Changes are synced and anchored
+ * within {@link SYNC_MS}, or immediately unless commands arrive in quick succession.
  *
- *     write ──▶ line ──▶ (now, or within 1 s) fdatasync ──▶ checkpoint, signed ──▶ anchor
+ *   write ──▶ line ──▶ (now, or within 1 s) signed checkpoint ──▶ fdatasync ──▶ anchor
  */
 import { randomBytes } from "node:crypto";
 import {
@@ -51,35 +51,35 @@ import {
   writeLine,
 } from "./audit-file.ts";
 
-/** An entry is on disk and under a checkpoint this long after it was written, at the latest, ms. */
+/** Maximum delay until an entry is synced and covered by a checkpoint, ms. */
 export const SYNC_MS = 1_000;
-/** Between two syncs that commands cause by themselves, ms: what comes faster waits for the next. */
+/** Minimum interval between immediate syncs, ms. Entries that come faster wait for the timer. */
 const APART_MS = 50;
 
-/** Where, how long, and by whose clock. */
+/** Location, retention and clock of an audit log. */
 export interface AuditLogOptions {
   readonly dataDir: string;
   readonly env: KeyEnvironment;
   readonly nowMs: () => number;
-  /** Bytes of a segment, after which another is begun. */
+  /** Segment size at which a new segment starts. Default 8 MiB. */
   readonly segmentBytes?: number;
-  /** Segments kept; for one more, the oldest is deleted. */
+  /** Number of segments kept; older ones are deleted. Default 32. */
   readonly segments?: number;
 }
 
-/** Where entries go; a mesh without a data folder keeps them in memory only. */
+/** A destination for entries. A mesh without a data directory keeps them in memory only. */
 export interface AuditSink {
-  /** Appends an entry and gives its number. `isUrgent`: it should be on disk before what it tells of is done. */
+  /** Appends an entry and returns its number. `isUrgent` asks for a sync before the logged action runs. */
   write(entry: AuditEntry, isUrgent: boolean): number;
-  /** Names the log. */
+  /** The log's id. */
   readonly log: string;
   readonly head: ChainHead;
-  /** Puts what was written on disk, under a checkpoint. */
+  /** Writes a checkpoint and syncs the log to disk. */
   sync(): void;
   close(): void;
 }
 
-/** The log on disk; one process at a time. */
+/** The audit log on disk. Only one process can have it open. */
 export class AuditLog implements AuditSink {
   readonly paths: AuditPaths;
   readonly #nowMs: () => number;
@@ -92,13 +92,13 @@ export class AuditLog implements AuditSink {
   #file: number;
   #bytes: number;
   #head: ChainHead;
-  /** Where the chain was after the last checkpoint. */
+  /** Entry count after the last checkpoint. */
   #checked = 0;
   #syncedMs = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
   /** The open segment does not have its first entry yet, which must be a checkpoint. */
   #lacksCheckpoint = false;
-  /** Set when the disk has failed. A disk that is only full is tried again with each entry. */
+  /** Set after a permanent disk error. A full disk is not permanent: each new entry retries. */
   #broken: string | undefined;
   #closed = false;
 
@@ -128,9 +128,8 @@ export class AuditLog implements AuditSink {
   }
 
   /**
-   * Opens the log of a data folder, and goes on where it ended. A last line that was cut short is dropped when it was
-   * written after the last anchor; a log that is not what it was is left as it is, for `audit verify`, and a new
-   * segment is begun behind it that says so.
+   * Opens the log of a data directory for appending. A torn last line written after the last anchor is dropped. A
+   * damaged log is left untouched for `audit verify`, and a new segment that records the damage is started.
    */
   static open(options: AuditLogOptions): AuditLog {
     const paths = auditPaths(options.dataDir);
@@ -157,7 +156,7 @@ export class AuditLog implements AuditSink {
     return this.#head;
   }
 
-  /** What checkpoints are signed with, for whoever pins it. */
+  /** The key that verifies checkpoints, for pinning. */
   get publicKey(): Uint8Array {
     return this.#signer.publicKey;
   }
@@ -208,7 +207,7 @@ export class AuditLog implements AuditSink {
     this.#timer ??= setTimeout(() => this.#trySync(), SYNC_MS).unref();
   }
 
-  /** The entries are in the file even when the checkpoint behind them finds no space. */
+  /** Syncs without throwing. The entries are already in the file, even if there is no space for the checkpoint. */
   #trySync(): void {
     try {
       this.sync();
@@ -225,7 +224,7 @@ export class AuditLog implements AuditSink {
       try {
         writeFileSync(this.#file, line);
       } catch (error) {
-        // Half a line must not stand before the next one.
+        // Remove a partial line, which would corrupt the next entry.
         ftruncateSync(this.#file, this.#bytes);
         throw error;
       }
@@ -252,12 +251,12 @@ export class AuditLog implements AuditSink {
     this.#append({ atMs, kind: "log", what, who: "mesh", outcome: "done", more });
   }
 
-  /** Another segment, whose first entry is a checkpoint of all that lies before it. */
+  /** Starts a new segment, whose first entry is a checkpoint of everything before it. */
   #begin(): void {
     const path = join(this.paths.folder, segmentName(this.#head.count + 1));
     const head = Buffer.from(writeHead({ log: this.log, before: this.#head }));
     this.#guarded(() => {
-      // Only what could not be gone on with can have this name.
+      // An existing file with this name can only be a damaged segment.
       if (existsSync(path)) renameSync(path, `${path}.broken`);
       const file = openSync(path, "ax", 0o600);
       try {
@@ -284,7 +283,7 @@ export class AuditLog implements AuditSink {
     const names = segmentsOf(this.paths.folder);
     const gone = names.slice(0, -this.#segments);
     if (gone.length === 0) return;
-    // Said first: whoever takes away more than this is found out.
+    // Record the rotation first, so that verification detects any further deletion.
     const [oldest] = names.slice(-this.#segments);
     this.#note("rotated", { through: Number(oldest.slice(0, 16)) - 1, segments: gone });
     for (const name of gone) rmSync(join(this.paths.folder, name));
@@ -302,12 +301,12 @@ export class AuditLog implements AuditSink {
 
 interface LastSegment {
   readonly log: string;
-  /** Undefined: what is there cannot be gone on with, and another is begun behind it. */
+  /** Undefined if the segment is damaged or missing, so that a new one must be started. */
   readonly path: string | undefined;
   readonly head: ChainHead;
 }
 
-/** How the newest segment ends, and what had to be done about it. */
+/** Inspects the newest segment, repairs a torn last line, and returns a note on anything unusual. */
 function lastSegment(
   paths: AuditPaths,
   key: Uint8Array,
@@ -337,7 +336,7 @@ function lastSegment(
     at = next?.hash === read?.hash && next?.count === read?.number ? next : undefined;
     if (at === undefined) break;
   }
-  // The anchors of the first logs were not signed, and their checkpoints were.
+  // Legacy logs have unsigned anchors, so verify their last checkpoint instead.
   const isOurs =
     head && checkpoint
       ? isEarlyCheckpoint(head.log, checkpoint.before, checkpoint.entry, key)
@@ -355,7 +354,7 @@ function lastSegment(
       last: { log: head.log, path, head: at },
       note: `its anchor, of ${anchor.count} entries, was written before anchors were signed`,
     };
-  // The process ended within a write; what it had begun to say was not yet done.
+  // The process died during a write, before the logged action ran.
   const file = openSync(path, "r+");
   ftruncateSync(file, Buffer.byteLength(text.slice(0, end)));
   closeSync(file);
@@ -363,7 +362,7 @@ function lastSegment(
   return { last: { log: head.log, path, head: at }, note };
 }
 
-/** The last entries in memory, chained like those on disk: for a mesh without a data folder. */
+/** Keeps the latest entries in memory, chained like those on disk, for a mesh without a data directory. */
 export class MemoryAudit implements AuditSink {
   readonly #most: number;
   readonly log: string = randomBytes(16).toString("hex");

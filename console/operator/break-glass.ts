@@ -1,9 +1,9 @@
 /**
- * Break-glass: when no authenticator is at hand, a passphrase and a code of an authenticator app open a session that
- * may look and freeze, nothing else. The TOTP secret (RFC 6238) lies sealed under the passphrase, by scrypt and
- * AES-256-GCM, so that the file alone gives neither.
+ * Break-glass login: without an authenticator, a passphrase and a TOTP code open a session that can only read and
+ * freeze. The TOTP secret (RFC 6238) is encrypted under the passphrase with scrypt and AES-256-GCM, so the file alone
+ * reveals neither.
  *
- *     operators/break-glass.json   { salt, nonce, sealed secret + tag, step of the last code that was taken }
+ *   operators/break-glass.json   { salt, nonce, encrypted secret + tag, time step of the last accepted code }
  */
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { replaceFile } from "../../runtime/machine/replaced-file.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 
-/** A code is good for its own 30 s and those before and after: clocks of people differ. */
+/** A code is valid for its own 30 s step and one step on either side, to allow for clock skew. */
 export const PERIOD_S = 30;
 export const WINDOW = 1;
 const DIGITS = 6;
@@ -22,7 +22,7 @@ const TAG_BYTES = 16;
 const KEY_BYTES = 32;
 /** RFC 7914: 64 MiB and about a tenth of a second, on a thread of Node's pool. */
 const SCRYPT = { N: 2 ** 16, r: 8, p: 1, maxmem: 256 * 1_048_576 } as const;
-/** Bits of the passphrase that is made: no trying reaches it. */
+/** Size of the generated passphrase: 120 bits, too many to brute-force. */
 const PASSPHRASE_BYTES = 15;
 const MAX_PASSPHRASE = 256;
 
@@ -30,21 +30,21 @@ interface Kept {
   readonly salt: string;
   readonly nonce: string;
   readonly sealed: string;
-  /** Step of the last code that was taken, 30 s each since 1970: no earlier one is taken again. */
+  /** Time step (30 s units since 1970) of the last accepted code. Codes up to that step are rejected as replays. */
   readonly lastStep: number;
 }
 
-/** What somebody who sets it up is shown, once. */
+/** The secrets shown once at setup. */
 export interface BreakGlassSecrets {
   readonly passphrase: string;
   /** `otpauth://…`, for an authenticator app. */
   readonly uri: string;
 }
 
-/** What was wrong. */
+/** Why a break-glass login failed. */
 export type BreakGlassFault = "passphrase" | "code" | "replayed";
 
-/** The break-glass of one mesh. */
+/** The break-glass credentials of one mesh. */
 export class BreakGlass {
   readonly #path: string | undefined;
   #kept: Kept | undefined;
@@ -59,7 +59,7 @@ export class BreakGlass {
     return this.#kept !== undefined;
   }
 
-  /** Makes a passphrase and a TOTP secret; those of before are then worth nothing. */
+  /** Generates a passphrase and a TOTP secret, invalidating the previous ones. */
   async set(label: string): Promise<BreakGlassSecrets> {
     const passphrase = wordsOf(randomBytes(PASSPHRASE_BYTES));
     const secret = randomBytes(SECRET_BYTES);
@@ -75,15 +75,13 @@ export class BreakGlass {
     return { passphrase, uri: (await totpOf(secret, label)).toString() };
   }
 
-  /** Takes it away. */
+  /** Deletes the credentials. */
   clear(): void {
     this.#kept = undefined;
     if (this.#path !== undefined) rmSync(this.#path, { force: true });
   }
 
-  /**
-   * Checks both; undefined when they are right. A code is good once. `nowMs`: ms since 1970, as people's clocks show.
-   */
+  /** Checks passphrase and code; undefined if both are right. A code works once. `nowMs` is wall-clock time. */
   async check(
     passphrase: string,
     code: string,
@@ -106,10 +104,10 @@ export class BreakGlass {
         window: WINDOW,
       });
       if (delta === null) return "code";
-      // Others were made, or it was taken away, while this was being checked: to keep it would bring it back.
+      // The credentials were replaced or cleared during the check. Saving `kept` would restore the old ones.
       if (this.#kept !== kept) return "passphrase";
       const step = Math.floor(nowMs / 1_000 / PERIOD_S) + delta;
-      // Also over a restart.
+      // `lastStep` is persisted, so replays fail across restarts too.
       if (step <= kept.lastStep) return "replayed";
       this.#keep({ ...kept, lastStep: step });
       return undefined;
@@ -125,7 +123,7 @@ export class BreakGlass {
   }
 }
 
-/** The library is loaded when somebody first needs it. */
+/** Loads the TOTP library on first use. */
 async function totpOf(secret: Uint8Array, label: string): Promise<import("otpauth").TOTP> {
   const { Secret, TOTP } = await import("otpauth");
   const key = new Secret({ buffer: new Uint8Array(secret).buffer });
@@ -155,7 +153,7 @@ function keyOf(passphrase: string, salt: Uint8Array): Promise<Buffer> {
   });
 }
 
-/** Letters and digits that are not taken for one another, in groups: 24 of them are 120 bits. */
+/** Encodes bytes in groups of unambiguous letters and digits; 24 characters hold 120 bits. */
 function wordsOf(bytes: Uint8Array): string {
   const letters = "abcdefghjkmnpqrstuvwxyz023456789";
   let bits = 0n;
@@ -172,7 +170,7 @@ function readFrom(path: string): Kept {
     const isWhole = [salt, nonce, sealed].every((each) => typeof each === "string");
     if (isWhole && Number.isSafeInteger(lastStep)) return { salt, nonce, sealed, lastStep };
   } catch {
-    // Said below.
+    // Falls through to the error below.
   }
   throw new ConsoleError(
     "CONSOLE_BREAK_GLASS",

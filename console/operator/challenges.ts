@@ -1,9 +1,9 @@
-/** Challenges and invitations: random words that are good once, for one thing, and not for long. */
+/** Challenges and invitations: random tokens that are single-use, single-purpose and short-lived. */
 import { randomBytes } from "node:crypto";
 
-/** Open at once; the oldest is forgotten for a new one. */
+/** Maximum outstanding tokens. The oldest is evicted first. */
 const MAX_OPEN = 1_024;
-/** Of whoever asks; so nobody who asks on and on takes away what others were given. */
+/** Maximum per requester, so that one requester cannot evict the tokens of others. */
 const MAX_OF_ONE = 16;
 
 interface Open<T> {
@@ -12,18 +12,18 @@ interface Open<T> {
   readonly by: string;
 }
 
-/** Words of one kind. Time is an argument, ms of any clock that does not go back. */
+/** Outstanding tokens of one kind. Time is passed in, as ms of any monotonic clock. */
 export class Challenges<T> {
   readonly #goodMs: number;
-  /** By word, oldest first. */
+  /** By token, oldest first. */
   readonly #open = new Map<string, Open<T>>();
 
-  /** `goodMs`: how long a word is good. */
+  /** `goodMs` is the lifetime of a token. */
   constructor(goodMs: number) {
     this.#goodMs = goodMs;
   }
 
-  /** A word of 256 random bits for this, as base64url. `by`: whoever asks. */
+  /** Issues a token of 256 random bits (base64url) for `what`. `by` identifies the requester. */
   issue(what: T, by: string, nowMs: number): string {
     const own = [...this.#open].filter(([, open]) => open.by === by).map(([word]) => word);
     const oldest = own.length >= MAX_OF_ONE ? own[0] : this.#open.keys().next().value;
@@ -33,26 +33,26 @@ export class Challenges<T> {
     return word;
   }
 
-  /** Uses a word up; undefined when it was not given here, was used, or is too old. */
+  /** Consumes a token. Returns undefined if it is unknown, used or expired. */
   take(word: string, nowMs: number): T | undefined {
     const open = this.#open.get(word);
     this.#open.delete(word);
     return open === undefined || nowMs >= open.untilMs ? undefined : open.what;
   }
 
-  /** Takes back all words that somebody has; false when none of them was good any more. */
+  /** Revokes all tokens of a requester. Returns false if none was still valid. */
   revoke(by: string, nowMs: number): boolean {
     const own = [...this.#open].filter(([, open]) => open.by === by);
     for (const [word] of own) this.#open.delete(word);
     return own.some(([, { untilMs }]) => nowMs < untilMs);
   }
 
-  /** Takes back all words. */
+  /** Revokes all tokens. */
   revokeAll(): void {
     this.#open.clear();
   }
 
-  /** What a word is for, without using it up. */
+  /** Looks up a token without consuming it. */
   peek(word: string, nowMs: number): T | undefined {
     const open = this.#open.get(word);
     return open === undefined || nowMs >= open.untilMs ? undefined : open.what;

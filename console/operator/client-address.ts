@@ -1,7 +1,7 @@
-/** Where browsers are, in one spelling: people write an address as they like, a server of both kinds of IP as IPv6. */
+/** Normalizes client IP addresses. Users spell them in several ways, and dual-stack servers report IPv4 as IPv6. */
 import { isIP, SocketAddress } from "node:net";
 
-/** An IP address as logins are known by; undefined when it is none. */
+/** The canonical form of an IP address; undefined if the text is not one. */
 export function clientAddress(written: string): string | undefined {
   const ipv4 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(written)?.[1] ?? written;
   if (isIP(ipv4) === 4) return ipv4;

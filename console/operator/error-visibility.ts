@@ -8,7 +8,7 @@ import {
 import type { AgentFailedError } from "../../actors/errors.ts";
 import { includes, type Role } from "./role.ts";
 
-/** The result of a command, plain JSON, as a caller with this role may see it. Its error is treated likewise. */
+/** Awaits a command and removes from its JSON result, or its error, what this role may not see. */
 export async function visibleTo(role: Role, running: Promise<unknown>): Promise<unknown> {
   if (includes(role, "operate")) return running;
   try {
@@ -28,7 +28,7 @@ export function agentCauseOf(error: unknown): ErrorDetails | undefined {
   return code === "MESH_AGENT_FAILED" && cause !== undefined ? describeError(cause) : undefined;
 }
 
-/** In place, wherever an incident stands in the data. */
+/** Removes stack traces in place from every incident in the data. */
 function redact(data: unknown): void {
   if (typeof data !== "object" || data === null) return;
   const record = data as { decision?: unknown; exception?: ErrorDetails };

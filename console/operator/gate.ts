@@ -1,8 +1,8 @@
 /**
- * The gate of a running mesh: every command of every face goes through it. It knows who may do what, asks for what a
- * command needs, writes down what was done and refused, and counts.
+ * Authorization and auditing for a running mesh. Every command from every front end passes through the gate, which
+ * checks the role, requires step-ups, logs actions and refusals, and counts them.
  *
- *     caller, command, arguments ──▶ role? ──▶ step-up? ──▶ written down ──▶ run ──▶ written down
+ *   caller, command, arguments ──▶ role? ──▶ step-up? ──▶ audit ──▶ run ──▶ audit
  */
 import { randomBytes } from "node:crypto";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
@@ -34,28 +34,28 @@ import {
 } from "./role.ts";
 import type { Step } from "./step-digest.ts";
 
-/** A look that is made again within this time after it was written down is only counted, ms. */
+/** A read or refusal that recurs within this time of being logged is only counted, ms. */
 const REPEATED_MS = 60_000;
-/** Looks whose repetitions are counted at once. */
+/** Maximum distinct entries whose repeats are being counted. */
 const MAX_REPEATED = 256;
 const MAX_WHY = 500;
 /** The one command that counts as a change and still runs when the audit log cannot be written: it saves the data. */
 const BACKUP = "backup";
 
-/** What a gate is told of. */
+/** Options of a {@link Gate}. */
 export interface GateOptions {
-  /** Where it keeps operators and audit log; without one, all of it is in memory. */
+  /** Where operators and the audit log are stored. Without it, everything is kept in memory. */
   readonly dataDir?: string | undefined;
   readonly env?: KeyEnvironment;
-  /** The HTTP face lets in nobody who has not logged in. */
+  /** Requires a login for HTTP access. */
   readonly requireLogin?: boolean;
   /** Which authenticators may be enrolled; default: all that verify their user. */
   readonly makes?: AllowedMakes | undefined;
-  /** What the token of the HTTP face may do; default: {@link Gate.tokenRole}. */
+  /** Role of the HTTP token; default: {@link Gate.tokenRole}. */
   readonly tokenRole?: Role | "none" | undefined;
-  /** What the owner of the control socket may do; default: admin. */
+  /** Role of the control socket's owner; default: admin. */
   readonly socketRole?: Role | undefined;
-  /** For tests: ms since 1970 that never go back, and those that people's clocks show. */
+  /** Clocks for tests, in ms since 1970: `nowMs` is monotonic, `wallMs` is wall-clock time. */
   readonly nowMs?: () => number;
   readonly wallMs?: () => number;
   readonly audit?: Pick<AuditLogOptions, "segmentBytes" | "segments">;
@@ -66,11 +66,11 @@ export interface Deed extends Step {
   readonly need: Need;
   /** Whether it changes the mesh with these arguments. */
   readonly changes: boolean;
-  /** Asked for again and again by a screen, not by a person. */
+  /** True for repeated polling by a screen, as opposed to a user's request. */
   readonly isWatch?: boolean | undefined;
 }
 
-/** Those who watch for compromised operators, and tell of threats. */
+/** The part of a mesh that detects compromised operators and reports threats. */
 interface OperatorWatcher extends Pick<Mesh, "on"> {
   readonly threats: Pick<Threats, "sign" | "enrol" | "status">;
 }
@@ -81,7 +81,7 @@ interface Repetition {
   count: number;
 }
 
-/** The gate. */
+/** Authorizes, audits and counts commands and logins. */
 export class Gate {
   readonly options: GateOptions;
   readonly logins: Logins;
@@ -91,7 +91,7 @@ export class Gate {
   readonly #refused = new Map<RefusalReason, number>(REFUSAL_REASONS.map((reason) => [reason, 0]));
   readonly #repetitions = new Map<string, Repetition>();
   #watch: OperatorWatcher["threats"] | undefined;
-  /** Where people log in; set while an HTTP face listens. */
+  /** Origin for logins; set while the HTTP server listens. */
   loginOrigin: string | undefined;
   #audit: AuditSink = new MemoryAudit();
   readonly #backlog = new AuditBacklog((entry, isUrgent) => this.#append(entry, isUrgent));
@@ -107,23 +107,23 @@ export class Gate {
     this.lifts = new LiftProofs(this);
   }
 
-  /** Opens the audit log of the data folder, for a mesh that starts; before it the entries are in memory only. */
+  /** Opens the audit log and records the start of the mesh. Until then, entries are kept in memory only. */
   open(): void {
     this.openLog();
     if (this.auditLog !== undefined) this.access("start", "mesh", { more: { pid: process.pid } });
   }
 
-  /** The same where no mesh runs. */
+  /** Opens the audit log without recording a start, for offline commands. */
   openLog(): void {
     const { dataDir, env = {}, audit } = this.options;
     if (dataDir === undefined) return;
     this.#audit = AuditLog.open({ dataDir, env, nowMs: this.wallMs, ...audit });
   }
 
-  /** Tells those who watch operators of logins, of assertions that do not hold, and of what is usual for whom. */
+  /** Connects threat detection, which receives logins, invalid assertions and each operator's usual behaviour. */
   watchedBy(mesh: OperatorWatcher): void {
     this.#watch = mesh.threats;
-    // Whoever was invited before a threat must not answer for it that it is over, nor come in once it is.
+    // Revoke invitations made before the threat: their holders must neither lift it nor enrol afterwards.
     mesh.on("threat", () => {
       if (this.isHeld) this.logins.uninviteAll();
     });
@@ -131,12 +131,12 @@ export class Gate {
       if (limits !== undefined) this.#expect(name, limits);
   }
 
-  /** Whether a threat that came from an operator holds the mesh: until it is lifted nobody is let in. */
+  /** Whether the mesh is frozen because of an operator threat. No operator can enrol until it is lifted. */
   get isHeld(): boolean {
     return this.#watch?.status().held === true;
   }
 
-  /** Says what is usual for an operator; false when there is none of this name. */
+  /** Sets an operator's usual addresses and hours. Returns false if there is no such operator. */
   limit(name: string, limits: Limits): boolean {
     if (!this.logins.operators.limit(name, limits)) return false;
     this.#expect(name, limits);
@@ -150,7 +150,7 @@ export class Gate {
     this.#watch?.enrol(name, { ...(origins && { origins }), ...(hours && { hours }) });
   }
 
-  /** Copies the log into the store that the mesh shares with others, from now on and what it lacks. */
+  /** Starts replicating the log to the shared store, including the entries that the store lacks. */
   shareWith(store: AuditStore | undefined): void {
     if (store === undefined) return;
     const log = this.#audit;
@@ -164,7 +164,7 @@ export class Gate {
     this.#copy = new AuditCopy({ log: log.log, since }, store, this.nowMs);
   }
 
-  /** Writes down that the mesh ends, and closes the log. */
+  /** Records the stop of the mesh and closes the log. */
   close(): void {
     this.access("stop", "mesh", { more: { pid: process.pid } });
     this.closeLog();
@@ -179,7 +179,7 @@ export class Gate {
         this.#audit.close();
       }
     } catch {
-      // Changes were refused while it could not be written; entries that still wait are lost.
+      // Changes were refused while the log was unwritable. Entries that are still buffered are lost.
     }
     this.#audit = new MemoryAudit();
   }
@@ -189,12 +189,12 @@ export class Gate {
     return this.#audit instanceof AuditLog ? this.#audit : undefined;
   }
 
-  /** The entries in memory, of a mesh without a data folder. */
+  /** The in-memory log of a mesh without a data directory. */
   get auditMemory(): MemoryAudit | undefined {
     return this.#audit instanceof MemoryAudit ? this.#audit : undefined;
   }
 
-  /** How often somebody was refused, by reason. */
+  /** Number of refusals by reason. */
   get refused(): ReadonlyMap<RefusalReason, number> {
     return this.#refused;
   }
@@ -210,8 +210,8 @@ export class Gate {
   }
 
   /**
-   * What the token of the printed URL may do. Until an authenticator is enrolled it opens everything, as it is all that
-   * there is; from then on it only looks, and nothing at all where everybody has to log in.
+   * Role of the token in the printed URL. By default: admin until an authenticator is enrolled, since the token is then
+   * the only credential; observe afterwards; and none if login is required.
    */
   get tokenRole(): Role | "none" {
     const { tokenRole, requireLogin } = this.options;
@@ -220,7 +220,7 @@ export class Gate {
     return this.logins.isEnrolled ? "observe" : "admin";
   }
 
-  /** Whoever has the token. RefusedError when it opens nothing. */
+  /** The caller for a request with the token. Throws RefusedError if the token's role is none. */
   tokenCaller(face: FaceName, from: string): Caller {
     const role = this.tokenRole;
     if (role === "none") {
@@ -233,7 +233,7 @@ export class Gate {
     return { who: "token", role, face, from, stepUp: needsLogin ? noStepUp : "waived" };
   }
 
-  /** Whether a caller may run a command; what is refused is written down and counted. */
+  /** Checks the caller's role for a command. A refusal is logged, counted and thrown. */
   admit(caller: Caller, { command, args, need }: Deed): void {
     try {
       checkRole(caller, { command, args }, need);
@@ -242,7 +242,7 @@ export class Gate {
     }
   }
 
-  /** Runs a command for a caller who may, and writes it down. `isFailed`: it ran, and what was wanted did not come. */
+  /** Authorizes, runs and audits a command. `isFailed` tells whether it ran without achieving its goal. */
   async run<T>(
     caller: Caller,
     deed: Deed,
@@ -255,7 +255,7 @@ export class Gate {
     if (need.stepUp) await this.stepUp(caller, deed);
     const run = changes ? randomBytes(6).toString("hex") : undefined;
     const atMs = this.wallMs();
-    // Before it is done: whatever ends this process now, it is known who began what.
+    // Log before running, so that the log shows who started what even if the process dies.
     if (run !== undefined) {
       const begun = { atMs, kind: "command", outcome: "begun", run, ...about } as const;
       if (deed.command === BACKUP) this.#write(begun, true);
@@ -286,13 +286,13 @@ export class Gate {
     }
   }
 
-  /** Has a caller sign for this very command; what is missing or does not hold is written down and counted. */
+  /** Requires a step-up assertion for exactly this command. A missing or invalid one is logged and counted. */
   async stepUp(caller: Caller, { command, args }: Step): Promise<void> {
     if (caller.stepUp === "waived") return;
     try {
       await caller.stepUp({ command, args });
     } catch (error) {
-      // One that is missing proves nothing; one that does not hold was made by somebody.
+      // A missing assertion is harmless, but an invalid one may be a forgery.
       if (error instanceof RefusedError && error.reason === "assertion")
         this.#sign("bad-signature", caller.who, caller.from);
       throw error instanceof RefusedError
@@ -301,11 +301,11 @@ export class Gate {
     }
   }
 
-  /** Writes down a login, the end of a session, an enrolment, … */
+  /** Logs an access event such as a login, a session end or an enrolment. */
   access(what: string, who: string, facts: Partial<AuditEntry>): void {
     const { from, how, way } = facts.more ?? {};
     if (typeof from === "string") {
-      // Break-glass is one secret for all: two places are two people, and no thief.
+      // All operators share the break-glass secret, so logins from two addresses do not suggest theft.
       if (what === "login" && way !== "break-glass") this.#sign("login", who, from);
       if (what === "session-end") this.#sign(how === "replaced" ? "replaced" : "logout", who, from);
     }
@@ -319,7 +319,7 @@ export class Gate {
     this.#watch?.sign({ who: operatorOf({ who, ...(from !== undefined && { from }) }), sign });
   }
 
-  /** Counts a refusal and writes it down; gives it back, to be thrown. */
+  /** Counts and logs a refusal, and returns the error for the caller to throw. */
   refuse(
     error: RefusedError,
     about: Pick<AuditEntry, "what" | "who"> & Partial<AuditEntry>,
@@ -336,12 +336,12 @@ export class Gate {
       why,
       ...about,
     } as const;
-    // Whoever is refused can ask often: told once a minute, and counted.
+    // A refused caller can retry often, so log once a minute and count the repeats.
     this.#look(entry, true);
     return error;
   }
 
-  /** The same for a command that was asked for. */
+  /** Like {@link refuse}, for a refused command. */
   refuseCommand(error: RefusedError, caller: Caller, step: Step): RefusedError {
     return this.refuse(error, this.#commandOf(caller, step));
   }
@@ -353,14 +353,14 @@ export class Gate {
     return { what: command, who, role, face, args: withoutSecrets(args) };
   }
 
-  /** Writes a look down, or counts it when it is one that was just made. */
+  /** Logs a read or a refusal, or only counts it if an identical one was logged recently. */
   #look(entry: AuditEntry, isUrgent: boolean): void {
     const nowMs = this.nowMs();
     this.#flush(nowMs);
     const { what, who, face, args, outcome, reason } = entry;
     const key = JSON.stringify([what, who, face, args, outcome, reason, entry.more]);
     const isFull = this.#repetitions.size >= MAX_REPEATED;
-    // Whoever is refused in ever new ways must not write the log full, and its beginning out of it.
+    // Group the overflow, so that varied refusals cannot flood the log and rotate out its older entries.
     const others = isFull && outcome === "refused" ? JSON.stringify([outcome, reason]) : key;
     const known = this.#repetitions.get(key) ?? this.#repetitions.get(others);
     if (known !== undefined) {
@@ -376,10 +376,10 @@ export class Gate {
     this.#write(entry, isUrgent);
   }
 
-  /** Writes how often looks were repeated whose minute is over. */
+  /** Logs the repeat counts of entries whose minute has passed. */
   #flush(nowMs: number): void {
     for (const [key, { entry, untilMs, count }] of this.#repetitions) {
-      // The oldest stand first.
+      // The map is ordered oldest first.
       if (untilMs > nowMs) break;
       this.#repetitions.delete(key);
       if (count > 0) this.#write({ ...entry, atMs: this.wallMs(), repeated: count }, false);
@@ -400,7 +400,7 @@ export class Gate {
   }
 }
 
-/** A token proves no person. */
+/** Always refuses: a token does not identify a person. */
 async function noStepUp({ command }: Step): Promise<void> {
   throw new RefusedError(
     "step-up",

@@ -1,10 +1,10 @@
 /**
- * What ending the threat of an operator takes, beside being at the console of the machine: their credentials are in
- * doubt, so that another one has to speak.
+ * Proof needed to lift an operator threat, in addition to local console access. The operator's credentials are in
+ * doubt, so a second party must confirm:
  *
- *     the root key: a file with what opens its sealed seed           ──▶ lifted
- *     another operator, in the dashboard: an assertion for this lift ──▶ noted ──▶ lifted at the console
- *     neither exists: a mesh of one person                           ──▶ lifted, by who is not suspended
+ *   the root key: a file with the secret that unseals it           ──▶ lifted
+ *   another operator, in the dashboard: an assertion for this lift ──▶ recorded ──▶ lifted at the console
+ *   neither exists (a single-person mesh)                          ──▶ lifted by any caller not suspended
  */
 import { opensRoot } from "../../runtime/trust/root-proof.ts";
 import { readOwnFile } from "../../runtime/trust/sealed-file.ts";
@@ -13,20 +13,20 @@ import type { Gate } from "./gate.ts";
 import { type Caller, includes, RefusedError } from "./role.ts";
 import type { Step } from "./step-digest.ts";
 
-/** A signature of an operator is good so long, ms. */
+/** How long an operator's signature stays valid, ms. */
 export const SIGNED_MS: number = 15 * 60_000;
-/** Threats for which signatures are kept; of more the oldest goes. */
+/** Maximum threats with a stored signature. The oldest is evicted first. */
 const MOST_SIGNED = 64;
 const ROOT_HOLDER = "holder of the root key";
 
-/** What there is to prove it against. */
+/** The facts needed to check a lift. */
 export interface LiftCase {
-  /** The threat. */
+  /** The threat's id. */
   readonly id: string;
   readonly suspended: readonly string[];
-  /** The data folder with the identities that the mesh believes; undefined when it believes none that are kept. */
+  /** The data directory with the mesh's trusted keys; undefined if the mesh uses no stored keys. */
   readonly keysIn: string | undefined;
-  /** What the caller shows of the root key: the path of a file. */
+  /** Path of the file that the caller presents as the root key's secret. */
   readonly rootSecret: string | undefined;
 }
 
@@ -44,7 +44,7 @@ export class LiftProofs {
     this.#gate = gate;
   }
 
-  /** An operator who is logged in signs that a threat is over; false when the caller is none. */
+  /** Records a logged-in operator's signature for lifting a threat. Returns false for any other caller. */
   async sign(id: string, caller: Caller, step: Step): Promise<boolean> {
     if (caller.stepUp === "waived" || this.#gate.logins.operators.named(caller.who) === undefined)
       return false;
@@ -56,7 +56,7 @@ export class LiftProofs {
     return true;
   }
 
-  /** Who answers for it that a threat is over, for a caller at the console; RefusedError says what would be needed. */
+  /** Returns who vouches for a lift requested at the console. Throws RefusedError naming the missing proof. */
   prove({ id, suspended, keysIn, rootSecret }: LiftCase, caller: Caller, step: Step): string {
     if (rootSecret !== undefined) {
       const fault = rootFault(keysIn, rootSecret);
@@ -89,14 +89,14 @@ export class LiftProofs {
   }
 }
 
-/** Why a file does not prove that somebody has the root key; undefined when it does. */
+/** Why a file does not prove possession of the root key; undefined if it does. */
 function rootFault(keysIn: string | undefined, path: string): string | undefined {
   if (keysIn === undefined) return "this mesh uses no kept keys, and has no root key to prove";
   let shown: Uint8Array;
   try {
     shown = readOwnFile(path);
   } catch {
-    // Without the path: it may be the passphrase itself, and this is written down.
+    // Omit the path: the user may have passed the passphrase itself, and this message is logged.
     return "expected the path of a file that only you can read (mode 0600)";
   }
   if (opensRoot(keysIn, shown)) return undefined;

@@ -1,13 +1,13 @@
-/** Whoever fails again and again has to wait, longer each time. */
+/** Exponential backoff after repeated login failures. */
 
-/** Failures that cost nothing: people mistype. */
+/** Failures allowed without delay, since people mistype. */
 const FREE = 4;
 const FIRST_MS = 1_000;
 /** Longest wait, ms. */
 export const LONGEST_LOCK_MS: number = 15 * 60_000;
-/** A name that has not failed for so long is forgiven, ms. */
+/** A name's failure count resets after this long without a failure, ms. */
 const FORGIVEN_MS = 24 * 3_600_000;
-/** Names remembered; of more, who has not failed for longest is forgotten. */
+/** Maximum names tracked. The one with the oldest last failure is evicted first. */
 export const MAX_LOCKED_NAMES = 1_024;
 
 interface Record_ {
@@ -15,29 +15,29 @@ interface Record_ {
   lastMs: number;
 }
 
-/** Counts failures by name. Time is an argument, ms of any clock that does not go back. */
+/** Counts failures by name. Time is passed in, as ms of any monotonic clock. */
 export class LockOut {
   readonly #records = new Map<string, Record_>();
   readonly #longestMs: number;
 
-  /** `longestMs`: the longest that anybody has to wait. */
+  /** `longestMs` caps the delay. */
   constructor(longestMs: number = LONGEST_LOCK_MS) {
     this.#longestMs = longestMs;
   }
 
-  /** How long until a try of this name is looked at, ms; 0 for now. */
+  /** Time until this name may try again, ms; 0 if it may now. */
   waitMs(name: string, nowMs: number): number {
     const record = this.#records.get(name);
     if (record === undefined) return 0;
     return Math.max(0, Math.ceil(record.lastMs + this.#delayOf(record.failures) - nowMs));
   }
 
-  /** Notes a failure; gives how long the next try has to wait, ms. */
+  /** Records a failure and returns the delay before the next attempt, ms. */
   failed(name: string, nowMs: number): number {
     const known = this.#records.get(name);
     const isFresh = known === undefined || nowMs - known.lastMs >= FORGIVEN_MS;
     const failures = isFresh ? 1 : known.failures + 1;
-    // Behind all others: the first is then who has not failed for longest.
+    // Reinsert at the end, so that the first entry has the oldest last failure.
     this.#records.delete(name);
     if (this.#records.size >= MAX_LOCKED_NAMES) {
       for (const first of this.#records.keys()) {
@@ -53,7 +53,7 @@ export class LockOut {
     this.#records.delete(name);
   }
 
-  /** Names that are remembered. */
+  /** Number of names tracked. */
   get size(): number {
     return this.#records.size;
   }

@@ -1,24 +1,24 @@
 /**
- * Who is logged in. A session is a random token that the browser keeps in a cookie; here only its hash is kept, in
- * memory, so that it ends with the process at the latest.
+ * Login sessions. A session is a random token in a browser cookie. The server keeps only its hash, in memory, so no
+ * session outlives the process.
  *
- *     begin ──▶ used … used ──▶ 15 min without use, 8 h after its beginning, killed, another login, or another
- *                               address ──▶ ended
+ * A session ends after 15 minutes idle or 8 hours in total, when it is killed, when its operator logs in again, or when
+ * it is used from another address.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { RefusedError, type Role } from "./role.ts";
 
-/** A session ends so long after its beginning, ms (spec 9.1). */
+/** Maximum lifetime of a session, ms. */
 export const ABSOLUTE_MS: number = 8 * 3_600_000;
-/** And so long after it was last used by a person, ms. */
+/** Idle timeout of a session, ms. */
 export const IDLE_MS: number = 15 * 60_000;
-/** Sessions at once, those of all operators. */
+/** Maximum concurrent sessions across all operators. */
 export const MAX_SESSIONS = 64;
-/** Ended sessions that are remembered, to say how they ended. */
+/** Number of ended sessions remembered, so that errors can say how they ended. */
 const REMEMBERED = 256;
 
-/** How somebody has proved who they are. */
+/** The authentication method of a session. */
 export type LoginWay = "authenticator" | "break-glass";
 /** How a session ended. */
 export type SessionEnd =
@@ -33,7 +33,7 @@ export type SessionEnd =
 
 /** One login. */
 export interface LoginSession {
-  /** Public: names it in lists and in the audit log. */
+  /** Public id, used in lists and in the audit log. */
   readonly id: string;
   readonly who: string;
   readonly role: Role;
@@ -44,9 +44,9 @@ export interface LoginSession {
   readonly lastMs: number;
 }
 
-/** A login that is still good, or was when it was found. */
+/** A session that was active when it was looked up. */
 export interface OpenSession extends LoginSession {
-  /** Aborts when it is over; the reason says how it ended. */
+  /** Aborts when the session ends; the reason says how. */
   readonly ended: AbortSignal;
 }
 
@@ -55,10 +55,10 @@ interface Open extends OpenSession {
   readonly end: (reason: RefusedError) => void;
 }
 
-/** What {@link LoginSessions} tells of. */
+/** Called when a session ends. */
 export type EndListener = (session: LoginSession, how: SessionEnd) => void;
 
-/** The sessions of a process. Time is an argument, ms since 1970. */
+/** The sessions of a process. Time is passed in, as ms since 1970. */
 export class LoginSessions {
   readonly #byHash = new Map<string, Open>();
   readonly #ended = new Map<string, SessionEnd>();
@@ -68,7 +68,7 @@ export class LoginSessions {
     this.#onEnd = onEnd;
   }
 
-  /** Begins a session and gives its token. Who is logged in already is logged out there: one session an operator. */
+  /** Starts a session and returns its token. Ends the operator's previous session, as each may have only one. */
   begin(
     { who, role, way, from }: Pick<LoginSession, "who" | "role" | "way" | "from">,
     nowMs: number,
@@ -87,7 +87,7 @@ export class LoginSessions {
     const id = `s-${randomBytes(6).toString("hex")}`;
     const ending = new AbortController();
     const ended = ending.signal;
-    // One for each request that is under way, and they have a bound of their own.
+    // Each running request adds a listener, and requests have their own limit.
     setMaxListeners(0, ended);
     const end = (reason: RefusedError): void => ending.abort(reason);
     const times = { beganMs: nowMs, lastMs: nowMs };
@@ -97,14 +97,14 @@ export class LoginSessions {
   }
 
   /**
-   * The session of a token; RefusedError says how it ended. `isUse`: a person did something, which keeps it from
-   * becoming idle. `from`: the address of the browser, where that can be told.
+   * The session for a token. Throws RefusedError saying how it ended. `isUse` marks user activity, which resets the
+   * idle timer. `from` is the browser's address, if known.
    */
   find(token: string, nowMs: number, isUse: boolean, from?: string): OpenSession {
     this.sweep(nowMs);
     const hash = hashOf(token);
     const open = this.#byHash.get(hash);
-    // Thief or owner in another network cannot be told apart: the one gets nothing, the other logs in again.
+    // A stolen cookie looks like an owner who changed networks. End the session; the owner can log in again.
     if (open !== undefined && from !== undefined && from !== open.from)
       this.#end(hash, open, "moved");
     if (open === undefined || open.ended.aborted) throw noSession(this.#ended.get(hash));
@@ -112,18 +112,18 @@ export class LoginSessions {
     return open;
   }
 
-  /** Whether a token is that of a session; it may be over by now. */
+  /** Whether a token belongs to a session, without checking for expiry. */
   has(token: string): boolean {
     return this.#byHash.has(hashOf(token));
   }
 
-  /** All that are open, the newest last. */
+  /** The active sessions, oldest first. */
   list(nowMs: number): readonly LoginSession[] {
     this.sweep(nowMs);
     return [...this.#byHash.values()].map(shown);
   }
 
-  /** Ends the session of this id, or `all`, or all of an operator; gives those that it ended. */
+  /** Ends sessions by id, by operator name, or `all`. Returns the ended sessions. */
   kill(which: string, nowMs: number, how: SessionEnd = "killed"): readonly LoginSession[] {
     this.sweep(nowMs);
     const found = [...this.#byHash].filter(
@@ -133,7 +133,7 @@ export class LoginSessions {
     return found.map(([, open]) => shown(open));
   }
 
-  /** Ends what is over by now. */
+  /** Ends expired sessions. */
   sweep(nowMs: number): void {
     for (const [hash, open] of this.#byHash) {
       if (nowMs - open.beganMs >= ABSOLUTE_MS) this.#end(hash, open, "absolute");
@@ -155,12 +155,12 @@ export class LoginSessions {
   }
 }
 
-/** What may be told of a session. */
+/** The public fields of a session. */
 function shown({ end: _, ended: __, ...session }: Open): LoginSession {
   return session;
 }
 
-/** The moment at which a session is over unless it is used, ms since 1970. */
+/** When a session expires unless it is used again, ms since 1970. */
 export function endMsOf({ beganMs, lastMs }: LoginSession): number {
   return Math.min(beganMs + ABSOLUTE_MS, lastMs + IDLE_MS);
 }

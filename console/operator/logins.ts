@@ -1,10 +1,10 @@
 /**
- * Enrolment, login, sessions and step-up. What fails is counted, written down, and slows down whoever tries again.
+ * Enrolment, login, sessions and step-up. Failures are counted and logged, and repeated ones cause a backoff.
  *
- *     invitation ──▶ challenge ──▶ new authenticator                ──▶ enrolled, and a session
- *     challenge ──▶ assertion, user verified                        ──▶ session of the operator's role
- *     passphrase and code                                           ──▶ session that looks and freezes
- *     session, command, arguments ──▶ challenge of exactly these    ──▶ assertion ──▶ the command, once
+ *   invitation ──▶ challenge ──▶ new authenticator                ──▶ enrolment and a session
+ *   challenge ──▶ assertion, user verified                        ──▶ session with the operator's role
+ *   passphrase and code                                           ──▶ session that can read and freeze
+ *   session, command, arguments ──▶ challenge bound to these      ──▶ assertion ──▶ the command, once
  */
 import { ConsoleError } from "../terminal/exit.ts";
 import type { AllowedMakes } from "./allowed-makes.ts";
@@ -27,15 +27,15 @@ import {
   verifyCreation,
 } from "./webauthn.ts";
 
-/** An invitation is good so long, ms. */
+/** Lifetime of an invitation, ms. */
 export const INVITED_MS: number = 15 * 60_000;
-/** Break-glass is one secret for all: who has its passphrase and guesses codes must not lock it for hours. */
+/** Longest break-glass lockout. It is short because the secret is shared: one guesser must not lock out everyone. */
 const BREAK_GLASS_LOCK_MS = 60_000;
 const BREAK_GLASS = "break-glass";
-/** Commands that change the mesh and that break-glass may run, with no more than these arguments. */
+/** Changing commands that a break-glass session may run, with the arguments allowed for each. */
 const BREAK_GLASS_ALSO = { freeze: ["scope", "dryRun"] };
 const NAME = /^[a-z0-9][a-z0-9._-]{0,31}$/;
-/** What the audit log and the watch call those who are no operator: what one of these did would be the other's. */
+/** Names that the audit log and threat detection use for non-operators. An operator with one would be ambiguous. */
 const NOT_OPERATORS: readonly string[] = [
   BREAK_GLASS,
   "mesh",
@@ -55,20 +55,20 @@ type Asked =
   | { readonly for: "login" }
   | { readonly for: "step-up"; readonly session: string; readonly digest: string };
 
-/** Where a try came from. */
+/** Where a login attempt came from. */
 export interface Visit {
   readonly party: RelyingParty;
   /** Address of the browser. */
   readonly from: string;
 }
 
-/** A login that worked: `token` is the browser's alone. */
+/** A successful login. Only the browser keeps `token`. */
 export interface LoggedIn {
   readonly session: LoginSession;
   readonly token: string;
 }
 
-/** Everybody who can log in, and who has. */
+/** The operators who can log in, and their sessions. */
 export class Logins {
   readonly operators: Operators;
   readonly breakGlass: BreakGlass;
@@ -90,18 +90,17 @@ export class Logins {
       try {
         gate.access("session-end", who, { role, face: "dashboard", more });
       } catch {
-        // A log that cannot be written keeps nobody in, and must not end the process from the timer that looks for
-        // ends.
+        // An unwritable log must neither keep a session open nor crash the process from the sweep timer.
       }
     });
   }
 
-  /** Whether anybody has an authenticator. */
+  /** Whether any operator is enrolled. */
   get isEnrolled(): boolean {
     return this.operators.list.length > 0;
   }
 
-  /** An invitation to enrol, good once; whoever has it may. It takes the place of an earlier one of this name. */
+  /** Creates a single-use bearer invitation to enrol. It replaces any earlier one for this name. */
   invite(name: string, role: Role): string {
     this.expectInvitable(name, role);
     const nowMs = this.#gate.nowMs();
@@ -109,23 +108,23 @@ export class Logins {
     return this.#invited.issue({ name, role }, name, nowMs);
   }
 
-  /** ConsoleError when nobody can be invited by this name, or not with this role. */
+  /** Throws ConsoleError if the name is invalid or is already enrolled with another role. */
   expectInvitable(name: string, role: Role): void {
     checkName(name);
     this.operators.expectRole(name, role);
   }
 
-  /** Takes all invitations back. */
+  /** Revokes all invitations. */
   uninviteAll(): void {
     this.#invited.revokeAll();
   }
 
-  /** Whom an invitation is for, without using it up. */
+  /** The name and role of an invitation, without consuming it. */
   invited(word: string): Enrolment | undefined {
     return this.#invited.peek(word, this.#gate.nowMs());
   }
 
-  /** What the browser is asked for to enrol somebody. `invitation`: used up by {@link enrol} only. */
+  /** The WebAuthn options for an enrolment. Only {@link enrol} consumes the invitation. */
   async beginEnrolment(invitation: string, visit: Visit): Promise<unknown> {
     this.#expectFree(visit);
     const enrolment = this.invited(invitation);
@@ -145,7 +144,7 @@ export class Logins {
     const who = asked?.for === "enrol" ? asked.invited.name : "nobody";
     try {
       if (asked?.for !== "enrol") throw notAsked("enrolment");
-      // The very one that it was asked for, and not another for the same name.
+      // It must be the invitation that the challenge was issued for, not another one with the same name.
       if (this.invited(invitation) !== asked.invited) throw badInvitation();
       const authenticator = await verifyCreation(
         visit.party,
@@ -154,7 +153,7 @@ export class Logins {
         this.#gate.wallMs(),
         this.#makes,
       );
-      // Of two that come at once, one uses it up.
+      // Of two concurrent enrolments, only one consumes the invitation.
       if (this.#invited.take(invitation, this.#gate.nowMs()) === undefined) throw badInvitation();
       const operator = this.operators.enrol(who, asked.invited.role, authenticator);
       const { aaguid, isSynced } = authenticator;
@@ -168,7 +167,7 @@ export class Logins {
           authenticators: operator.authenticators.length,
         },
       });
-      // An invited phone is another place than the desk, and no second session of a stolen credential.
+      // End old sessions first, so that a new device at another address does not look like a stolen credential.
       this.sessions.kill(operator.name, this.#gate.nowMs(), "enrolled");
       return this.#begin(operator.name, operator.role, "authenticator", visit);
     } catch (error) {
@@ -176,14 +175,14 @@ export class Logins {
     }
   }
 
-  /** What the browser is asked for to log in. */
+  /** The WebAuthn options for a login. */
   async beginLogin({ party, from }: Visit): Promise<unknown> {
     const challenge = this.#asked.issue({ for: "login" }, from, this.#gate.nowMs());
     const all = this.operators.list.flatMap(({ authenticators }) => authenticators);
     return requestOptions(party, all, challenge);
   }
 
-  /** Logs in whoever's authenticator has signed. */
+  /** Verifies an assertion and logs its operator in. */
   async login(answer: unknown, visit: Visit): Promise<LoggedIn> {
     const challenge = challengeOf(answer) ?? "";
     const asked = this.#asked.take(challenge, this.#gate.nowMs());
@@ -194,7 +193,7 @@ export class Logins {
       if (holder === undefined) throw unknownAuthenticator();
       const { id } = holder.authenticator;
       const counter = await verifyAssertion(visit.party, answer, challenge, holder.authenticator);
-      // They may have been removed meanwhile, or be somebody else by now.
+      // The operator may have been removed, or the authenticator reassigned, during verification.
       const operator = this.operators.holder(id)?.operator;
       if (operator?.name !== who) throw unknownAuthenticator();
       this.operators.used(id, counter);
@@ -204,7 +203,7 @@ export class Logins {
     }
   }
 
-  /** Logs in by passphrase and code, to look and to freeze. */
+  /** Logs in with the break-glass passphrase and code. The session can only read and freeze. */
   async breakIn(passphrase: string, code: string, visit: Visit): Promise<LoggedIn> {
     const waitMs = this.#codeLock.waitMs(BREAK_GLASS, this.#gate.nowMs());
     if (waitMs > 0) throw this.#refuse(lockedOut(waitMs), "break-glass", BREAK_GLASS, visit);
@@ -213,19 +212,19 @@ export class Logins {
       this.#codeLock.succeeded(BREAK_GLASS);
       return this.#begin(BREAK_GLASS, "observe", "break-glass", visit);
     }
-    // A passphrase is not guessed, six digits are: who has not even that must keep nobody out.
+    // Only the six-digit code is guessable. A caller without the passphrase must not be able to lock others out.
     if (fault !== "passphrase") this.#codeLock.failed(BREAK_GLASS, this.#gate.nowMs());
     throw this.#failed(wrongCode(fault), "break-glass", BREAK_GLASS, visit);
   }
 
-  /** Makes new secrets of break-glass, shown once, and ends the sessions of those before. */
+  /** Generates new break-glass secrets, to be shown once, and ends existing break-glass sessions. */
   async setBreakGlass(): Promise<BreakGlassSecrets> {
     const secrets = await this.breakGlass.set(BREAK_GLASS);
     this.sessions.kill(BREAK_GLASS, this.#gate.nowMs());
     return secrets;
   }
 
-  /** Takes break-glass away, and ends its sessions. */
+  /** Disables break-glass login and ends its sessions. */
   clearBreakGlass(): void {
     this.breakGlass.clear();
     this.sessions.kill(BREAK_GLASS, this.#gate.nowMs());
@@ -236,7 +235,7 @@ export class Logins {
     this.sessions.kill(id, this.#gate.nowMs(), "logout");
   }
 
-  /** Removes an operator, takes their invitation back, and ends their sessions; false when there was none of it. */
+  /** Removes an operator, revokes their invitation and ends their sessions. Returns false if neither existed. */
   remove(name: string): boolean {
     const nowMs = this.#gate.nowMs();
     const wasInvited = this.#invited.revoke(name, nowMs);
@@ -246,8 +245,8 @@ export class Logins {
   }
 
   /**
-   * The session of a cookie; what is refused is counted and written down. `seesBrowser`: whether `from` is the address
-   * of the browser, and not of something in front.
+   * The session for a cookie. Refusals are counted and logged. `seesBrowser` is true if `from` is the browser's own
+   * address rather than a proxy's.
    */
   sessionOf(
     token: string,
@@ -263,7 +262,7 @@ export class Logins {
     }
   }
 
-  /** Whoever is logged in, as they run a command. `assertion`: what came along to step up, if anything did. */
+  /** The caller for a session. `assertion` is the step-up assertion sent with the request, if any. */
   callerOf(
     session: OpenSession,
     {
@@ -274,7 +273,7 @@ export class Logins {
     assertion: unknown,
   ): Caller {
     const { who, role, way, ended } = session;
-    // Good once: what the same command does next is asked for anew, and is no bad signature.
+    // Use the assertion once. A further step-up in the same command counts as missing, not as a bad signature.
     let left = assertion;
     const stepUp = (step: Step): Promise<void> => {
       const given = left;
@@ -292,7 +291,7 @@ export class Logins {
     };
   }
 
-  /** What the browser is asked for so that this very command is run with these very arguments. */
+  /** The WebAuthn options for a step-up, bound to exactly this command and these arguments. */
   async beginStepUp({ id, who }: LoginSession, step: Step, party: RelyingParty): Promise<unknown> {
     const operator = this.operators.named(who);
     if (operator === undefined) throw breakGlassOnly(step.command);
@@ -330,7 +329,7 @@ export class Logins {
     if (holder?.operator.name !== who) throw unknownAuthenticator();
     const { authenticator } = holder;
     const counter = await verifyAssertion(party, assertion, challenge, authenticator);
-    // Whoever was removed meanwhile has no session any more either.
+    // The session has ended if its operator was removed during verification.
     ended.throwIfAborted();
     this.operators.used(authenticator.id, counter);
   }
@@ -343,7 +342,7 @@ export class Logins {
     return begun;
   }
 
-  /** Who can answer for it that a threat is over stays as it was (console/catalog/operators-command.ts). */
+  /** Refuses enrolment during an operator threat, so that the set of operators who can lift it stays fixed. */
   #expectFree({ from }: Visit): void {
     if (!this.#gate.isHeld) return;
     const sentence =
@@ -353,8 +352,8 @@ export class Logins {
   }
 
   /**
-   * Whoever fails again and again is told to wait, and nothing else of their tries. Who is right gets in all the same:
-   * neighbours share an address, and what is proved here by a key or a long random word nobody guesses.
+   * Records a failure. After repeated failures the client learns only that it must wait. Valid credentials still work
+   * then, because clients can share an address, and keys and long random tokens cannot be guessed.
    */
   #failed(error: RefusedError, what: string, who: string, visit: Visit): RefusedError {
     const nowMs = this.#gate.nowMs();
@@ -416,7 +415,7 @@ function breakGlassOnly(command: string): RefusedError {
 }
 
 function wrongCode(fault: BreakGlassFault): RefusedError {
-  // Which of the two was wrong is nobody's business; that a code was used before is worth knowing.
+  // Do not reveal which of the two was wrong. A replayed code is reported, since that helps the user.
   const why =
     fault === "replayed"
       ? "this code was used already: wait for the next"

@@ -7,7 +7,7 @@ import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 import { ROLES, type Role } from "./role.ts";
 
 export const MAX_OPERATORS = 64;
-/** Of one operator: one to use, and some to lose. */
+/** Maximum per operator, allowing for spares. */
 export const MAX_AUTHENTICATORS = 8;
 
 /** An authenticator that was enrolled. */
@@ -16,39 +16,39 @@ export interface Authenticator {
   readonly id: string;
   /** COSE key, base64url. */
   readonly publicKey: string;
-  /** How often it says that it was used; never less than before, unless it does not count. */
+  /** Signature counter. It only increases, unless the authenticator does not count. */
   readonly counter: number;
-  /** Make of the authenticator. */
+  /** The authenticator's model. */
   readonly aaguid: string;
   readonly transports: readonly string[];
-  /** Whether it can be copied to other devices, and therefore to whoever has the account there. */
+  /** Whether the credential can sync to other devices, and so to anyone with access to the sync account. */
   readonly isSynced: boolean;
   readonly enrolledMs: number;
 }
 
-/** Somebody who may log in. */
+/** A person who may log in. */
 export interface Operator {
   readonly name: string;
   readonly role: Role;
-  /** What is usual for them: anything else is an alarm. */
+  /** The operator's usual behaviour. Deviations raise an alarm. */
   readonly limits?: Limits;
   readonly authenticators: readonly Authenticator[];
 }
 
-/** Where somebody logs in from, and when they do what cannot be taken back; what is absent is not held against them. */
+/** An operator's usual login addresses, and usual hours for irreversible actions. An absent field is not checked. */
 export interface Limits {
   /** Addresses of their browsers. */
   readonly from?: readonly string[];
-  /** Of the day, UTC. */
+  /** Hours of the day, UTC. */
   readonly hours?: readonly [from: number, to: number];
 }
 
-/** The file. `path` undefined: in memory only. */
+/** The operator store. Without a data directory it is in memory only. */
 export class Operators {
   readonly #path: string | undefined;
   #list: readonly Operator[] = [];
 
-  /** ConsoleError CONSOLE_OPERATORS when the file is there and cannot be read: nobody must get in by breaking it. */
+  /** Throws CONSOLE_OPERATORS if the file exists but is unreadable: corrupting it must not disable authentication. */
   constructor(dataDir: string | undefined) {
     this.#path = dataDir === undefined ? undefined : join(dataDir, "operators", "operators.json");
     if (this.#path !== undefined && existsSync(this.#path)) this.#list = readFrom(this.#path);
@@ -62,7 +62,7 @@ export class Operators {
     return this.#list.find((operator) => operator.name === name);
   }
 
-  /** Who has an authenticator. */
+  /** Finds an authenticator and its operator by credential id. */
   holder(
     id: string,
   ): { readonly operator: Operator; readonly authenticator: Authenticator } | undefined {
@@ -73,7 +73,7 @@ export class Operators {
     return undefined;
   }
 
-  /** ConsoleError CONSOLE_OPERATORS when an operator of this name has another role: an authenticator changes none. */
+  /** Throws CONSOLE_OPERATORS if the operator exists with another role. Enrolling never changes a role. */
   expectRole(name: string, role: Role): void {
     const known = this.named(name);
     if (known === undefined || known.role === role) return;
@@ -83,7 +83,7 @@ export class Operators {
     );
   }
 
-  /** Adds an authenticator, and its operator where they are new. */
+  /** Adds an authenticator, and creates its operator if needed. */
   enrol(name: string, role: Role, authenticator: Authenticator): Operator {
     this.expectRole(name, role);
     const known = this.named(name);
@@ -103,7 +103,7 @@ export class Operators {
     return operator;
   }
 
-  /** Notes how often an authenticator was used. */
+  /** Updates an authenticator's signature counter. */
   used(id: string, counter: number): void {
     if (this.holder(id)?.authenticator.counter === counter) return;
     const next = this.#list.map((operator) => ({
@@ -121,7 +121,7 @@ export class Operators {
     }
   }
 
-  /** Says what is usual for an operator, instead of what was said before; false when there is none of this name. */
+  /** Replaces an operator's usual addresses and hours. Returns false if there is no such operator. */
   limit(name: string, limits: Limits): boolean {
     if (this.named(name) === undefined) return false;
     this.#write(this.#list.map((each) => (each.name === name ? { ...each, limits } : each)));

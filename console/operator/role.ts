@@ -1,27 +1,26 @@
 /**
- * Who may do what. A role has all that the one before it has; what a command needs follows from what it does to the
- * mesh, and is stated with the command (command/command.ts).
+ * Roles and callers. Each role includes the previous one. A command declares what it requires (command/command.ts):
  *
- *     looks only        ──▶ observe
- *     changes the mesh  ──▶ operate
- *     destroys          ──▶ admin, and a step-up: an assertion of the operator's own for this very command
+ *   read-only         ──▶ observe
+ *   changes the mesh  ──▶ operate
+ *   destructive       ──▶ admin, plus a step-up: the operator's assertion for exactly this command
  */
 import type { Operator } from "../../runtime/api/threat-api.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import type { Step } from "./step-digest.ts";
 
-/** From least to most. */
+/** From least to most privileged. */
 export const ROLES = ["observe", "operate", "admin"] as const;
 export type Role = (typeof ROLES)[number];
 
-/** What a command asks of whoever runs it. */
+/** What a command requires of its caller. */
 export interface Need {
   readonly role: Role;
   /** A fresh assertion of a person for this command and these arguments. */
   readonly stepUp: boolean;
 }
 
-/** By which door a command came; `offline`: on the command line, where no mesh ran. */
+/** The front end through which a command arrived. `offline` is the CLI with no mesh running. */
 export type FaceName =
   | "repl"
   | "run"
@@ -33,26 +32,26 @@ export type FaceName =
   | "dashboard"
   | "program";
 
-/** Whoever runs a command. */
+/** The identity and permissions under which a command runs. */
 export interface Caller {
-  /** As the audit log names them: `uid 1000`, `token`, `alice`. */
+  /** The name in the audit log: `uid 1000`, `token`, `alice`. */
   readonly who: string;
   readonly role: Role;
   readonly face: FaceName;
-  /** Address that they speak from; absent for whoever is at the machine, where no credential is in doubt. */
+  /** Remote address; absent for a local caller, who uses no credential that could be stolen. */
   readonly from?: string;
-  /** Aborts when their session is over, and with it all that they have begun; absent for whoever has none. */
+  /** Aborts when the caller's session ends, which cancels its running commands. Absent without a session. */
   readonly ended?: AbortSignal;
-  /** Changing commands that they may run beyond their role, each with the arguments that they may give it. */
+  /** Changing commands allowed beyond the role, each with its allowed arguments. */
   readonly also?: Readonly<Record<string, readonly string[]>>;
   /**
-   * How a step-up is met: `waived` for whoever owns the process, otherwise what checks the assertion that came with the
-   * command; it throws when there is none or it is for something else.
+   * `waived` for the owner of the process. Otherwise it verifies the assertion sent with the command, and throws if
+   * that is missing or is for something else.
    */
   readonly stepUp: "waived" | ((step: Step) => Promise<void>);
 }
 
-/** Why somebody may not. */
+/** Why a caller was refused. */
 export type RefusalReason =
   | "role"
   | "step-up"
@@ -65,7 +64,7 @@ export type RefusalReason =
   | "origin"
   | "invitation";
 
-/** All of them, for counting. */
+/** All refusal reasons, for counters. */
 export const REFUSAL_REASONS: readonly RefusalReason[] = [
   "role",
   "step-up",
@@ -79,12 +78,12 @@ export const REFUSAL_REASONS: readonly RefusalReason[] = [
   "invitation",
 ];
 
-/** Somebody may not: `reason` is counted, the sentence says what would be needed. */
+/** Access was denied. `reason` is counted, and the message says what is required. */
 export class RefusedError extends ConsoleError {
   readonly reason: RefusalReason;
-  /** How long until another try is looked at, where that is why, ms. */
+  /** For a lockout, the time until the next attempt is allowed, ms. */
   readonly waitMs: number | undefined;
-  /** What has to be signed for; it need not be what was asked for: `undo` does it by another command. */
+  /** The command that needs an assertion. It can differ from the requested one, because `undo` runs other commands. */
   readonly step: Step | undefined;
 
   constructor(
@@ -100,7 +99,7 @@ export class RefusedError extends ConsoleError {
   }
 }
 
-/** Whether a role has all that another has. */
+/** Whether `role` has all the permissions of `other`. */
 export function includes(role: Role, other: Role): boolean {
   return ROLES.indexOf(role) >= ROLES.indexOf(other);
 }
@@ -110,13 +109,13 @@ export function lesser(one: Role, other: Role): Role {
   return includes(one, other) ? other : one;
 }
 
-/** The owner of this process, or of its socket: may do all of it by other means too. */
+/** The caller for the owner of the process or its socket. Step-up is waived, since the owner could bypass it. */
 export function ownerOf(face: FaceName, role: Role = "admin"): Caller {
   const uid = process.getuid?.();
   return { who: uid === undefined ? "owner" : `uid ${uid}`, role, face, stepUp: "waived" };
 }
 
-/** Refuses a command to a caller who may not run it with these arguments; RefusedError names role and need. */
+/** Throws RefusedError, naming the required role, if the caller may not run the command with these arguments. */
 export function checkRole(caller: Caller, { command, args }: Step, { role }: Need): void {
   if (includes(caller.role, role)) return;
   const { who, role: has, also = {} } = caller;
@@ -132,18 +131,18 @@ export function checkRole(caller: Caller, { command, args }: Step, { role }: Nee
 }
 
 /**
- * Where somebody is who is not at the machine themselves; undefined for who is. A language model has its owner's
- * account there, and is no person.
+ * The origin of a remote caller; undefined for a local one. MCP counts as remote: a language model runs under its
+ * owner's account but is not that person.
  */
 export function placeBeyond({ from, face }: Pick<Caller, "from" | "face">): string | undefined {
   if (from !== undefined) return `http ${from}`;
   return face === "mcp" ? "MCP" : undefined;
 }
 
-/** Whoever reaches the control socket or the terminal of the mesh: its owner. */
+/** The identity of anyone with access to the mesh's control socket or terminal. */
 const OWNER: Operator = Object.freeze({ name: "owner", origin: "local", local: true });
 
-/** Whoever runs a command, as those who watch operators know them; without a caller it is the program itself. */
+/** The caller as threat detection identifies it. Without a caller, it is the embedding program. */
 export function operatorOf(caller?: Pick<Caller, "who" | "from">): Operator {
   if (caller === undefined) return OWNER;
   const { who, from } = caller;

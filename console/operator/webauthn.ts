@@ -1,7 +1,6 @@
 /**
- * WebAuthn: what a browser is asked to have an authenticator sign, and whether what it signed is right. User presence
- * and user verification (a finger, a face, a PIN of the authenticator itself) are required, always. The library is
- * loaded when somebody first enrols or logs in.
+ * WebAuthn: builds the options for the browser and verifies its responses. User presence and user verification
+ * (biometrics or the authenticator's PIN) are always required. The library is loaded on first use.
  */
 import { sentenceOf } from "../terminal/exit.ts";
 import type { AllowedMakes } from "./allowed-makes.ts";
@@ -12,19 +11,19 @@ type Library = typeof import("@simplewebauthn/server");
 type RegistrationResponse = Parameters<Library["verifyRegistrationResponse"]>[0]["response"];
 type AuthenticationResponse = Parameters<Library["verifyAuthenticationResponse"]>[0]["response"];
 
-/** Where authenticators are enrolled: they answer no other place. */
+/** The WebAuthn relying party. Credentials work only for the party they were enrolled with. */
 export interface RelyingParty {
-  /** A domain name: `localhost`, `mesh.example.com`. Authenticators know no addresses of digits. */
+  /** A domain name such as `localhost` or `mesh.example.com`. WebAuthn does not allow IP addresses. */
   readonly id: string;
-  /** Origins of pages that may ask. */
+  /** Allowed page origins. */
   readonly origins: readonly string[];
 }
 
-/** The ways in which authenticators attest, each of which is held against the makers' certificates. */
+/** Attestation formats, each verified against the manufacturer root certificates. */
 const ATTESTATIONS = ["packed", "fido-u2f", "tpm", "apple", "android-key", "android-safetynet"];
 /** EdDSA, ES256, RS256. */
 const ALGORITHMS = [-8, -7, -257];
-/** How long a person has, ms. */
+/** Time the user has to complete a ceremony, ms. */
 export const CEREMONY_MS: number = 120_000;
 
 let library: Promise<Library> | undefined;
@@ -34,7 +33,7 @@ function load(): Promise<Library> {
   return library;
 }
 
-/** What `navigator.credentials.create` is asked for, as JSON. `challenge`: base64url. */
+/** The options for `navigator.credentials.create`, as JSON. `challenge` is base64url. */
 export async function creationOptions(
   party: RelyingParty,
   name: string,
@@ -57,7 +56,7 @@ export async function creationOptions(
   });
 }
 
-/** What `navigator.credentials.get` is asked for, as JSON. */
+/** The options for `navigator.credentials.get`, as JSON. */
 export async function requestOptions(
   party: RelyingParty,
   allowed: readonly Authenticator[],
@@ -90,7 +89,7 @@ export function credentialOf(answer: unknown): string {
   return typeof id === "string" ? id.slice(0, 1_024) : "";
 }
 
-/** Checks a new authenticator; RefusedError when it may not be enrolled. */
+/** Verifies a registration response. Throws RefusedError if the authenticator may not be enrolled. */
 export async function verifyCreation(
   party: RelyingParty,
   answer: unknown,
@@ -131,7 +130,7 @@ export async function verifyCreation(
   };
 }
 
-/** Refuses what is not of an allowed make, or does not prove that it is. */
+/** Rejects an authenticator whose model is not allowed or, if roots are configured, not attested. */
 async function expectMake(
   { aaguids, roots }: AllowedMakes,
   { aaguid, attestationObject }: { aaguid: string; attestationObject: Uint8Array<ArrayBuffer> },
@@ -140,14 +139,14 @@ async function expectMake(
     throw refused(`this mesh takes certain makes only (--authenticators), and not ${aaguid}`);
   if (roots.length === 0) return;
   const { decodeAttestationObject } = await import("@simplewebauthn/server/helpers");
-  // One that signs for itself, or not at all, may say what it likes.
+  // With self-attestation or none, an authenticator can claim any model.
   if (decodeAttestationObject(attestationObject).get("attStmt").get("x5c") === undefined)
     throw refused(
       "this mesh takes those only that prove their make, and this one has no certificate of its maker",
     );
 }
 
-/** Checks an assertion; gives the new count of the authenticator. RefusedError when it is not what was asked for. */
+/** Verifies an assertion and returns the new signature counter. Throws RefusedError if it is invalid. */
 export async function verifyAssertion(
   party: RelyingParty,
   answer: unknown,
@@ -170,7 +169,7 @@ export async function verifyAssertion(
       },
     }),
   );
-  // All else that is wrong the library throws.
+  // The library throws for every other failure.
   if (!verified.verified) throw refused("its signature does not hold");
   return verified.authenticationInfo.newCounter;
 }
@@ -179,7 +178,7 @@ async function verify<T>(check: () => Promise<T>): Promise<T> {
   try {
     return await check();
   } catch (error) {
-    // The library's sentence names what is wrong: challenge, origin, RP id, flags, signature, counter.
+    // The library's message names the fault: challenge, origin, RP id, flags, signature or counter.
     throw refused(sentenceOf(error));
   }
 }

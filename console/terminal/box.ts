@@ -1,8 +1,8 @@
-/** The frame around what an operator glances at (spec 7.1). */
+/** Draws the box around status summaries. */
 import type { Paint } from "./paint.ts";
 import { padTo, visibleLength } from "./text-width.ts";
 
-/** Columns inside the frame, unless a line needs more: the specification's box. */
+/** Minimum inner width in columns. */
 const INNER_WIDTH = 40;
 
 /** A box with a title, a rule and lines; it widens for a long line and never cuts one. */

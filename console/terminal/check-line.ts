@@ -1,19 +1,19 @@
-/** A line of a check: what was looked at, how it is, and what to do about it. Of `health` and of `doctor`. */
+/** Renders the result lines of `health` and `doctor`. */
 import { type Paint, paintState } from "./paint.ts";
 import { tame } from "./text-width.ts";
 
-/** One line of a check, with the words of that check for its grades. */
+/** The result of one check. Each command has its own set of grades. */
 export interface CheckLine<Grade extends string> {
-  /** What was looked at. */
+  /** What was checked. */
   readonly name: string;
   readonly grade: Grade;
   /** What was found, in a few words. */
   readonly found: string;
-  /** What to do, as a command to type or a sentence; absent where nothing is to be done. */
+  /** The fix, as a command or a sentence; absent if none is needed. */
   readonly cure?: string;
 }
 
-/** Lines as people read them: the grade first, so that an eye down the margin finds what is wrong. */
+/** Renders the results with the grade first, so that problems are easy to scan for. */
 export function renderLines<Grade extends string>(
   lines: readonly CheckLine<Grade>[],
   paint: Paint,
@@ -22,7 +22,7 @@ export function renderLines<Grade extends string>(
   const nameWidth = Math.max(0, ...lines.map(({ name }) => name.length));
   return lines
     .map(({ name, grade, found, cure }) => {
-      // Padded before it is painted: colours have no width.
+      // Compute the padding from the plain text, because colour codes have no width.
       const margin = " ".repeat(gradeWidth - grade.length);
       const line = `${paintState(grade, paint)}${margin}  ${name.padEnd(nameWidth)}  ${tame(found)}`;
       if (cure === undefined) return line;

@@ -1,4 +1,4 @@
-/** A promise that others settle. `Promise.withResolvers` came with Node 22. */
+/** A promise with its `resolve` and `reject` exposed. `Promise.withResolvers` requires Node 22. */
 export class Deferred<T> {
   readonly promise: Promise<T>;
   resolve!: (value: T) => void;

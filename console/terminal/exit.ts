@@ -1,11 +1,11 @@
 /**
- * How the console ends: its exit codes, and the errors that carry one. Anything else that is thrown is a
- * failure (1). What people see of an error is its sentence; the stack is for MESH_DEBUG=1.
+ * Exit codes and the errors that carry them. Any other error exits with 1. Users see only an error's message, or also
+ * its stack with MESH_DEBUG=1.
  */
 
 import { tameLines } from "./text-width.ts";
 
-/** The mesh checks what the console cannot know; a wrong option is the operator's all the same. */
+/** Error codes that count as usage errors, including invalid options that only the mesh can detect. */
 const USAGE_CODES: readonly string[] = [
   "MESH_INVALID_OPTION",
   "MESH_AGENT_MODULE",
@@ -13,13 +13,13 @@ const USAGE_CODES: readonly string[] = [
   "CONSOLE_CONFIG",
 ];
 
-/** Exit codes of `mesh-30k`. 64 and 78 of sysexits are both said as 2: the reader's remedy is the same. */
+/** Exit codes of `mesh-30k`. Usage and configuration errors (64 and 78 in sysexits) share 2, as the fix is alike. */
 export const EXIT: {
   readonly ok: 0;
   readonly failure: 1;
   /** Unknown command or flag, wrong argument, wrong configuration. */
   readonly usage: 2;
-  /** No mesh is running where the command looked. */
+  /** No mesh is running in the data directory. */
   readonly unavailable: 69;
   /** A second SIGINT, or one before there was a mesh to drain. */
   readonly interrupted: 130;
@@ -34,7 +34,7 @@ export const EXIT: {
   terminated: 143,
 });
 
-/** An error with the exit code it means. `code` is stable and travels over the control socket. */
+/** An error with an exit code. `code` is stable and is sent over the control socket. */
 export class ConsoleError extends Error {
   readonly code: string;
   readonly exitCode: number;
@@ -47,11 +47,11 @@ export class ConsoleError extends Error {
   }
 }
 
-/** The command line is wrong: an unknown command, an unknown flag, an argument that cannot be read. */
+/** An invalid command line: an unknown command or flag, or an invalid argument. */
 export class UsageError extends ConsoleError {
-  /** The command whose help answers the question, when it is known. */
+  /** The command whose usage to show, if known. */
   readonly command: string | undefined;
-  /** The argument that is wrong, when it is one. */
+  /** The invalid argument, if the error concerns one. */
   readonly field: string | undefined;
 
   constructor(sentence: string, command?: string, field?: string) {
@@ -61,7 +61,7 @@ export class UsageError extends ConsoleError {
   }
 }
 
-/** Settings are wrong; one sentence for each, naming key, value, what was expected and where it stood. */
+/** Invalid settings. Each problem names the key, the value, what was expected and the source. */
 export class ConfigError extends ConsoleError {
   readonly problems: readonly string[];
 
@@ -71,41 +71,41 @@ export class ConfigError extends ConsoleError {
   }
 }
 
-/** No mesh answers where the command looked for one. */
+/** No mesh is reachable in the data directory. */
 export class NoMeshError extends ConsoleError {
   constructor(sentence: string) {
     super("CONSOLE_NO_MESH", sentence, EXIT.unavailable);
   }
 }
 
-/** A failure that came over the control socket, with the code it had there. */
+/** An error received over the control socket, with its original code. */
 export class RemoteError extends ConsoleError {
   constructor(code: string, sentence: string) {
     super(code, sentence, exitCodeOfCode(code));
   }
 }
 
-/** The exit code that an error of any kind means. */
+/** The exit code for any thrown value. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof ConsoleError) return error.exitCode;
   return exitCodeOfCode(codeOf(error));
 }
 
-/** The code of errors that have none: nobody expected them. */
+/** The code given to errors that have none. */
 export const UNEXPECTED_CODE = "CONSOLE_FAILURE";
 
-/** The stable code of an error, if it has one. */
+/** The error's code, or {@link UNEXPECTED_CODE}. */
 export function codeOf(error: unknown): string {
   const code = (error as { code?: unknown } | null | undefined)?.code;
   return typeof code === "string" ? code : UNEXPECTED_CODE;
 }
 
-/** An error as documents have it, in every face. */
+/** An error in the JSON form that all front ends use. */
 export function problemOf(error: unknown): { readonly code: string; readonly message: string } {
   return { code: codeOf(error), message: sentenceOf(error) };
 }
 
-/** What people read of an error: safe for a terminal, for agents word theirs as they like. */
+/** The error's message with control characters escaped, because agents control the text of their errors. */
 export function sentenceOf(error: unknown): string {
   return tameLines(error instanceof Error ? error.message || error.name : String(error));
 }

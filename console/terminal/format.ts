@@ -1,10 +1,10 @@
-/** Numbers and times as people read them. One way for the whole console, whatever the locale. */
+/** Locale-independent formatting of numbers and times for the whole console. */
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 
-/** `29,847`; whole. A value that is not a number (unknown, never measured) is a dash. */
+/** Rounds to an integer: `29,847`. An unknown or non-finite value is a dash. */
 export function formatNumber(value: number | null | undefined): string {
   if (!isKnown(value)) return "–";
   const digits = Math.abs(Math.round(value)).toString();
@@ -12,12 +12,12 @@ export function formatNumber(value: number | null | undefined): string {
   return Math.round(value) < 0 ? `-${grouped}` : grouped;
 }
 
-/** `1 agent`, `29,847 agents`; `many` for a noun whose plural is not its own with an s. */
+/** `1 agent`, `29,847 agents`. Pass `many` for an irregular plural. */
 export function formatCount(count: number, one: string, many = `${one}s`): string {
   return `${formatNumber(count)} ${count === 1 ? one : many}`;
 }
 
-/** `99.5%` of `total`. Only all is said to be 100.0%, and only none 0.0%. */
+/** `99.5%` of `total`. Never rounds to 100.0% or 0.0% unless that is exact. */
 export function formatShare(part: number, total: number): string {
   if (!(total > 0)) return "–";
   const tenths = Math.round((part / total) * 1_000);
@@ -25,7 +25,7 @@ export function formatShare(part: number, total: number): string {
   return `${(honest / 10).toFixed(1)}%`;
 }
 
-/** `127ms`, `12.3ms` below a hundred where it tells more, `4.2s` above ten seconds. */
+/** `127ms`; `12.3ms` below 100 ms; formatted as a duration from ten seconds up. */
 export function formatMs(ms: number | null | undefined): string {
   if (!isKnown(ms)) return "–";
   if (ms >= 10_000) return formatDuration(ms);
@@ -65,13 +65,13 @@ export function formatRatio(value: number | null | undefined): string {
   return isKnown(value) ? value.toFixed(2) : "–";
 }
 
-/** A moment as people with a log beside them need it: `14:03:07.123Z`. */
+/** Time of day in UTC, for matching against logs: `14:03:07.123Z`. */
 export function formatMoment(atMs: number | null | undefined): string {
   if (!isKnown(atMs) || atMs <= 0 || atMs > 8_640_000_000_000_000) return "–";
   return new Date(atMs).toISOString().slice(11);
 }
 
-/** The same with its day, where that may be another one. */
+/** Like {@link formatMoment}, with the date. */
 export function formatDay(atMs: number | null | undefined): string {
   const moment = formatMoment(atMs);
   return moment === "–" ? moment : new Date(atMs ?? 0).toISOString();

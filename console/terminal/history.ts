@@ -1,4 +1,4 @@
-/** The lines typed in a REPL, kept for the next one. */
+/** Persistent REPL history. */
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 /** Lines kept. */
 export const HISTORY_LINES = 1_000;
 
-/** A file of lines, oldest first; several REPLs may append to it. A file that cannot be had is no history. */
+/** The history file, oldest line first. Several REPLs may append to it. I/O errors are ignored. */
 export class History {
   readonly #path: string;
 
@@ -14,12 +14,12 @@ export class History {
     this.#path = path;
   }
 
-  /** The lines, newest first, each once: what node:readline wants. */
+  /** The lines, newest first and deduplicated, as node:readline expects. */
   load(): string[] {
     try {
       const lines = readFileSync(this.#path, "utf8").split("\n").filter(Boolean);
       const newestFirst = [...new Set(lines.reverse())].slice(0, HISTORY_LINES);
-      // Rewritten once it has grown to twice what is kept, so that it has a bound.
+      // Compact the file when it reaches twice the limit.
       if (lines.length > 2 * HISTORY_LINES) this.#rewrite(newestFirst);
       return newestFirst;
     } catch {
@@ -41,7 +41,7 @@ export class History {
   }
 }
 
-/** Where the history lies: in the XDG state folder. */
+/** Path of the history file, in the XDG state directory. */
 export function historyPath(env: Readonly<Record<string, string | undefined>>): string {
   const state = env.XDG_STATE_HOME || join(env.HOME || homedir(), ".local", "state");
   return join(state, "mesh-30k", "repl-history");

@@ -1,4 +1,4 @@
-/** Lines out of a stream of bytes, with a bound: whoever sends no line end fills no memory. */
+/** Splits a byte stream into lines. Line length is limited, so a peer that sends no newline cannot exhaust memory. */
 
 const LINE_END = 0x0a;
 
@@ -31,7 +31,7 @@ export class LineReader {
     if (!this.#closed) this.#keep(chunk.subarray(from));
   }
 
-  /** Reads nothing any more. */
+  /** Discards buffered data and ignores further chunks. */
   close(): void {
     this.#closed = true;
     this.#parts = [];
@@ -46,7 +46,7 @@ export class LineReader {
   }
 
   #emit(): void {
-    // Joined before decoding: a letter may lie across two chunks.
+    // Concatenate before decoding, because a UTF-8 character may span two chunks.
     const line = Buffer.concat(this.#parts).toString("utf8").trim();
     this.#parts = [];
     this.#bytes = 0;

@@ -1,12 +1,12 @@
-/** A tree as an outline, drawn as `tree` draws folders. */
+/** Draws a tree in the style of the `tree` command. */
 
-/** A line of an outline and what is below it. */
+/** A tree node: its line of text and its children. */
 export interface Branch {
   readonly text: string;
   readonly below: readonly Branch[];
 }
 
-/** The outline, one branch a line. */
+/** Renders the tree, one node per line. */
 export function outline(root: Branch): string {
   const lines = [root.text];
   draw(root.below, "", lines);

@@ -1,11 +1,11 @@
-/** Colour for people, none for pipes; NO_COLOR and FORCE_COLOR have the last word. */
+/** Terminal colours. On for terminals and off for pipes, unless NO_COLOR or FORCE_COLOR is set. */
 import pc from "picocolors";
 import type { Output } from "./streams.ts";
 
-/** Colours (or none), and how wide the paper is. */
+/** Style functions and the output width. */
 export interface Paint {
   readonly colour: boolean;
-  /** Columns; undefined when nothing need be cut. */
+  /** Width in columns; undefined if lines need not be truncated. */
   readonly width: number | undefined;
   readonly bold: (text: string) => string;
   readonly dim: (text: string) => string;
@@ -15,18 +15,18 @@ export interface Paint {
   readonly cyan: (text: string) => string;
 }
 
-/** A paint with or without colours. */
+/** Creates style functions, with or without colours. */
 export function paint(colour: boolean, width?: number): Paint {
   const { bold, dim, red, green, yellow, cyan } = pc.createColors(colour);
   return Object.freeze({ colour, width, bold, dim, red, green, yellow, cyan });
 }
 
-/** The paint for a stream. */
+/** The style functions and width for a stream. */
 export function paintFor(stream: Output, env: Readonly<Record<string, string | undefined>>): Paint {
   return paint(wantsColour(stream, env), stream.isTTY ? stream.columns || undefined : undefined);
 }
 
-/** A word for a state, in the colour of its urgency. */
+/** Colours a state name by severity. */
 export function paintState(state: string, paint: Paint): string {
   switch (state) {
     case "active":

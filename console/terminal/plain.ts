@@ -1,11 +1,11 @@
-/** Any value as JSON: what agents send and hold is theirs to choose, and JSON cannot say all of it. */
+/** Converts any value to JSON-safe data, because agents' messages and states may hold values that JSON lacks. */
 
-/** Depth at which a value is cut: a console shows, it does not transport. */
+/** Values are truncated at this depth. The output is for display, not for transport. */
 const MAX_DEPTH = 64;
 
 /**
- * A copy that JSON can say. Big integers become text, bytes hexadecimal, maps and sets lists, errors their
- * sentence, cycles `"[cycle]"`; numbers that are none become null, as JSON has it.
+ * A JSON-safe copy. BigInts become strings, bytes hex, maps and sets arrays, errors their name and message, cycles
+ * `"[cycle]"`, and non-finite numbers null.
  */
 export function toPlain(value: unknown): unknown {
   return plain(value, []);
@@ -46,7 +46,7 @@ function plainObject(value: object, path: readonly object[]): unknown {
   for (const [key, member] of Object.entries(value)) {
     const made = plain(member, inner);
     if (made === undefined) continue;
-    // Assigned, this one key would be lost as the copy's prototype.
+    // Assigning this key would set the copy's prototype instead.
     if (key === "__proto__") Object.defineProperty(copy, key, { value: made, enumerable: true });
     else copy[key] = made;
   }

@@ -1,14 +1,14 @@
-/** How far a boot is: a line that is written anew on a terminal, a few lines in a log. */
+/** Boot progress: a line updated in place on a terminal, or a few lines in a log. */
 import type { MeshEvents } from "../../runtime/api/mesh-api.ts";
 import { formatNumber } from "./format.ts";
 import type { Output } from "./streams.ts";
 import { Ticker } from "./ticker.ts";
 
 const BAR_WIDTH = 24;
-/** Of a boot that is not watched on a terminal, each quarter is told. */
+/** Without a terminal, progress is printed in steps of this many percent. */
 const STEP = 25;
 
-/** Tells of a boot. */
+/** Shows the progress of a boot. */
 export class Progress {
   readonly #out: Output;
   readonly #ticker: Ticker;
@@ -19,7 +19,7 @@ export class Progress {
     this.#ticker = new Ticker(out);
   }
 
-  /** Takes what the mesh reports; writes only when it would look different. */
+  /** Handles a progress event. Writes only if the percentage (or its step) has changed. */
   show({ ready, total }: MeshEvents["progress"]): void {
     const percent = total > 0 ? Math.floor((100 * ready) / total) : 100;
     const counts = `booting: ${formatNumber(ready)} / ${formatNumber(total)} agents`;
@@ -35,7 +35,7 @@ export class Progress {
     }
   }
 
-  /** Ends the line, if one is open. */
+  /** Clears the progress line, if one is shown. */
   done(): void {
     this.#ticker.done();
   }

@@ -1,4 +1,4 @@
-/** A row of the registry (spec 2.3) as people read it. */
+/** Renders rows of the agent registry. */
 import { totalDelayMs } from "../../coordination/agent-impedance.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { formatMs, formatNumber, formatRatio } from "./format.ts";
@@ -49,7 +49,7 @@ export function agentTable(rows: readonly AgentRow[], paint: Paint): string {
   return table(AGENT_COLUMNS, cells, "no agent fits", paint);
 }
 
-/** `CLASS_D_GPU` without what every class begins with: `D_GPU`. */
+/** Strips the `CLASS_` prefix: `CLASS_D_GPU` becomes `D_GPU`. */
 export function className(impedanceClass: string): string {
   return impedanceClass.replace(/^CLASS_/, "");
 }

@@ -1,9 +1,9 @@
-/** Tables for people: a header, columns that line up, no frame, so that they can be cut and grepped. */
+/** Tables with a header and aligned columns. They have no borders, so that `cut` and `grep` work on them. */
 import Table from "cli-table3";
 import type { Paint } from "./paint.ts";
 import { cutTo } from "./text-width.ts";
 
-/** One column: its heading, and on which side its cells stand (numbers right). */
+/** A column's heading and alignment (right for numbers). */
 export interface Column {
   readonly heading: string;
   readonly align?: "left" | "right";
@@ -27,7 +27,7 @@ const NO_FRAME = {
   middle: "  ",
 } as const;
 
-/** A table of rows, cut to the paper. Without rows it is the sentence `none`. */
+/** Renders a table, truncated to the output width. Returns `none` if there are no rows. */
 export function table(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],

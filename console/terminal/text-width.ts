@@ -1,13 +1,13 @@
-/** How wide text stands on a terminal, where colours take no room. */
+/** Measures, truncates and escapes text for terminals. */
 import { stripVTControlCharacters } from "node:util";
 import { harmlessJson } from "../../runtime/machine/harmless-json.ts";
 
-/** Columns of a line. Addresses, numbers and the signs we draw with are one column each. */
+/** Width of a line without colour codes. Assumes one column per character, which is true of our own output. */
 export function visibleLength(line: string): number {
   return stripVTControlCharacters(line).length;
 }
 
-/** The line with blanks up to `width`. */
+/** Pads the line with spaces to `width` columns. */
 export function padTo(line: string, width: number): string {
   return line + " ".repeat(Math.max(0, width - visibleLength(line)));
 }
@@ -18,25 +18,24 @@ export function cutTo(line: string, width: number): string {
   return `${stripVTControlCharacters(line).slice(0, Math.max(0, width - 1))}…`;
 }
 
-/** Control characters but tabs and line ends, and what turns the direction of the text behind it. */
+/** Control characters except tab and newline, Unicode line separators, and bidirectional controls. */
 const STEERING =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for
   /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
-/** Our own colours, or one of those. */
+/** A colour sequence, or one of the `STEERING` characters. */
 const COLOUR_OR_STEERING = new RegExp(`\\u001b\\[[0-9;]*m|${STEERING.source}`, "g");
 
 /**
- * Text of others (a message, an error) made safe for a line on a terminal: an agent must not be able to move the
- * operator's cursor, to have them read a line backwards, nor to write lines of its own, so that this is shown and not
- * obeyed.
+ * Escapes untrusted text (a message, an error) for one terminal line. An agent must not be able to move the cursor,
+ * reverse the text direction or forge lines of output.
  */
 export function tame(written: string): string {
   return written.replaceAll(STEERING, escaped).replaceAll("\n", "\\n");
 }
 
 /**
- * The same of text that may have several lines. All but the first are set in by `margin`, so that whose they are can be
- * seen: what stands at the margin of the terminal is ours.
+ * Like {@link tame}, for multi-line text. Lines after the first are indented by `margin`, so that untrusted text cannot
+ * pass for the console's own output.
  */
 export function tameLines(written: string, margin = "  "): string {
   const [first, ...more] = written.split("\n").map(tame);
@@ -45,14 +44,14 @@ export function tameLines(written: string, margin = "  "): string {
   );
 }
 
-/** A page that is ready to be shown, for the case that somebody's text got into it as it was: it can bring colours. */
+/** Last line of defence for a rendered page: escapes control characters but keeps colour sequences. */
 export function tamePage(page: string): string {
   return page.replaceAll(COLOUR_OR_STEERING, (found) =>
     found.length > 1 ? found : escaped(found),
   );
 }
 
-/** A value as JSON that is as safe, and the same to whoever parses it: JSON itself escapes the first 32 only. */
+/** Terminal-safe JSON that parses to the same value. JSON.stringify escapes only the first 32 control characters. */
 export function jsonText(value: unknown, indent?: number): string {
   return harmlessJson(JSON.stringify(value, undefined, indent) ?? "null");
 }

@@ -1,4 +1,4 @@
-/** A line on a terminal that is written anew until it is taken away. */
+/** A status line that is updated in place on a terminal. */
 import type { Output } from "./streams.ts";
 import { cutTo } from "./text-width.ts";
 
@@ -13,16 +13,16 @@ export class Ticker {
     this.#out = out;
   }
 
-  /** Shows a line in the place of the last one; cut, for a wrapped line could not be taken back. */
+  /** Replaces the line. It is truncated, because a wrapped line could not be overwritten. */
   show(line: string): void {
-    // A terminal that does not know its size says 0.
+    // A terminal of unknown size reports 0 columns.
     const cut = cutTo(line, this.#out.columns || STANDARD_COLUMNS);
     if (cut === this.#shown) return;
     this.#shown = cut;
     this.#out.write(`\r${cut}\x1b[K`);
   }
 
-  /** Takes the line away, if one is shown. */
+  /** Clears the line, if one is shown. */
   done(): void {
     if (this.#shown !== "") this.#out.write("\r\x1b[K");
     this.#shown = "";

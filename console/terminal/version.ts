@@ -1,7 +1,7 @@
-/** Which mesh-30k this is. */
+/** Reads the package version. */
 import { readFileSync } from "node:fs";
 
-/** The version in package.json, seen from the built console or from its source. */
+/** The version in package.json, found from either the build or the source tree. */
 export function packageVersion(): string {
   for (const place of ["../../package.json", "../../../package.json"]) {
     try {
@@ -11,7 +11,7 @@ export function packageVersion(): string {
       };
       if (found.name === "mesh-30k" && found.version !== undefined) return found.version;
     } catch {
-      // Not there: the other place is.
+      // Try the next location.
     }
   }
   return "unknown";
