@@ -15,7 +15,7 @@ const SECTORS = parameter("worker-kill sectors", { smoke: 2, full: 100 });
 const CLUSTERS = parameter("worker-kill clusters a sector", { smoke: 2, full: 10 });
 const AGENTS = parameter("worker-kill agents a cluster", { smoke: 5, full: 30 });
 const KILLS = parameter("worker-kill kills", { smoke: 2, full: 20 });
-/** Long enough that another thread has loaded and practised; how it is with several deaths in a row is in README.md. */
+/** Long enough for the next spare thread to load and warm up. */
 const BETWEEN_MS = parameter("worker-kill ms between kills", { smoke: 50, full: 3_000 });
 /** Under load before the first kill: what is killed is a mesh that runs, not one that is still getting ready. */
 const RUNNING_MS = parameter("worker-kill ms before the first kill", { smoke: 50, full: 3_000 });

@@ -1,5 +1,5 @@
-// Measures what a mesh costs by its size, in the simulator, and writes it into docs/scale.md and docs/scale.svg. Needs
-// the build, and a machine that does nothing else, or the processor times are not fair. Prints each answer as JSON.
+// Measures what a mesh costs by its size, in the simulator, and writes it into docs/performance.md and docs/scale.svg.
+// Needs the build, and a machine that does nothing else, or the processor times are not fair. Prints each answer as JSON.
 //   node scripts/scale-page.mjs
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
@@ -8,7 +8,7 @@ import { askProcess } from "../dist/bench/processes.js";
 import { nodesFormula } from "../dist/bench/scale-formula.js";
 import { legend, Panel, sheet } from "./chart.mjs";
 
-const PAGE = fileURLToPath(new URL("../docs/scale.md", import.meta.url));
+const PAGE = fileURLToPath(new URL("../docs/performance.md", import.meta.url));
 const PICTURE = fileURLToPath(new URL("../docs/scale.svg", import.meta.url));
 const MARKS = /(<!-- figures: begin -->\n).*(\n<!-- figures: end -->)/s;
 
@@ -47,13 +47,13 @@ function table(head, rows) {
 function meshTable(meshes) {
   const figures = [
     ["resident memory", (mesh) => `${whole(mesh.residentBytes / MIB)} MiB`],
-    ["… an agent", (mesh) => `${whole(mesh.residentBytes / mesh.agents)} B`],
-    ["idle, of a core", (mesh) => `${about((mesh.idleUs * mesh.agents) / 10_000)} %`],
-    ["a message", (mesh) => `${about(mesh.messageUs)} µs`],
-    ["an agent's part of a cascade", (mesh) => `${about(mesh.operationUs)} µs`],
-    ["… of it the main thread's", (mesh) => `${about(mesh.operationMainUs)} µs`],
+    ["… per agent", (mesh) => `${whole(mesh.residentBytes / mesh.agents)} B`],
+    ["idle CPU, share of a core", (mesh) => `${about((mesh.idleUs * mesh.agents) / 10_000)} %`],
+    ["CPU per message", (mesh) => `${about(mesh.messageUs)} µs`],
+    ["CPU per agent in a cascade", (mesh) => `${about(mesh.operationUs)} µs`],
+    ["… on the main thread", (mesh) => `${about(mesh.operationMainUs)} µs`],
     [
-      "heap of an agent that awaits",
+      "heap per awaiting agent",
       ({ awaitingBytes }) => (awaitingBytes === undefined ? "" : `${whole(awaitingBytes)} B`),
     ],
   ];
@@ -92,7 +92,7 @@ function nodesTable(fleets, large) {
     ...[fleets.at(-1).nodes, MOST_NODES].map((nodes) => ({
       nodes,
       agentsEach: AGENTS_EACH,
-      how: ", on paper",
+      how: ", estimated",
       read: (figure) => onPaper(fleets, figure)(nodes),
     })),
     { ...run(large), how: " large, run" },
@@ -110,18 +110,18 @@ function nodesTable(fleets, large) {
           residentBytes === undefined ? "" : `${whole(residentBytes / MIB)} MiB`,
         ),
       ],
-      row("idle: main thread, of a core", FIGURES.idleMain),
-      row("… hears messages", FIGURES.idleMessages),
-      row("… hears", FIGURES.idleBytes),
-      row("at work: main thread, of a core", FIGURES.workMain),
-      row("… hears messages", workMessages),
-      row("… hears", workBytes),
+      row("idle: main-thread CPU", FIGURES.idleMain),
+      row("… messages received", FIGURES.idleMessages),
+      row("… bytes received", FIGURES.idleBytes),
+      row("loaded: main-thread CPU", FIGURES.workMain),
+      row("… messages received", workMessages),
+      row("… bytes received", workBytes),
       [
-        "… the server passes on messages",
+        "… server messages",
         ...columns.map(({ nodes, read }) => aSecond(nodes * read(workMessages))),
       ],
-      ["… passes on", ...columns.map((column) => `${about(megabits(column))} Mbit/s`)],
-      row("says of a cascade", FIGURES.cascadeBytes),
+      ["… server bandwidth", ...columns.map((column) => `${about(megabits(column))} Mbit/s`)],
+      row("sent per cascade", FIGURES.cascadeBytes),
     ],
   );
 }

@@ -1,4 +1,4 @@
-// docs/telemetry.md: its example gives the trace that it shows, and without an SDK nothing of it is loaded.
+// The tracing example of docs/dashboard.md gives the trace shown there, and without an SDK OpenTelemetry is not loaded.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, test } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-const page = readFileSync(join(ROOT, "docs/telemetry.md"), "utf8");
+const page = readFileSync(join(ROOT, "docs/dashboard.md"), "utf8");
 const folder = mkdtempSync(join(tmpdir(), "mesh-30k-telemetry-"));
 
 beforeAll(() => {

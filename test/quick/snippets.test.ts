@@ -34,7 +34,7 @@ const TAKEN_BY: Readonly<Record<string, { readonly test: string; readonly page?:
   js: { test: "docs.test.ts" },
   ts: { test: "docs.test.ts" },
   ini: { test: "deploy.test.ts" },
-  json: { test: "readme.test.ts", page: "README.md" },
+  json: { test: "mcp-config.test.ts", page: "docs/dashboard.md" },
   typescript: { test: "generated-docs.test.ts", page: "docs/api.md" },
   // These are looked at below.
   yaml: { test: "snippets.test.ts" },

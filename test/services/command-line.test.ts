@@ -50,7 +50,7 @@ test("start --for --no-repl --json prints one document and ends with 0", async (
   assert.deepInclude(status, { workers: 1, lost: 0, mode: "FULL" });
 });
 
-/** A folder as `operations.md` and `raspberry-pi.md` have it, and where it lies here. */
+/** A folder as `operations.md` and `deployment.md` have it, and where it lies here. */
 function serviceFolder(): Places {
   const unit = join(cwd, "etc/systemd/system");
   const data = join(cwd, ".mesh-30k");
@@ -84,14 +84,14 @@ testWith("systemd-analyze")(
     await mesh.says(/mesh ready/);
     const crontab = [
       ...consoleOf("docs/operations.md", "0 8 * * *").typed,
-      ...consoleOf("docs/raspberry-pi.md", "# /etc/cron.d/mesh-30k").typed,
+      ...consoleOf("docs/deployment.md", "# /etc/cron.d/mesh-30k").typed,
     ];
     await using terminal = new Terminal(cwd, places);
     const said = await terminal.run(
       // Without when, and as whom.
       ...crontab.map((line) => line.replace(/^(?:[\d*/]+ +){5}(?:mesh +)?/, "")),
       // At its end somebody is attached, who reads all that is typed.
-      ...consoleOf("docs/raspberry-pi.md", "sudo cp").typed,
+      ...consoleOf("docs/deployment.md", "sudo cp").typed,
       "status",
     );
     assert.match(said, /^HEALTHY: |^mail -s mesh needs you ops$/m);

@@ -44,11 +44,11 @@ beforeAll(async () => {
   symlinkSync(realpathSync(join(ROOT, "node_modules")), join(copy, "node_modules"), "dir");
   run("npm", ["pack", "--pack-destination", folder], copy);
   const tarball = readdirSync(folder).find((name) => name.endsWith(".tgz")) as string;
-  const { typed } = consoleOf("docs/raspberry-pi.md", "sudo apt-get install");
+  const { typed } = consoleOf("docs/deployment.md", "sudo apt-get install");
   const inProject = consoleOf("docs/first-mesh.md", "npm init").typed.join(" && ");
   assert.include(typed.at(-1), inProject, "the same words wherever it is installed");
   // What traces take is installed with it: one run of npm is enough.
-  const [traces] = consoleOf("docs/telemetry.md", "npm install").typed;
+  const [traces] = consoleOf("docs/dashboard.md", "npm install").typed;
   const quick = "--prefer-offline --no-audit --no-fund";
   const places = {
     "/opt/mesh": project,
