@@ -54,7 +54,9 @@ const BEFORE_TESTS: ReadonlySet<string> = new Set([
 /** The snippets that tests take from their pages by `consoleOf`: page and beginning of each. */
 const RUN_BY_TESTS = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".test.ts"))
-  .flatMap((name) => [...read(`test/${name}`).matchAll(/\bconsoleOf\("([^"]+)", "([^"]+)"\)/g)]);
+  .flatMap((name) => [
+    ...read(`test/${name}`).matchAll(/\bconsoleOf\(\s*"([^"]+)",\s*"([^"]+)",?\s*\)/g),
+  ]);
 
 /** Whether some test runs a snippet, word for word. */
 function isRun(page: string, { text }: Block): boolean {
