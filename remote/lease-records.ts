@@ -1,55 +1,55 @@
 /**
- * What nodes write about themselves and about sectors into the bucket that they share. Every write names the
- * revision that it replaces, so that of two who write at once one fails: there is no other agreement between nodes.
+ * The records that nodes keep in their shared bucket. Every write is a compare-and-set on the revision, so one of two
+ * concurrent writers fails. Nodes use no other form of consensus.
  *
- *   node.NAME    { incarnation, beat, state, leaseMs }   by that node while it lives, by others to declare it dead
- *   sector.N     { node, incarnation, epoch, states }   who runs the sector; the epoch rises with each change of hands
- *   orchestrator { node, incarnation, epoch }     the same of the orchestrator's role
- *   orders       { number, mode, … }              what all nodes are to do (`order-book.ts`)
+ * - `node.NAME`: `{ incarnation, beat, state, leaseMs }`. Renewed by that node; others write it to declare it dead.
+ * - `sector.N`: `{ node, incarnation, epoch, states }`. The sector's holder; the epoch rises with each new holder.
+ * - `orchestrator`: `{ node, incarnation, epoch }`. The holder of the orchestrator role.
+ * - `orders`: `{ number, mode, … }`. The shared configuration (`order-book.ts`).
  */
 import type { MeshOrders } from "../runtime/api/node-api.ts";
 
-/** Word of a node about itself. `dead` is another's, or its own last. */
+/** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
 export interface NodeRecord {
   readonly incarnation: string;
   readonly beat: number;
   readonly state: "alive" | "draining" | "dead";
-  /** How long its word holds: by that others wait, whatever their own leases are. */
+  /** This node's lease duration, ms. Other nodes use it instead of their own when judging this node. */
   readonly leaseMs: number;
 }
 
-/** A node that holds a post. */
+/** The holder of a post. A post is the unit that is leased: a sector or the orchestrator role. */
 export interface PostHost {
   readonly node: string;
   readonly incarnation: string;
   readonly epoch: number;
 }
 
-/** Who holds a post. Without a node it was given up in good order. */
+/** The lease record of a post. Has no `node` if the post was released gracefully. */
 export interface PostRecord {
   readonly node?: string;
   readonly incarnation?: string;
-  /** Higher with every holder, and with every bucket: what is said under a lower one no longer counts. */
+  /** Fencing token. Rises with each new holder and each new bucket; messages with a lower epoch are void. */
   readonly epoch: number;
   /**
-   * Where the states of the sector's agents are that count: in this log (`journal-copy.ts`), in the cut that the mesh
-   * begins from (`cut-start.ts`), or in the parcel that was left under this epoch. Whoever takes the sector takes the
-   * word over, and changes it before the agents begin.
+   * Where the authoritative states of the sector's agents are: the name of a log (`journal-copy.ts`), the cut that the
+   * mesh starts from (`cut-start.ts`), or the epoch of a handoff parcel. A new holder keeps this value when it claims
+   * the sector, and updates it before the agents start.
    */
   readonly states?: string | number;
 }
 
-/** Whatever stands in the bucket. */
+/** Any record in the bucket. */
 export type BucketRecord = NodeRecord | PostRecord | MeshOrders;
 
-/** How long a node may be silent before it is given up, unless its options say otherwise, ms. */
+/** Default lease duration, ms: how long a node may be silent before it can be declared dead. */
 export const DEFAULT_LEASE_MS = 2_000;
 
-/** Renewals in a lease, and how much longer than it others wait. */
+/** Renewals per lease, and the factor by which other nodes wait longer than a lease. */
 export const RENEWALS = 4;
 export const MARGIN = 1.25;
 
-/** Of a sector that is as a cut has it, which whoever takes it has to have. */
+/** The `states` value of a sector that starts from a cut. A node needs that cut to take the sector. */
 export function cutWord(cut: string): string {
   return `cut ${cut}`;
 }
@@ -58,31 +58,31 @@ export function isCutWord(states: PostRecord["states"]): boolean {
   return typeof states === "string" && states.startsWith("cut ");
 }
 
-/** Whether nobody has ever run a sector of this mesh. */
+/** Whether no node has ever run this sector. */
 export function isFresh(record: PostRecord | undefined): boolean {
   return record === undefined || isCutWord(record.states);
 }
 
-/** A write that holds only where the key still has `revision`; 0 where there is none yet. */
+/** A write that succeeds only if the key is still at `revision`; 0 means that the key must not exist. */
 export interface LeaseWrite {
   readonly key: string;
   readonly value: NodeRecord | PostRecord;
   readonly revision: number;
 }
 
-/** The same of any record. */
+/** A compare-and-set write of any record. */
 export interface BucketWrite extends Omit<LeaseWrite, "value"> {
   readonly value: BucketRecord;
 }
 
-/** What became of a write. `unknown`: no answer came, it may or may not hold. */
+/** The result of a write. `unknown`: there was no reply, so the write may or may not have been applied. */
 export type LeaseWritten =
   | { readonly ok: true; readonly revision: number }
   | { readonly ok: false; readonly why: "conflict" | "unknown" };
 
-/** The post of the orchestrator's role; sectors are posts 0, 1, … of their own. */
+/** Key of the orchestrator role's post. Sectors are posts 0, 1, and so on. */
 export const ORCHESTRATOR = "orchestrator";
-/** Key of the orders. */
+/** Key of the shared configuration. */
 export const ORDERS = "orders";
 
 const NODE = "node.";
@@ -92,22 +92,22 @@ export function nodeKey(name: string): string {
   return NODE + name;
 }
 
-/** By which links know a node in one incarnation. */
+/** The key by which links identify one incarnation of a node. */
 export function keyOf({ node, incarnation }: Pick<PostHost, "node" | "incarnation">): string {
   return `${nodeKey(node)} ${incarnation}`;
 }
 
-/** The name of the node that a key is about; undefined for any other key. */
+/** The node name in a node record's key; undefined for any other key. */
 export function nodeOf(key: string): string | undefined {
   return key.startsWith(NODE) ? key.slice(NODE.length) : undefined;
 }
 
-/** Key of a post of a mesh of so many sectors: the one after the last sector is the orchestrator's. */
+/** The key of a post. The post after the last sector is the orchestrator role. */
 export function postKey(post: number, sectors: number): string {
   return post === sectors ? ORCHESTRATOR : SECTOR + (post + 1);
 }
 
-/** The post that a key is about; −1 for any other key. */
+/** The post for a key; −1 if it is not a post's key. */
 export function postOf(key: string, sectors: number): number {
   if (key === ORCHESTRATOR) return sectors;
   if (!key.startsWith(SECTOR)) return -1;
@@ -115,7 +115,7 @@ export function postOf(key: string, sectors: number): number {
   return Number.isInteger(sector) && sector >= 1 && sector <= sectors ? sector - 1 : -1;
 }
 
-/** The same word with the states elsewhere, or nowhere. */
+/** A copy of the record with `states` replaced, or removed if undefined. */
 export function recordOf(
   { states: _, ...record }: PostRecord,
   states: PostRecord["states"],

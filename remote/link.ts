@@ -1,32 +1,32 @@
-// An at-least-once link over a network that loses, doubles and reorders: the sender keeps a frame until it is
-// acknowledged and sends it again when that takes too long, the receiver hands frames out once each and in order.
-// Pure: time comes in, frames come in and go out, and whoever owns a link carries them and wakes it when it is due.
+// A reliable link over a network that loses, duplicates and reorders. The sender keeps each frame and resends it until
+// it is acknowledged. The receiver delivers frames once and in order. No I/O: the owner passes in the time, carries the
+// frames and calls `retry` when due.
 //
 //   sender  ── frame (epoch, sequence, payload) ──▶  receiver ──▶ payloads, in order, once
 //           ◀──────── acknowledgement (epoch, through) ────────
 
-/** What a sender puts on the network. */
+/** A frame on the network. */
 export interface LinkFrame<T> {
-  /** Incarnation of the sender; its sequences begin anew with 1. */
+  /** Incarnation of the sender. Sequence numbers restart at 1 in each epoch. */
   readonly epoch: number;
   readonly sequence: number;
   readonly payload: T;
 }
 
-/** What a receiver has taken: everything of `epoch` up to and with sequence `through`. */
+/** A cumulative acknowledgement of all frames of `epoch` up to and including `through`. */
 export interface Acknowledgement {
   readonly epoch: number;
   readonly through: number;
 }
 
-/** Bounds of a sender. */
+/** Limits of a sender. */
 export interface LinkOptions {
-  /** Frames that may be unacknowledged at once. Default 64. */
+  /** Maximum number of unacknowledged frames. Default 64. */
   readonly windowFrames?: number;
-  /** Bounds of the time after which a frame is sent again, ms. Default 50 and 10,000. */
+  /** Minimum and maximum retransmission timeout, ms. Default 50 and 10,000. */
   readonly minRetryMs?: number;
   readonly maxRetryMs?: number;
-  /** That time before anything has been measured, ms. Default 1,000 (RFC 6298). */
+  /** Retransmission timeout before the first round trip is measured, ms. Default 1,000 (RFC 6298). */
   readonly firstRetryMs?: number;
 }
 
@@ -50,10 +50,10 @@ export class LinkSender<T> {
   #deviationMs = 0;
   #retryMs: number;
   readonly #arrived: (payload: T) => void;
-  /** Frames sent again. */
+  /** Number of retransmissions. */
   retries = 0;
 
-  /** `arrived`: a payload is there, and will not be sent again. */
+  /** `arrived` is called when a payload is acknowledged, after which it is never resent. */
   constructor(epoch: number, options: LinkOptions = {}, arrived: (payload: T) => void = () => {}) {
     this.epoch = epoch;
     this.#arrived = arrived;
@@ -63,7 +63,7 @@ export class LinkSender<T> {
     this.#retryMs = options.firstRetryMs ?? 1000;
   }
 
-  /** Frames that are not acknowledged. */
+  /** Number of unacknowledged frames. */
   get waiting(): number {
     return this.#unacknowledged.length;
   }
@@ -89,19 +89,19 @@ export class LinkSender<T> {
     return frame;
   }
 
-  /** Lets go of what has arrived; another epoch's word is not for this sender. */
+  /** Drops the acknowledged frames. Ignores acknowledgements for another epoch. */
   acknowledge({ epoch, through }: Acknowledgement, nowMs: number): void {
     if (epoch !== this.epoch) return;
     const waiting = this.#unacknowledged;
     while (waiting.length > 0 && waiting[0].frame.sequence <= through) {
       const { frame, tries, sentMs } = waiting.shift() as Unacknowledged<T>;
-      // Of a frame that was sent twice nobody knows which one is acknowledged (Karn).
+      // The acknowledgement of a resent frame is ambiguous, so it gives no round-trip sample (Karn).
       if (tries === 1) this.#measure(nowMs - sentMs);
       this.#arrived(frame.payload);
     }
   }
 
-  /** Frames that are due to be sent again; each waits twice as long for its next time. */
+  /** Returns the frames that are due for retransmission, and doubles the timeout of each. */
   retry(nowMs: number): LinkFrame<T>[] {
     const due: LinkFrame<T>[] = [];
     for (const entry of this.#unacknowledged) {
@@ -114,7 +114,7 @@ export class LinkSender<T> {
     return due;
   }
 
-  /** Gives up what waits. */
+  /** Drops all unacknowledged frames. */
   abandon(): void {
     this.#unacknowledged.length = 0;
   }
@@ -133,7 +133,7 @@ export class LinkSender<T> {
   }
 }
 
-/** Frames that have come before one that has not: held back until it has. Further ones must come again. */
+/** Size of the reorder buffer, in frames. Frames further ahead are dropped and must be resent. */
 const HOLD_BACK = 64;
 
 /** The receiving end. */
@@ -141,12 +141,12 @@ export class LinkReceiver<T> {
   readonly #held = new Map<number, T>();
   #epoch = 0;
   #through = 0;
-  /** Frames that had been taken before. */
+  /** Number of duplicate frames received. */
   duplicates = 0;
 
-  /** Takes a frame; returns the payloads whose turn has come, in the order in which they were sent. */
+  /** Accepts a frame. Returns the payloads that can now be delivered, in send order. */
   take({ epoch, sequence, payload }: LinkFrame<T>): T[] {
-    // What an older incarnation sent is history; a newer one begins anew.
+    // Ignore frames from an older incarnation. A newer one resets the sequence.
     if (epoch < this.#epoch) return [];
     if (epoch > this.#epoch) {
       this.#epoch = epoch;
@@ -168,25 +168,25 @@ export class LinkReceiver<T> {
     return ready;
   }
 
-  /** What to tell the sender after each frame, also one that had been taken before: its word may have been lost. */
+  /** The acknowledgement to send after each frame, even a duplicate, because the previous one may have been lost. */
   get acknowledgement(): Acknowledgement {
     return { epoch: this.#epoch, through: this.#through };
   }
 }
 
 /**
- * What has been done, by id, of the last so many: for effects that must happen once though the sender is another
- * incarnation, which cannot know what its predecessor has sent.
+ * The most recently completed ids. Deduplicates effects across incarnations of a sender, which cannot know what its
+ * predecessor sent.
  */
 export class DoneIds {
   readonly #kept: number;
-  /** A ring once it is as long as it may be. */
+  /** Used as a ring buffer once full. */
   readonly #ids: number[] = [];
   #next = 0;
-  /** Most ids rise: those are new without a look at the others. */
+  /** Ids mostly increase, and an id above this one is new without a search. */
   #highest = Number.NEGATIVE_INFINITY;
 
-  /** `kept` ids are remembered; it must cover all that can come before one comes again. */
+  /** Remembers `kept` ids, which must exceed the number that can arrive between an id and its duplicate. */
   constructor(kept = 64) {
     this.#kept = kept;
   }

@@ -1,6 +1,6 @@
-// Agents that are language models behind an OpenAI-compatible chat endpoint. Each message is one streamed completion,
-// within budgets that all threads share: what it may cost is taken before the call, and what it did not cost is given
-// back after it. When the endpoint says that there are too many calls, all threads of all nodes wait.
+// Adapter for language models behind an OpenAI-compatible chat endpoint. Each message is one streamed completion. All
+// threads share the budgets: a call reserves its maximum cost and refunds the unused part afterwards. When the endpoint
+// rate-limits one call, all threads on all nodes back off.
 import { type Behavior, defineAgent } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
 import { InvalidOptionError, MeshError } from "../actors/errors.ts";
@@ -53,24 +53,24 @@ const MEMBERS: readonly (keyof LlmAgentOptions)[] = [
 ];
 
 const HOUR_MS = 3_600_000;
-/** Billionths of a dollar in one, and what a dollar for a million tokens is for one. */
+/** Billionths of a dollar per dollar, and per token at a price of one dollar per million tokens. */
 const NANO_USD = 1e9;
 const NANO_USD_A_TOKEN = 1000;
-/** Who waits for siblings to give back what they hold looks again after this time, ms, at least. */
+/** Minimum polling interval while waiting for other calls to release their reservations, ms. */
 const LOOK_MS = 20;
-/** After a pause calls begin over a tenth of it, and at most over this time, ms. */
+/** After a pause, calls are spread over a tenth of its length, but at most this long, ms. */
 const MAX_SPREAD_MS = 1000;
-/** Of a refusal so much is read. */
+/** Maximum bytes read from an error response. */
 const MAX_WHY_BYTES = 2000;
 const NOTHING: Amount = { nanoUsd: 0, tokens: 0 };
-/** The message was understood, and is not one that can be answered. */
+/** Statuses for a request that was understood but cannot be answered. */
 const CONFLICTS: ReadonlySet<number> = new Set([400, 413, 422]);
 const PASSING: ReadonlySet<number> = new Set([408, 425, 429, 500, 502, 503, 504]);
-/** Of these, those before which the model had worked: a gateway's 504 often follows a completion that is billed. */
+/** Retryable statuses that may still be billed. A gateway's 504 often follows a finished completion. */
 const BILLED: ReadonlySet<number> = new Set([408, 500, 502, 504]);
-/** Statuses with which an endpoint says that there are too many calls, of whomever. */
+/** Statuses that signal overload or rate limiting for all callers. */
 const CROWDED: ReadonlySet<number> = new Set([429, 503]);
-/** Errors before anything was sent that could be billed. */
+/** Errors that occur before anything billable is sent. */
 const UNSENT: ReadonlySet<string> = new Set([
   "ECONNREFUSED",
   "ENOTFOUND",
@@ -87,11 +87,11 @@ interface LlmSettings {
   readonly backOff: BackOff;
 }
 
-/** What a call came to, and what it has cost. */
+/** The outcome and cost of a call. */
 type Called =
   | { readonly kind: "result"; readonly result: Result; readonly cost: Amount }
   | { readonly kind: "refused"; readonly why: string; readonly cost: Amount }
-  /** There are too many calls, and this one was not begun. */
+  /** Rate-limited; the endpoint did not start this call. */
   | { readonly kind: "crowded"; readonly why: string; readonly cost: Amount }
   | {
       readonly kind: "again";
@@ -100,14 +100,14 @@ type Called =
       readonly cost: Amount;
     };
 
-/** The endpoint as one thread calls it. */
+/** One thread's client for the endpoint. */
 class ChatEndpoint {
   readonly #settings: LlmSettings;
   readonly #pool: HttpPool;
   readonly #budget: BudgetTree;
   readonly #pause: SharedPause;
   readonly #onPause: () => void;
-  /** False once the endpoint has refused to say what was used. */
+  /** False once the endpoint has rejected the request for usage figures. */
   #asksForUsage = true;
 
   constructor(
@@ -124,7 +124,7 @@ class ChatEndpoint {
     this.#pause = pause;
   }
 
-  /** Has the message answered; CONFLICT when no budget is left for it or the endpoint cannot take it. */
+  /** Completes a message. Returns CONFLICT if the budget is exhausted or the endpoint rejects the request. */
   async complete(message: unknown, ctx: ActorContext): Promise<Result> {
     const { chat, attempts, backOff, url } = this.#settings;
     const request = chatRequest(message, chat);
@@ -132,7 +132,7 @@ class ChatEndpoint {
     const isBound = Number.isFinite(ctx.envelope.deadlineMs);
     let crowd = "too many calls";
     for (let attempt = 1; ; ) {
-      // Before the budget: who stands in line holds nothing of it.
+      // Wait for a connection first, so that queued calls reserve no budget.
       const leave = await this.#pool.enter(url, ctx.signal);
       let called: Called | Refusal;
       try {
@@ -157,7 +157,7 @@ class ChatEndpoint {
     }
   }
 
-  /** One call, when it may be begun; or why no budget is left for it. */
+  /** Makes one call once the pause and budget allow it, or returns the budget's refusal. */
   async #attempt(
     request: ChatRequest,
     most: Amount,
@@ -173,12 +173,12 @@ class ChatEndpoint {
       cost = called.cost;
       return called;
     } finally {
-      // Also of a turn that has ended: it holds nothing more, and what may have been billed counts.
+      // Settle even if the turn was aborted: release the reservation and count what may have been billed.
       this.#budget.settle(reserved, cost);
     }
   }
 
-  /** Waits while somebody has been told that there are too many calls, and a little more: not all begin at once. */
+  /** Waits out the shared pause, plus jitter so that calls do not all resume at once. */
   async #waitOut(why: string, ctx: ActorContext): Promise<void> {
     for (;;) {
       const waitMs = this.#pause.waitMs(ctx.clock.nowMs());
@@ -188,7 +188,9 @@ class ChatEndpoint {
     }
   }
 
-  /** The number of the call that may be made, or why none may: siblings that hold too much are waited for. */
+  /**
+   * Reserves budget and returns the call's slot, or a refusal. Waits while other calls' reservations are in the way.
+   */
   async #reserve(most: Amount, ctx: ActorContext): Promise<number | Refusal> {
     const untilMs = ctx.clock.nowMs() + this.#settings.timeoutMs;
     for (;;) {
@@ -221,9 +223,9 @@ class ChatEndpoint {
       );
       return called ?? (await this.#call(request, most, ctx));
     } catch (error) {
-      // Also when the turn has ended a moment after the call was given up.
+      // The turn may have ended just after the call failed.
       ctx.signal.throwIfAborted();
-      // It is there, and paid for.
+      // The answer is complete and already billed, so use it.
       if (isWhole(seen)) return this.#answered(request, seen, most, sentMs, ctx);
       if (isTooLong(error)) throw error;
       const { message, code = "" } = error as NodeJS.ErrnoException;
@@ -241,7 +243,7 @@ class ChatEndpoint {
   ): Called {
     const totalMs = ctx.clock.nowMs() - sentMs;
     const cost = this.#costOf(seen, most);
-    // Nobody can tell the way from the work: the endpoint has no clock that it shows.
+    // The endpoint reports no timestamps, so network time cannot be separated from processing time.
     ctx.measured(0, totalMs);
     const answer: LlmAnswer = {
       text: seen.text,
@@ -255,13 +257,13 @@ class ChatEndpoint {
     return { kind: "result", result: ready(answer), cost };
   }
 
-  /** What was used, as the endpoint counts; all that was reserved where it did not say. */
+  /** The cost of the reported usage, or the full reservation if none was reported. */
   #costOf({ usage }: ChatStream, most: Amount): Amount {
     if (usage === undefined) return most;
     return amountOf(this.#settings.chat, usage.promptTokens, usage.completionTokens);
   }
 
-  /** Undefined when the same is to be asked in other words. */
+  /** Handles an error status. Returns undefined if the request should be repeated without `stream_options`. */
   async #turnedAway(
     { status, retryAfter, chunks }: HttpStream,
     most: Amount,
@@ -283,7 +285,7 @@ class ChatEndpoint {
     const askedMs = retryAfterMs(retryAfter, nowMs);
     if (!CROWDED.has(status) || (status !== 429 && askedMs === undefined))
       return { kind: "again", why, waitMs: askedMs, cost: BILLED.has(status) ? most : NOTHING };
-    // For everybody, on all threads and nodes; the next attempt waits it out like theirs.
+    // Pause all threads on all nodes. This call's next attempt waits like any other.
     const strikes = this.#pause.strike(nowMs);
     const pauseMs = askedMs ?? backOffMs(this.#settings.backOff, strikes, ctx.random.next());
     const isNew = this.#pause.waitMs(nowMs) === 0;
@@ -295,12 +297,12 @@ class ChatEndpoint {
   }
 }
 
-/** Memory for the pause and the budgets of all threads. */
+/** Bytes of shared memory for the pause and the budgets of all threads. */
 export function sharedBytes(_options: unknown, topology: Topology, threads: number): number {
   return PAUSE_BYTES + budgetBytes(topology, threads);
 }
 
-/** Makes agents of a language model; InvalidOptionError names the option. */
+/** Creates the LLM behavior. Throws InvalidOptionError for a bad option. */
 export function createAgent(options: LlmAgentOptions, host: AgentHost): Behavior {
   const read = new KindOptions("agent.llm", options, MEMBERS);
   const settings = readSettings(read);
@@ -311,7 +313,7 @@ export function createAgent(options: LlmAgentOptions, host: AgentHost): Behavior
   const { topology, thread, shared } = host;
   const budget = new BudgetTree(shared, PAUSE_BYTES, topology, readLimits(read), thread);
   const pause = new SharedPause(shared, 0);
-  // Main tells the other nodes; when it does not answer any more the mesh ends.
+  // Main notifies the other nodes. The call fails only when the mesh is shutting down.
   const onPause = (): void => void host.call("paused").catch(() => {});
   const endpoint = new ChatEndpoint(settings, pool, budget, pause, onPause);
   return defineAgent<null, unknown, unknown>({
@@ -323,7 +325,7 @@ export function createAgent(options: LlmAgentOptions, host: AgentHost): Behavior
   }) as Behavior;
 }
 
-/** Main's side: says how much of the budgets may be spent here, and keeps one pause with the other nodes. */
+/** The main-thread side: funds this node's budgets and shares the pause with the other nodes. */
 export function attend(
   { topology, nodes }: Mesh,
   options: LlmAgentOptions,
@@ -404,7 +406,7 @@ function readLimits(read: KindOptions): Limits {
   return { mesh: limitOf("mesh"), sector: limitOf("sector"), cluster: limitOf("cluster") };
 }
 
-/** The message contradicts what there is to spend: recorded, and put before whoever decides on conflicts. */
+/** The CONFLICT for an exhausted budget. It is logged and resolved like any other conflict. */
 function overBudget({ node, left }: Refusal, most: Amount): Result {
   const told = ({ nanoUsd, tokens }: Amount): string =>
     [

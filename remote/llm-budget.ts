@@ -1,19 +1,20 @@
 /**
- * What language models may cost, kept by all threads in one shared memory: a budget for the mesh, one for each sector
- * and one for each cluster. A call takes what it may cost at most out of all three before it is sent, and gives back
- * what it did not use after it. Nothing is in them at first: main puts in what this process may spend, which is all
- * there is or, of several nodes, a part of it (`budget-shares.ts`).
+ * LLM budgets in memory shared by all threads: one for the mesh, one per sector and one per cluster. A call reserves
+ * its maximum cost from all three before it is sent, and refunds the unused part afterwards. Budgets start empty. Main
+ * funds them with the full limit, or with this node's share of it (`budget-shares.ts`).
  *
- *   purses  mesh │ sector 1 … S │ cluster 1 … C      two each, of money and of tokens: free, spent, elsewhere, wanted
- *   calls   of thread 1 … T, each so many            each: cluster + 1 or 0, money, tokens that it holds
+ * Layout, in 64-bit words:
+ * - Purses (balances), one for money and one for tokens, for the mesh, each sector, then each cluster. Each has the
+ *   words free, spent, elsewhere and wanted.
+ * - `CALLS` slots per thread. Each has the cluster + 1 (0 if unused), the money reserved and the tokens reserved.
  *
- * Money is in billionths of a dollar: a token may cost less than a millionth. What a thread held that died counts as
- * spent: nobody knows whether it was billed.
+ * Money is in billionths of a dollar, because a token can cost less than a millionth. The reservations of a dead thread
+ * count as spent, because they may have been billed.
  */
 import { clusterAddress, sectorAddress } from "../coordination/address.ts";
 import type { Topology } from "../coordination/topology.ts";
 
-/** What one of a tier may spend; not limited where absent. */
+/** The spending limit of each member of a tier. An absent field is unlimited. */
 export interface Limit {
   readonly nanoUsd?: number | undefined;
   readonly tokens?: number | undefined;
@@ -32,36 +33,36 @@ export interface Amount {
   readonly tokens: number;
 }
 
-/** Calls that a thread may have out at once. */
+/** Maximum concurrent calls per thread. */
 export const CALLS = 1024;
 
-/** Of money and of tokens. */
+/** Money and tokens. */
 const KINDS = 2;
 const PURSE_WORDS = 4;
 const CALL_WORDS = 3;
-/** Words of a purse. One word says what is free: to take from it or to add to it is one step. */
+/** Word offsets in a purse. The free amount is a single word, so that it can be updated atomically. */
 const FREE = 0;
 const SPENT = 1;
 const ELSEWHERE = 2;
 const WANTED = 3;
-/** Words of a call; money first, tokens behind it. */
+/** Word offsets in a call slot. The reserved money is followed by the reserved tokens. */
 const CALL_CLUSTER = 0;
 const CALL_HELD = 1;
 
 /** Why a call has to wait, or cannot be made. */
 export interface Refusal {
-  /** `mesh`, `sector-3`, `sector-3/cluster-2`; `calls` when the thread has as many out as it may. */
+  /** The budget's address (`mesh`, `sector-3`, `sector-3/cluster-2`), or `calls` if the thread has no free slot. */
   readonly node: string;
-  /** Waiting does not help: what is spent already leaves too little. */
+  /** Waiting cannot help, because too much has already been spent. */
   readonly final: boolean;
   readonly limit: Amount;
   readonly left: Amount;
 }
 
-/** A reservation; the number of the thread's call. */
+/** The result of a reservation: the call's slot on this thread, or a refusal. */
 export type Reserved = { readonly call: number } | { readonly refusal: Refusal };
 
-/** Bytes of the budgets of a mesh. */
+/** Bytes of shared memory for the budgets of a mesh. */
 export function budgetBytes(topology: Topology, threads: number): number {
   return (pursesOf(topology) * PURSE_WORDS + threads * CALLS * CALL_WORDS) * 8;
 }
@@ -70,17 +71,17 @@ function pursesOf({ sectors, clustersPerSector }: Topology): number {
   return (1 + sectors + sectors * clustersPerSector) * KINDS;
 }
 
-/** The budgets as one thread sees them. */
+/** One thread's view of the budgets. */
 export class BudgetTree {
   readonly #words: BigInt64Array;
   readonly #topology: Topology;
-  /** Of money and of tokens, for each tier. */
+  /** The money and token limits of each tier. */
   readonly #limits: readonly (number | undefined)[];
   readonly #firstCall: number;
-  /** How many there are: those of the mesh, of all sectors, of all clusters; of each money, then tokens. */
+  /** Number of purses. Order: mesh, sectors, clusters; for each, money then tokens. */
   readonly purses: number;
 
-  /** Over the memory that all share; what an earlier incarnation of `thread` held becomes spent. */
+  /** Attaches to the shared memory. Reservations of an earlier incarnation of `thread` become spent. */
   constructor(
     memory: SharedArrayBuffer,
     offset: number,
@@ -101,7 +102,7 @@ export class BudgetTree {
     }
   }
 
-  /** Takes what a call of `agent` may cost at most out of its cluster, its sector and the mesh; or out of none. */
+  /** Reserves a call's maximum cost from the budgets of the agent's cluster, its sector and the mesh; all or none. */
   reserve(agent: number, most: Amount): Reserved {
     const call = this.#freeCall();
     if (call < 0) {
@@ -120,12 +121,12 @@ export class BudgetTree {
     const at = this.#firstCall + call * CALL_WORDS;
     this.#words[at + CALL_HELD] = amounts[0];
     this.#words[at + CALL_HELD + 1] = amounts[1];
-    // Last: only a call with a cluster is one.
+    // Written last, because the cluster word marks the slot as in use.
     Atomics.store(this.#words, at + CALL_CLUSTER, BigInt(cluster + 1));
     return { call };
   }
 
-  /** The call is over and has cost `actual`: the rest of what it held is free again. */
+  /** Ends a call that cost `actual`, and frees the rest of its reservation. */
   settle(call: number, actual: Amount): void {
     const at = this.#firstCall + call * CALL_WORDS;
     const cluster = Number(this.#words[at + CALL_CLUSTER]) - 1;
@@ -138,7 +139,7 @@ export class BudgetTree {
     Atomics.store(this.#words, at + CALL_CLUSTER, 0n);
   }
 
-  /** What there is to spend from a purse on all nodes; undefined where that is not limited. */
+  /** A purse's limit across all nodes; undefined if unlimited. */
   limitOf(purse: number): number | undefined {
     const { sectors } = this.#topology;
     const place = Math.floor(purse / KINDS);
@@ -146,33 +147,33 @@ export class BudgetTree {
     return this.#limits[tier * KINDS + (purse % KINDS)];
   }
 
-  /** What calls can still take. Below 0 only when one has used more than it may. */
+  /** The amount available to calls. Negative only after a call exceeded its reservation. */
   freeIn(purse: number): number {
     return this.#read(purse, FREE);
   }
 
-  /** What calls of this process have used. */
+  /** The amount spent by this process. */
   spentFrom(purse: number): number {
     return this.#read(purse, SPENT);
   }
 
-  /** More may be spent from now on. */
+  /** Adds funds to a purse. */
   put(purse: number, amount: number): void {
     this.#add(purse, BigInt(Math.floor(amount)));
   }
 
-  /** Takes all that is free out again, if it still is `free`. */
+  /** Withdraws the whole free amount if it still equals `free`. Returns whether it did. */
   takeBack(purse: number, free: number): boolean {
     const was = BigInt(free);
     return Atomics.compareExchange(this.#words, purse * PURSE_WORDS + FREE, was, 0n) === was;
   }
 
-  /** The most that a call has found too little for since this was last asked. */
+  /** Returns and clears the largest amount that a call failed to reserve. */
   takeWanted(purse: number): number {
     return Number(Atomics.exchange(this.#words, purse * PURSE_WORDS + WANTED, 0n));
   }
 
-  /** Other nodes have spent so much of it. */
+  /** Records how much the other nodes have spent from a purse. */
   setElsewhere(purse: number, amount: number): void {
     Atomics.store(this.#words, purse * PURSE_WORDS + ELSEWHERE, toUnits(amount));
   }
@@ -198,11 +199,11 @@ export class BudgetTree {
 
   #want(purse: number, amount: bigint): void {
     const word = purse * PURSE_WORDS + WANTED;
-    // Of two who want something at once one may be overlooked: it looks again.
+    // A race may lose one of two concurrent requests. That call retries.
     if (Atomics.load(this.#words, word) < amount) Atomics.store(this.#words, word, amount);
   }
 
-  /** Those of the mesh, of the sector and of the cluster. */
+  /** The purses of the mesh, the sector and the cluster. */
   #pursesOf(cluster: number): readonly number[] {
     return [0, 1, 2].flatMap((tier) => {
       const first = this.#placeOf(tier, cluster) * KINDS;
@@ -245,7 +246,7 @@ export class BudgetTree {
   }
 }
 
-/** Rounded up: what is not whole counts as one more. */
+/** Rounds up to whole units. */
 function toUnits(amount: number): bigint {
   return BigInt(Math.ceil(amount));
 }

@@ -1,6 +1,6 @@
 /**
- * A node among others: holds leases of sectors and has its mesh run those that it holds, keeps a link to each other
- * node, and tells what it sees. What it decides is in `sector-leases.ts` and `node-link.ts`; here it is carried out.
+ * Membership of one node: holds sector leases, runs the sectors it holds, keeps a link to every other node and
+ * publishes status. `sector-leases.ts` and `node-link.ts` make the decisions; this file carries them out.
  */
 import type { Clock, Log } from "../actors/ports.ts";
 import { addressOf } from "../coordination/address.ts";
@@ -23,76 +23,78 @@ import { SectorLeases } from "./sector-leases.ts";
 import { SectorStates } from "./sector-states.ts";
 import { ToldRows } from "./told-rows.ts";
 
-/** Looks at leases and links in a lease. */
+/** Checks of leases and links per lease period. */
 const LOOKS_A_LEASE = 16;
-/** Longest time between two looks, ms. */
+/** Maximum interval between checks, ms. */
 const MAX_LOOK_MS = 250;
-/** How often it is told how the agents are, ms: others know within a second, a look and the way included. */
+/**
+ * Interval for publishing agent rows, ms. Other nodes are up to date within a second, including polling and transit.
+ */
 const ROWS_MS = 500;
-/** And what else there is. */
+/** Interval for the other status gossip, ms. */
 const NEWS_MS = 1_000;
-/** After sectors have come here, ms. */
+/** Delay before the first rows after gaining a sector or meeting a node, ms. */
 const FIRST_ROWS_MS = 100;
-/** How long a node waits for its first sectors, and for those of others to be run, ms. */
+/** How long a joining node waits for all sectors to run, here or elsewhere, ms. */
 const JOIN_MS = 60_000;
-/** How often a node that has a sector to move looks whether the mesh goes again, ms. */
+/** How often a node with a sector to move checks whether the mesh has thawed, ms. */
 const FROZEN_MS = 50;
-/** What a node that ends while its mesh stands still gets beyond its deadline to leave its states, ms. */
+/** Extra time past the drain deadline for a node to store its states when it leaves a frozen mesh, ms. */
 const SAY_MS = 5_000;
-/** After a sector could not be handed over, ms; doubled each time. So many failures in a row are an incident. */
+/** First and maximum retry delay after a failed handover, ms, and the consecutive failures that raise an incident. */
 const RETAIN_MS = 250;
 const LONGEST_RETAIN_MS = 30_000;
 const RETAIN_TRIES = 3;
 
-/** What a node needs. */
+/** Dependencies of {@link MeshNode}. */
 export interface MeshNodePorts {
   readonly options: Required<
     Pick<NodeOptions, "leaseMs" | "expected" | "patienceMs" | "drainMs" | "frames">
   >;
   readonly name: string;
-  /** Another at each start. */
+  /** Different at each start. */
   readonly incarnation: string;
   readonly bus: NodeBus;
   readonly side: NodeSide;
-  /** The journal of this node; undefined without a data folder. */
+  /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
   readonly clock: Clock;
   readonly later: Later;
-  /** Does something when the event loop has come round. */
+  /** Runs `act` on the next iteration of the event loop. */
   readonly soon: (act: () => void) => void;
   readonly log: Log;
-  /** Something happened to a sector, or to `nodes`, that a person has to know. */
+  /** Reports an incident to operators. `subject` is a sector or `nodes`. */
   readonly onLoss: (subject: string, sentence: string) => void;
-  /** All nodes are to do this, from now on. */
+  /** Called when the shared configuration changes. */
   readonly onOrders: (orders: MeshOrders) => void;
-  /** The cut that the mesh begins from. */
+  /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
-  /** Nothing of what was before is to count. */
+  /** Start fresh, ignoring the state of any earlier run. */
   readonly isFresh: boolean;
 }
 
-/** This mesh as a node. */
+/** This process's membership in a multi-node mesh. */
 export class MeshNode {
   readonly #ports: MeshNodePorts;
   readonly #leases: SectorLeases;
   readonly #states: SectorStates;
   readonly #orders: OrderBook;
   readonly #peers: NodePeers;
-  /** By sector: what is done with it, one after the other. */
+  /** By sector: the tail of its queue of moves, which run one at a time. */
   readonly #moves = new Map<number, Promise<void>>();
-  /** By sector, how often it was lost. */
+  /** By sector: how many times its lease was lost. */
   readonly #losses = new Map<number, number>();
   readonly #rows: ToldRows;
-  /** Posts that are given up, and only have to be written off, with where the states of their agents are. */
+  /** Posts that have stopped here and await their release write, with the location of their agents' states. */
   readonly #released = new Map<number, number | undefined>();
-  /** Sectors that could not be handed over: how often, and when to try again (Infinity during a try). */
+  /** Sectors whose handover failed: the number of attempts and the time of the next (Infinity during one). */
   readonly #retained = new Map<number, { readonly tries: number; untilMs: number }>();
-  /** Keys of nodes that are about to leave in good order. */
+  /** Keys of nodes that are leaving gracefully. */
   readonly #leaving = new Set<string>();
-  /** By name, when a node was given up. */
+  /** By name: when a node was lost. */
   readonly #lost = new Map<string, number>();
   #givenUp = Promise.resolve();
-  /** Buckets that there have been. */
+  /** Number of buckets seen so far. */
   #buckets = 0;
   #rowsAtMs = 0;
   #newsAtMs = 0;
@@ -126,13 +128,13 @@ export class MeshNode {
     });
   }
 
-  /** Resolves when every sector is run by some node, and those of this one are ready; or when that takes too long. */
+  /** Resolves when every sector runs on some node and this node's sectors are ready, or after a timeout. */
   async join(signal?: AbortSignal): Promise<void> {
     const { bus, clock, options } = this.#ports;
     this.#rows.listen();
     await bus.watch({
       onEntry: (key, value, revision) => {
-        // Signed, where this node signs nothing: it is not of its mesh.
+        // A signed record belongs to another mesh, since this node does not sign.
         if ("seal" in value) return this.#onForeign(key, revision);
         if (key === ORDERS) return this.#orders.onEntry(value as MeshOrders, revision);
         const record = value as NodeRecord | PostRecord;
@@ -149,7 +151,7 @@ export class MeshNode {
         if (this.#hasBegun) this.#states.onBucket();
       },
       onConnection: (connected) => {
-        // Before, it would take its own first word for that of a namesake.
+        // If it wrote before starting, the node would mistake its own record for another node's with the same name.
         if (!this.#hasBegun) return;
         this.#states.connected(connected);
         if (connected) this.#look();
@@ -166,7 +168,7 @@ export class MeshNode {
       write: (write) => this.#write(write),
     });
     await this.#states.giveBack();
-    // Before it sends anything: what others have taken over from its journal is not its own any more.
+    // Before sending anything, find out which journal entries other nodes have taken over.
     await this.#states.journal?.copy.open();
     this.#hasBegun = true;
     this.#changed();
@@ -189,7 +191,7 @@ export class MeshNode {
     const { side } = this.#ports;
     const { sectors } = side.topology;
     if (this.orders.frozen !== null) return true;
-    // From its first promise on others find what it has promised.
+    // Wait for replication, so that other nodes can recover everything this node acknowledges.
     if (this.#moves.size > 0 || this.#states.journal?.copy.isInStep === false) return false;
     for (let sector = 0; sector < sectors; sector++) {
       if (this.#leases.holds(sector)) continue;
@@ -238,7 +240,7 @@ export class MeshNode {
     const { bus, clock } = this.#ports;
     const bucket = this.#buckets;
     bus.write(write).then((written) => {
-      // What was written into a bucket that is gone by now is nowhere, and its revision would hide those of this one.
+      // A write to a bucket that has since been replaced is lost, and its revision would mask the new bucket's.
       const known = bucket === this.#buckets ? written : ({ ok: false, why: "unknown" } as const);
       this.#leases.onWritten(write, known, clock.nowMs());
       this.#changed();
@@ -246,7 +248,7 @@ export class MeshNode {
   }
 
   #changed(): void {
-    // Until all sectors are as the cut has them the records are of a mesh that was here before.
+    // Until all sectors are marked with the cut, the records belong to an earlier run.
     if (!this.#hasBegun) return;
     for (const change of this.#leases.takeChanges()) this.#onChange(change);
   }
@@ -256,7 +258,7 @@ export class MeshNode {
     const { sectors } = side.topology;
     if (change.kind === "declared-dead") {
       log.warn({ node: name }, "this node was given up by the others, and begins anew");
-      // First: parting from a node sends what was on its way there to the next one.
+      // Seal first: dropping a peer reroutes the messages that were in flight to it.
       this.#givenUp = this.#states.givenUp();
       for (const { key } of this.#peers.all) this.#peers.part(key);
       return;
@@ -271,7 +273,7 @@ export class MeshNode {
     switch (change.kind) {
       case "gained":
         this.#then(post, () => this.#takeOver(post, change.epoch, holds));
-        // The others are to know soon how its agents are.
+        // Publish the state of its agents soon.
         this.#rows.repeat(post);
         this.#rowsAtMs = Math.min(this.#rowsAtMs, this.#ports.clock.nowMs() + FIRST_ROWS_MS);
         break;
@@ -291,7 +293,7 @@ export class MeshNode {
         this.#retained.delete(post);
         this.#states.outdated.add(post);
         this.#then(post, async () => {
-          // That its agents end here must not be what others find.
+          // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
           await this.#givenUp;
           const chunks = await side.giveUp(post, 0);
           this.#states.reconcile(post, chunks);
@@ -307,7 +309,7 @@ export class MeshNode {
     }
   }
 
-  /** Says whether a sector is still this node's as it is now: not once it was lost, even if it has come back. */
+  /** Returns a check that this node has held the sector without interruption since now. */
   #tenureOf(post: number): () => boolean {
     const losses = this.#losses.get(post);
     return () => !this.#stopped && this.#leases.holds(post) && this.#losses.get(post) === losses;
@@ -324,7 +326,7 @@ export class MeshNode {
     else if (!this.#stopped) this.#states.reconcile(post, chunks);
   }
 
-  /** A sector whose states cannot be left keeps running here, and is tried again later. */
+  /** A sector whose states cannot be stored keeps running here, and the handover is retried later. */
   async #mayHandOver(post: number, holds: () => boolean): Promise<boolean> {
     const { side, clock, onLoss } = this.#ports;
     let why = "the NATS server does not store its states; check the limits of JetStream";
@@ -353,11 +355,11 @@ export class MeshNode {
     await this.#ports.side.takeOver(post, epoch, states, { holds, settle }, past);
   }
 
-  /** As the leases have it by then: more may have changed since. */
+  /** Uses the current leases, which may have changed again since the move was queued. */
   #moved(post: number): void {
     if (this.#leases.holds(post)) return;
     const host = this.#leases.hostOf(post);
-    // What waits for a node goes elsewhere when that is parted from, and only a peer ever is.
+    // Make the host a peer first. Messages queued for a node are rerouted only when it is dropped as a peer.
     if (host !== undefined && this.#peers.get(keyOf(host)) === undefined) this.#meet();
     const epoch = this.#leases.epochOf(post);
     this.#ports.side.moved(post, { node: host === undefined ? undefined : keyOf(host), epoch });
@@ -380,12 +382,12 @@ export class MeshNode {
     });
   }
 
-  /** While the mesh stands still no sector moves: its agents could not finish what they have, nor begin. */
+  /** No sector moves while the mesh is frozen, because its agents could neither drain nor start. */
   async #untilGoing(): Promise<void> {
     while (this.orders.frozen !== null && !this.#stopped) await this.#wait(FROZEN_MS);
   }
 
-  /** Keeps a link to each node that lives. */
+  /** Keeps a link to each live node. */
   #meet(): void {
     const { name, clock } = this.#ports;
     const alive = new Set<string>();
@@ -398,7 +400,7 @@ export class MeshNode {
     }
     for (const peer of this.#peers.all) {
       if (alive.has(peer.key)) continue;
-      // Whoever left in good order is missed by nobody.
+      // A node that left gracefully is not reported as lost.
       if (!this.#leaving.delete(nodeKey(peer.name))) this.#lost.set(peer.name, clock.nowMs());
       this.#peers.part(peer.key);
     }
@@ -413,7 +415,7 @@ export class MeshNode {
     this.#rowsAtMs = Math.min(this.#rowsAtMs, clock.nowMs() + FIRST_ROWS_MS);
   }
 
-  /** Gives all sectors to others within about `drainMs`; to nobody where there is nobody. */
+  /** Hands all sectors to other nodes within about `drainMs`. Does nothing if there are none. */
   async leave(drainMs: number): Promise<void> {
     const { clock, side, bus, name } = this.#ports;
     const endMs = clock.nowMs() + drainMs;
@@ -423,14 +425,14 @@ export class MeshNode {
     this.#leases.drain();
     this.#look();
     while (clock.nowMs() < endMs) {
-      // What it has promised to others and what was promised to it, while somebody is there to keep it.
+      // Also wait for unacknowledged messages in both directions, while this node can still handle them.
       const isFree = this.#leases.held === 0 && this.#moves.size === 0;
       if (isFree && side.held === 0 && side.owed === 0 && !this.isTalking) return;
       await this.#wait(10);
     }
   }
 
-  /** Nobody finishes anything: the others find the states in this node's journal, or where it leaves them now. */
+  /** A frozen mesh cannot drain. Other nodes get the states from this node's journal, or from parcels stored now. */
   async #leaveFrozen(endMs: number): Promise<void> {
     const { clock, side, tail } = this.#ports;
     if (tail !== undefined) return;
@@ -452,7 +454,7 @@ export class MeshNode {
     this.#stopped = true;
     this.#callOff();
     const { bus } = this.#ports;
-    // Who was refused has no word in the bucket: the one of its name there is another's.
+    // A node that was refused has no record. The record under its name belongs to another node.
     const hasJoined = Number.isFinite(this.#leases.validUntilMs);
     await this.#states.close();
     if (bus.connected && hasJoined) await bus.write(this.#leases.farewell());

@@ -1,4 +1,4 @@
-/** With what a node begins: the mesh that it finds at the server, when that is its own; else a new one. */
+/** Node startup: joins the mesh found on the server if the shape matches, and otherwise starts a new one. */
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { MeshError } from "../actors/errors.ts";
@@ -13,25 +13,25 @@ import {
 } from "./cut-start.ts";
 import { MARGIN } from "./lease-records.ts";
 
-/** Between two looks, ms. */
+/** Polling interval, ms. */
 const LOOK_MS = 25;
 
 export interface MeshStartPorts extends StartPorts {
   readonly cut: CutStart | undefined;
-  /** Nothing of what was before is to count. */
+  /** Start fresh, ignoring the state of any earlier run. */
   readonly isFresh: boolean;
   readonly onLoss: (subject: string, sentence: string) => void;
 }
 
-/** Of the mesh with this topology. */
+/** The shape of a mesh: its size and a hash of its agents' classes. */
 export function shapeOf(topology: Topology): MeshShape {
   const classes = createHash("sha256").update(topology.classOf).digest("base64url");
   return { ...topologySize(topology), classes };
 }
 
 /**
- * Resolves when the mesh at the server is of this node's shape. Rejects with MESH_OTHER_SIZE while one of another shape
- * runs there: agents go by their places, and each node would take them for others.
+ * Resolves when the mesh on the server has this node's shape. Rejects with MESH_OTHER_SIZE if a mesh of another shape
+ * is running there, because agents are identified by index and the nodes would confuse them.
  */
 export async function beginMesh(ports: MeshStartPorts): Promise<void> {
   const { cut, leases, orders, size, isFresh } = ports;
@@ -46,17 +46,17 @@ export async function beginMesh(ports: MeshStartPorts): Promise<void> {
   if (isFresh) await beginAnew(ports);
 }
 
-/** Of a server that has lost its data: whoever runs the mesh tells it again what holds. */
+/** If the server lost its data, waits for a running node to rewrite the shared configuration. */
 async function untilTold({ leases, orders, clock, wait }: StartPorts): Promise<void> {
   const endMs = clock.nowMs() + leases.longestMs * MARGIN;
   const hasOthers = (): boolean => leases.nodes.some(({ name }) => name !== leases.name);
   while (!orders.orders.size && hasOthers() && clock.nowMs() < endMs) await wait(LOOK_MS);
 }
 
-/** What a mesh of another shape has left is void. */
+/** Discards the records left by a mesh of another shape. */
 async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> {
   const { orders, size } = ports;
-  // Whoever has written it may be about to begin.
+  // The node that wrote the shape may be about to start, so wait a full lease.
   const hosts = await layOutAll(undefined, ports, false);
   const isStill = ({ size: said }: MeshOrders): boolean => isDeepStrictEqual(said, theirs);
   const [expected, own] = [theirs, size].map(sizeInWords);
@@ -81,7 +81,7 @@ async function beginAnew(ports: MeshStartPorts): Promise<void> {
     );
 }
 
-/** Who is revoked remains it. */
+/** Resets the shared configuration, but keeps key revocations. */
 function anew({ keyOrders = [] }: MeshOrders, size: MeshShape): Partial<MeshOrders> {
   return { ...NO_ORDERS, keyOrders, size };
 }

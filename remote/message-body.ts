@@ -1,6 +1,6 @@
 import type { ActorContext } from "../actors/context.ts";
 
-/** The current message as JSON for the other side: the same text for each attempt. Throws where it is none of JSON. */
+/** The current message as a JSON request body, identical for each attempt. Throws if it cannot be serialized. */
 export function messageBody(id: string, message: unknown, ctx: ActorContext): string {
   const { deadlineMs, operation } = ctx.envelope;
   return JSON.stringify(
@@ -13,7 +13,7 @@ export function messageBody(id: string, message: unknown, ctx: ActorContext): st
         operation: {
           id: operation.id,
           verb: operation.verb,
-          // T by the other side's clock.
+          // T by the remote system's clock.
           ...(operation.localArrivalMs !== undefined && { arrivalMs: operation.localArrivalMs }),
         },
       }),
@@ -22,7 +22,7 @@ export function messageBody(id: string, message: unknown, ctx: ActorContext): st
   );
 }
 
-/** A replacer for `JSON.stringify`, which by itself writes a Map or Set as `{}`: an object and an array. */
+/** A `JSON.stringify` replacer that writes a Map as an object and a Set as an array, instead of `{}`. */
 export function withCollections(_name: string, value: unknown): unknown {
   if (value instanceof Set) return [...value];
   return value instanceof Map ? Object.fromEntries(value) : value;

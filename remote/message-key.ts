@@ -1,12 +1,12 @@
 import { createHash } from "node:crypto";
 import type { ActorContext } from "../actors/context.ts";
 
-/** Characters of a key: 132 bits. */
+/** Characters per key (132 bits). */
 const KEY_LENGTH = 22;
 
 /**
- * The idempotency key of the current message at this agent: the same for each delivery and each attempt of it, at
- * whichever node, and for a second attempt of an operation; another one for every other message, also of a later run.
+ * The idempotency key of the current message at this agent. It is the same for every delivery and retry, on any node,
+ * and for a second attempt of an operation. Every other message has a different key, even in a later run.
  */
 export function messageKey(ctx: ActorContext): string {
   const digest = createHash("sha256")

@@ -1,6 +1,6 @@
-// Agents behind NATS: each message is a request at the agent's subject, asked again with the same id until there is an
-// answer, and measured. Any process that speaks the subjects is the other side. A server or a process that is away is
-// waited for: its agents have not failed.
+// Adapter for NATS agents. Each message is a timed request on the agent's subject, retried with the same id until it is
+// answered. Any process that serves the subjects can be the responder. While the server or the responder is down, the
+// agents wait and do not fail.
 import { type Behavior, defineAgent, type Probe } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
 import { InvalidOptionError, MeshError } from "../actors/errors.ts";
@@ -34,15 +34,15 @@ const MEMBERS: readonly (keyof NatsAgentOptions)[] = [
   "capabilities",
 ];
 
-/** Times that a message without a deadline is asked for again that is accepted and not done. */
+/** Maximum polls of an accepted but unfinished message that has no deadline. */
 const MAX_POLLS = 1000;
-/** A probe speaks for all agents of a thread for so long, ms. */
+/** How long the agents of a thread share one probe result, ms. */
 const PROBE_MS = 1000;
 const HOUR_MS = 3_600_000;
 const SERVER = /^(?:nats|tls|ws|wss):\/\/[^\s,]+$/i;
 const PREFIX = /^[\w-]+(?:\.[\w-]+)*$/;
 
-/** What an attempt came to. */
+/** The outcome of one attempt. */
 type Heard =
   | { readonly kind: "result"; readonly result: Result }
   | { readonly kind: "refused" | "again" | "transit" | "away"; readonly why: string };
@@ -55,7 +55,7 @@ interface NatsSettings {
   readonly backOff: BackOff;
 }
 
-/** The other side of a thread's agents. Of their messages it keeps nothing, so that any thread can go on with them. */
+/** The endpoint shared by a thread's agents. Keeps no per-message state, so any thread can take a message over. */
 class NatsEndpoint {
   readonly #settings: NatsSettings;
   readonly #line: NatsLine;
@@ -67,7 +67,7 @@ class NatsEndpoint {
     this.#line = line;
   }
 
-  /** Asks until there is an answer; rejects at the message's deadline, which its asker sees as TRANSIT. */
+  /** Retries until the message is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
   async exchange(message: unknown, ctx: ActorContext): Promise<Result> {
     const { attempts, backOff } = this.#settings;
     const place = placeOf(ctx.address);
@@ -84,7 +84,7 @@ class NatsEndpoint {
         throw new MeshError("MESH_REMOTE_UNAVAILABLE", sentence);
       }
       ctx.waitsFor(heard.why);
-      // A sleep that would go beyond the deadline ends there, and the turn with it: TRANSIT.
+      // A sleep past the deadline ends the turn at the deadline, as TRANSIT.
       await ctx.timers.sleep(backOffMs(backOff, attempt, ctx.random.next()));
     }
   }
@@ -115,7 +115,7 @@ class NatsEndpoint {
     }
   }
 
-  /** How far away the other side is, asked once for all; undefined while nobody answers, which is no failure. */
+  /** Measures the latency to the responder, once for all agents. No reply gives undefined and is not a failure. */
   probe(ctx: ActorContext): Promise<Probe | undefined> {
     const nowMs = ctx.clock.nowMs();
     if (this.#probed === undefined || nowMs - this.#probed.atMs > PROBE_MS)
@@ -139,7 +139,7 @@ class NatsEndpoint {
   }
 }
 
-/** Makes agents behind NATS; InvalidOptionError names the option, MESH_NO_NATS the package that is missing. */
+/** Creates the NATS behavior. Throws InvalidOptionError for a bad option, or MESH_NO_NATS if the client is missing. */
 export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavior {
   const read = new KindOptions("agent.nats", options, MEMBERS);
   const { topology, clock } = host;
@@ -169,7 +169,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
       },
       maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),
       presence: presenceMs === undefined ? undefined : `${prefix}.here`,
-      // Of agents, their clusters and sectors, and of the whole there are no more.
+      // Upper bound on the number of agents, clusters and sectors, plus the whole mesh.
       places: 3 * topology.agents + 1,
     },
     clock,
@@ -214,7 +214,7 @@ function isTrue(read: KindOptions, name: string): boolean {
   throw new InvalidOptionError(`agent.nats.${name}`, value, "true or false");
 }
 
-/** `sector-1/cluster-2/agent-3` as the end of a subject: `1.2.3`. */
+/** Converts `sector-1/cluster-2/agent-3` to the subject suffix `1.2.3`. */
 function placeOf(address: string): string {
   return (address.match(/\d+/g) ?? []).join(".");
 }

@@ -1,4 +1,4 @@
-/** Words between nodes over a NATS server: core NATS for what they say, a JetStream bucket for their records. */
+/** The node bus on a NATS server: core NATS for messages, and a JetStream bucket for records. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { MeshError } from "../actors/errors.ts";
@@ -18,37 +18,37 @@ type Bucket = Awaited<ReturnType<Kvm["create"]>>;
 type Entry = NonNullable<Awaited<ReturnType<Bucket["get"]>>>;
 type Streams = Awaited<ReturnType<Kvm["js"]["jetstreamManager"]>>["streams"];
 
-/** Between two tries to reach the server, or its JetStream, ms. */
+/** Retry delay for reaching the server or JetStream, ms. */
 const AGAIN_MS = 250;
-/** The server answers within this time, or nobody knows whether it has done what it was asked, ms. */
+/** Request timeout, ms. After it the outcome of a write is unknown. */
 const WRITE_MS = 2_000;
-/** For the first connection, and for the bucket at the start, ms. */
+/** Timeout of the first connection, ms. */
 const CONNECT_MS = 5_000;
-/** What the server says when a record is not of the revision that was named. */
+/** JetStream error code for a write with the wrong expected revision. */
 const WRONG_REVISION = 10_071;
-/** And when it knows nothing of that name. */
+/** JetStream error code for an unknown stream. */
 const NO_STREAM = 10_059;
 
-/** A cluster that elects whoever leads it does not answer: it is asked again after this time, ms. */
+/** A NATS cluster does not answer during a leader election. Requests are retried after this time, ms. */
 const LOOK_MS = 1_000;
 
-/** Servers of a cluster that keep the same. */
+/** Replicas in a NATS cluster. */
 const CLUSTER = 3;
-/** A cluster that starts has its JetStream within this time, ms. */
+/** Time allowed for a starting NATS cluster to bring up JetStream, ms. */
 const ELECTION_MS = 30_000;
-/** Tries of a node that starts at a single server, which may be busy making the same streams for another node. */
+/** Startup attempts against a single server, which may be busy creating the same streams for another node. */
 const START_TRIES = 3;
 
-/** What the client calls a login that does not hold, or no more. */
+/** The client's error names for an invalid or expired login. */
 const REFUSALS: ReadonlySet<string> = new Set([
   "AuthorizationError",
   "UserAuthenticationExpiredError",
 ]);
 
-/** Of a log, on their way to whoever reads it. */
+/** Log entries fetched per batch. */
 const ENTRIES_AT_ONCE = 1_000;
 
-/** The client reads a word in pieces, and joins them in memory that it doubles as needed: about so often its length. */
+/** Garbage per received byte, approximately: the client assembles a message in a buffer that it keeps doubling. */
 const READ_COPIES = 3;
 
 const PACKAGES = "@nats-io/transport-node @nats-io/kv";
@@ -74,9 +74,9 @@ export async function openNatsBus(options: NodeOptions, name: string, log: Log):
       name: `mesh-30k ${options.name ?? ""}`,
       reconnectTimeWait: AGAIN_MS,
       timeout: CONNECT_MS,
-      // Whoever is refused may be let in again, with another login or by another server.
+      // Keep retrying after a rejected login: new credentials or another server may succeed.
       ignoreAuthErrorAbort: true,
-      // A node knows what it has said.
+      // A node does not need its own messages.
       noEcho: true,
     });
   } catch (error) {
@@ -84,7 +84,7 @@ export async function openNatsBus(options: NodeOptions, name: string, log: Log):
     const shown = servers.map(withoutLogin).join(", ");
     throw new MeshError("MESH_JOIN", `nodes.join: ${shown}: ${wordsOf(error)}`, { cause: error });
   }
-  // Of a cluster each record is kept by three, so that one of them may be lost.
+  // In a NATS cluster each record has three replicas, so that one server can be lost.
   const replicas = servers.length < CLUSTER ? 1 : CLUSTER;
   const frames =
     options.frames === "jetstream"
@@ -122,21 +122,21 @@ class NatsBus implements NodeBus {
   readonly #name: string;
   readonly #log: Log;
   readonly #replicas: number;
-  /** Undefined where frames go by core NATS. */
+  /** Undefined if frames use core NATS. */
   readonly #frames: FrameStream | undefined;
   readonly #litter = new Litter();
   #bucket: Bucket | undefined;
-  /** Those that have the logs. */
+  /** The stream API, used for the logs. */
   #streams: Streams | undefined;
   readonly #seen = new SeenRecords();
-  /** The bucket of states; undefined when it has to be looked for again. */
+  /** The bucket of states; undefined when it must be reopened. */
   #opened: Promise<Bucket> | undefined;
-  /** When the server made the bucket, by its own clock: another one is of another time. */
+  /** The bucket's creation time by the server's clock. A different time means a different bucket. */
   #madeMs = Number.NaN;
   #listener: RecordListener | undefined;
   #connected = true;
   #closed = false;
-  /** Of the watch that counts; those before it are over. */
+  /** Generation of the current watch. Earlier watches stop. */
   #watching = 0;
   /** The records are being read again. */
   #isReopening = false;
@@ -192,7 +192,7 @@ class NatsBus implements NodeBus {
     const { streamInfo } = known ?? (await bucket.status());
     const madeMs = Date.parse(streamInfo.created);
     const isAnother = madeMs !== this.#madeMs;
-    // In a cluster others lead what keeps the logs: nobody waits for them who only comes back.
+    // Only for a new bucket. In a cluster the log stream has its own leader, and a reconnect must not wait for it.
     if (isAnother) await this.#makeLogs(manager);
     this.#madeMs = madeMs;
     this.#bucket = bucket;
@@ -206,13 +206,13 @@ class NatsBus implements NodeBus {
     const { streams } = await manager.js.jetstreamManager();
     this.#streams = streams;
     const logs = { name: this.#logs, subjects: [this.#subjectOf("*")] };
-    // Whoever came first has made it, for as many servers as that one knew.
+    // The first node creates the stream, and its server count sets the replicas.
     await streams
       .info(this.#logs)
       .catch(() => streams.add({ ...logs, num_replicas: this.#replicas }));
   }
 
-  /** Opens the bucket again whenever the server is back: it may be another server, or one that lost its memory. */
+  /** Reopens the bucket on every reconnect, because the server may be a different one or may have lost its data. */
   async #follow(): Promise<void> {
     let isRefused = false;
     for await (const status of this.#connection.status()) {
@@ -230,7 +230,7 @@ class NatsBus implements NodeBus {
       } else if (type === "reconnect") {
         isRefused = false;
         this.#log.info({}, "the NATS server is back");
-        // What nodes say it carries at once; a cluster that has lost its leader keeps nothing for seconds.
+        // Core NATS works at once, although a cluster without a leader stores nothing for seconds.
         this.#connected = true;
         this.#reopen();
       }
@@ -281,7 +281,7 @@ class NatsBus implements NodeBus {
     await this.#frames?.open(await new this.#kv.Kvm(this.#connection).js.jetstreamManager());
   }
 
-  /** Makes the stream anew whenever it is lost. Nothing waits for that: a frame is sent again without it. */
+  /** Recreates the frame stream whenever it is lost. Nothing waits for this, because retries bypass the stream. */
   async #keepFrames(): Promise<void> {
     for (let isMissed = false; !this.#closed; await sleep(LOOK_MS, undefined, { ref: false })) {
       if (!this.#connected) continue;
@@ -299,10 +299,10 @@ class NatsBus implements NodeBus {
   }
 
   publish(subject: string, bytes: Uint8Array, join?: Join): void {
-    // While nothing is connected the client would keep it, without a bound, and send it too late.
+    // While disconnected, the client would buffer the message without limit and send it too late.
     if (!this.#connected || this.#closed) return;
     const whole = join?.([bytes]) ?? bytes;
-    // The client copies it when this turn is over.
+    // The client copies the bytes at the end of this event loop iteration, which creates garbage.
     this.#litter.add(whole.length);
     this.#connection.publish(`mesh30k.${this.#name}.${subject}`, whole);
   }
@@ -319,7 +319,7 @@ class NatsBus implements NodeBus {
         try {
           listener(message.data, message.subject.slice(prefix.length));
         } catch (reason) {
-          // Whoever reaches the server may say anything.
+          // Any client of the server can publish malformed data here.
           this.#log.error(
             { subject, error: wordsOf(reason) },
             "what was said there makes no sense",
@@ -340,7 +340,7 @@ class NatsBus implements NodeBus {
       if (bucket === this.#bucket) this.#seen.note(key, written);
       return { ok: true, revision: written };
     } catch (error) {
-      // In a cluster the server that has lost its last writes need not be the one that this node is connected to.
+      // Check for lost writes: in a cluster, the server that lost them may not be the one this node is connected to.
       if (revisionIn(error) < revision && !this.#isReopening) void this.#reopen();
       if (isConflict(error)) return { ok: false, why: "conflict" };
       this.#log.warn({ key, error: wordsOf(error) }, "a record was not written");
@@ -355,7 +355,7 @@ class NatsBus implements NodeBus {
     await this.#watch();
   }
 
-  /** `moved` is told of each step. */
+  /** Calls `moved` after each step, to signal progress. */
   async #watch(moved = (): void => {}): Promise<void> {
     const bucket = this.#bucket as Bucket;
     const watching = this.#watching;
@@ -383,7 +383,7 @@ class NatsBus implements NodeBus {
     follow().catch((error) => this.#log.debug({ error: wordsOf(error) }, "a watch has ended"));
   }
 
-  /** Asked of the server at once: a client that lists them may miss the last, and wait for it for ever. */
+  /** Gets all keys in one request. The client's key listing can miss the last key and hang. */
   async #keys(): Promise<string[]> {
     const prefix = `$KV.${this.#name}.`;
     const options = { subjects_filter: `${prefix}>` };
@@ -423,25 +423,25 @@ class NatsBus implements NodeBus {
     return (await this.#withStates((bucket) => bucket.get(name)))?.value;
   }
 
-  /** A bucket of its own, which nobody watches. What was left of a sector is there until more is. */
+  /** States use a separate, unwatched bucket. A sector's parcel stays there until the next one replaces it. */
   async #withStates<T>(act: (bucket: Bucket) => Promise<T>): Promise<T> {
     const manager = new this.#kv.Kvm(this.#connection);
     this.#opened ??= manager.create(`${this.#name}-states`, this.#bucketOptions);
     try {
       return await act(await this.#opened);
     } catch (error) {
-      // It may be gone: the next one makes it anew.
+      // The bucket may be gone. The next call recreates it.
       this.#opened = undefined;
       throw error;
     }
   }
 
-  /** Read from the server that leads: another one may not have yet what somebody has just written. */
+  /** Reads go to the leader, because a replica may not have the latest write yet. */
   get #bucketOptions(): Parameters<Kvm["create"]>[1] {
     return { history: 1, timeout: WRITE_MS, replicas: this.#replicas, allow_direct: false };
   }
 
-  /** Name of the stream that has all logs of the mesh, each under a subject of its own. */
+  /** Name of the stream that holds all logs of the mesh, one subject per log. */
   get #logs(): string {
     return `${this.#name}-journals`;
   }
@@ -481,7 +481,7 @@ class NatsBus implements NodeBus {
       opt_start_seq: from,
     });
     const messages = await consumer.consume({ max_messages: ENTRIES_AT_ONCE });
-    // A consumer that is lost is made anew by the client, and waits for ever where the log is lost, too.
+    // The client recreates a lost consumer, which would wait forever if the log is lost too.
     const patience = setTimeout(() => messages.close(), WRITE_MS);
     for await (const { seq, data, timestampNanos } of messages) {
       patience.refresh();
@@ -496,7 +496,7 @@ class NatsBus implements NodeBus {
   }
 
   async forget(log: string, before: number): Promise<void> {
-    // Before the first there is nothing; to the server it would mean everything.
+    // Nothing precedes the first entry, and the server would take this to mean "purge everything".
     if (before <= 1) return;
     await this.#streams?.purge(this.#logs, { filter: this.#subjectOf(log), seq: before });
   }
@@ -509,7 +509,7 @@ class NatsBus implements NodeBus {
   }
 }
 
-/** Does something as long as it says again and again that it moves; otherwise it rejects, and that may end later. */
+/** Runs `act`, and rejects if it does not call `moved` for `ms`. `act` is not cancelled and may finish later. */
 async function whileItMoves(ms: number, act: (moved: () => void) => Promise<void>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const stuck = new Promise<never>((_, reject) => {
@@ -522,7 +522,7 @@ async function whileItMoves(ms: number, act: (moved: () => void) => Promise<void
   }
 }
 
-/** Whether there is no such bucket, or log. */
+/** Whether the error means that the bucket or stream does not exist. */
 function isMissing(error: unknown): boolean {
   return (error as { code?: number }).code === NO_STREAM;
 }
@@ -531,12 +531,12 @@ function versionOf({ key, revision, created }: Entry): RecordVersion {
   return { key, revision, writtenMs: created.getTime() };
 }
 
-/** The revision that the server has, by its refusal of a write; NaN for any other error. */
+/** The server's current revision, parsed from a rejected write; NaN for any other error. */
 function revisionIn(error: unknown): number {
   return Number(/wrong last sequence: (\d+)/i.exec(wordsOf(error))?.[1]);
 }
 
-/** Whether somebody else has written before. */
+/** Whether a write failed because another writer came first. */
 function isConflict(error: unknown): boolean {
   const { code } = error as { code?: number };
   return code === WRONG_REVISION || /wrong last sequence/i.test(wordsOf(error));

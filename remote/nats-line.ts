@@ -1,15 +1,15 @@
-/** A thread's connection to NATS for agents that are elsewhere: begun when it is needed, and kept. */
+/** A thread's NATS connection for remote agents. Opened on first use and kept open. */
 import { setMaxListeners } from "node:events";
 import type { Clock, Log } from "../actors/ports.ts";
 import { connectNats, type NatsAccess, type NatsConnection, wordsOf } from "./nats-transport.ts";
 import { untilAborted } from "./until-aborted.ts";
 
-/** What one request came to. */
+/** The outcome of one request. */
 export type NatsReply =
   | { readonly kind: "reply"; readonly status: number; readonly body: string }
-  /** There is no server, or nobody listens: nothing that the agent could do about it. */
+  /** There is no server or no subscriber, which is not the agent's fault. */
   | { readonly kind: "away"; readonly why: string }
-  /** Somebody listens, and has not answered. */
+  /** There is a subscriber, but it did not answer. */
   | { readonly kind: "silent"; readonly why: string }
   | { readonly kind: "refused"; readonly why: string };
 
@@ -18,7 +18,7 @@ export interface NatsRequest {
   readonly subject: string;
   readonly body: string;
   readonly timeoutMs: number;
-  /** Ends the wait; what it aborts with is what the request rejects with. */
+  /** Aborts the wait. The request rejects with the abort reason. */
   readonly signal: AbortSignal;
 }
 
@@ -26,15 +26,15 @@ export interface NatsLineOptions {
   readonly servers: readonly string[];
   readonly access: NatsAccess;
   readonly maxResponseBytes: number;
-  /** Whoever says at this subject, or below it, that it is there. */
+  /** The subject, including those below it, on which responders announce their presence. */
   readonly presence: string | undefined;
-  /** Places that are remembered at most. */
+  /** Maximum number of addresses whose presence is tracked. */
   readonly places: number;
 }
 
-/** Between two tries to reach the server, ms. */
+/** Reconnect delay, ms. */
 const AGAIN_MS = 250;
-/** Where services of NATS say that something went wrong, and what; numbers as those of HTTP. */
+/** The headers in which NATS services report an error. The codes follow HTTP. */
 const ERROR_CODE = "Nats-Service-Error-Code";
 const ERROR = "Nats-Service-Error";
 const PLACE = /^[1-9]\d{0,6}(?:\.[1-9]\d{0,6}){0,2}$/;
@@ -46,11 +46,11 @@ export class NatsLine {
   #connection: NatsConnection | undefined;
   #connecting = false;
   #why = "no NATS server has answered yet";
-  /** What was last logged, so that it is said once and not with every try. */
+  /** The last logged error, so that it is not repeated on every retry. */
   #logged: string | undefined;
-  /** Aborted when the server is lost: what was asked of it will not be answered. */
+  /** Aborted when the server is lost, because pending requests will get no answer. */
   #up: AbortController | undefined;
-  /** When each part of the mesh was heard of, by place: empty for all of it, `1`, `1.2`, `1.2.3`. */
+  /** Time of the last presence announcement, by address: empty for the whole mesh, or `1`, `1.2`, `1.2.3`. */
   readonly #heardMs = new Map<string, number>();
 
   constructor(options: NatsLineOptions, clock: Clock, log: Log) {
@@ -59,12 +59,12 @@ export class NatsLine {
     this.#log = log;
   }
 
-  /** Why no server is there for these agents; undefined while one is. */
+  /** Why the server is unavailable; undefined while connected. */
   get trouble(): string | undefined {
     return this.#up === undefined ? this.#why : undefined;
   }
 
-  /** Whether the process of `place` (`1.2.3`) was heard of within `withinMs`. */
+  /** Whether the responder for `place` (`1.2.3`) has announced itself within `withinMs`. */
   isHere(place: string, withinMs: number): boolean {
     this.#begin();
     const [sector, cluster] = place.split(".");
@@ -74,7 +74,7 @@ export class NatsLine {
     );
   }
 
-  /** Asks once; rejects only when `signal` aborts. */
+  /** Makes one request. Rejects only if `signal` aborts. */
   async request({ subject, body, timeoutMs, signal }: NatsRequest): Promise<NatsReply> {
     this.#begin();
     signal.throwIfAborted();
@@ -135,7 +135,7 @@ export class NatsLine {
     this.#isUp();
     const { presence } = this.#options;
     if (presence !== undefined) this.#listen(connection, presence);
-    // The client keeps a connection until it is told to end it, or the server will not have it any more.
+    // The client reconnects automatically until it is closed or the server rejects it.
     connection.closed().then((error) => this.#lost(error ?? "closed"));
     this.#follow(connection).catch((error) => this.#down(wordsOf(error)));
   }
@@ -162,7 +162,7 @@ export class NatsLine {
     this.#up = undefined;
   }
 
-  /** Begins anew, in a while: what would not have us now may have us then. */
+  /** Reconnects after a delay, because a server that rejects us now may accept us later. */
   #lost(error: unknown): void {
     this.#connection = undefined;
     this.#down(wordsOf(error));
@@ -187,7 +187,7 @@ export class NatsLine {
 
 function serverIsUp(): AbortController {
   const controller = new AbortController();
-  // Each agent that waits for an answer listens: as many as the thread has.
+  // Every agent waiting for an answer adds a listener, so lift the limit.
   setMaxListeners(0, controller.signal);
   return controller;
 }

@@ -1,6 +1,6 @@
-/** Logins that stand in the URLs of NATS servers: they are read here, and taken out before anybody prints a URL. */
+/** Extracts logins from NATS server URLs, and strips them before a URL is printed. */
 
-/** How one shows a server who one is; of a `.creds` file the path. */
+/** NATS login details. `credentials` is the path of a `.creds` file. */
 export interface NatsLogin {
   readonly credentials?: string | undefined;
   readonly user?: string | undefined;
@@ -8,13 +8,13 @@ export interface NatsLogin {
   readonly token?: string | undefined;
 }
 
-/** `name:password@`, or a token in their place; a password may hold an @ that nobody has escaped. */
+/** Matches `name:password@` or `token@`. A password may contain an unescaped @. */
 const LOGIN = /^([a-z]+:\/\/)?([^:@/]*)(?::(.*))?@/i;
 
-/** Also behind a comma: the client reads a list that was given as one URL by its last scheme. */
+/** Also matches after a comma: the client reads a list given as one URL by its last scheme. */
 const TLS_SCHEME = /(?:^|[\s,])(?:tls|wss):\/\//i;
 
-/** A server's URL as it may be printed: without a login. */
+/** A server URL without its login, safe to print. */
 export function withoutLogin(url: string): string {
   return url.trim().replace(LOGIN, "$1");
 }
@@ -24,14 +24,14 @@ export function requiresTls(servers: readonly string[]): boolean {
   return servers.some((url) => TLS_SCHEME.test(url));
 }
 
-/** The login that was given, else that of the first URL that has one; a password may be given apart from its user. */
+/** The explicit login, or else that of the first URL that has one. A password may be given separately from its user. */
 export function loginOf(servers: readonly string[], given: NatsLogin): NatsLogin {
   const { credentials, user, password, token } = given;
   if (credentials !== undefined || user !== undefined || token !== undefined) return given;
   const [, , name, word] =
     servers.map((url) => LOGIN.exec(url.trim())).find((found) => found) ?? [];
   if (name === undefined) return given;
-  // What stands alone is a token to every client of NATS.
+  // By NATS convention, a name without a password is a token.
   if (word === undefined && password === undefined) return { token: unescaped(name) };
   return { user: unescaped(name), password: password ?? unescaped(word) };
 }

@@ -1,4 +1,4 @@
-/** Connections to NATS servers: the one place that knows their client, which is an optional package. */
+/** Opens NATS connections through the optional NATS client package. */
 import { readFileSync } from "node:fs";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { InvalidOptionError, MeshError } from "../actors/errors.ts";
@@ -6,7 +6,7 @@ import { loginOf, type NatsLogin, requiresTls, withoutLogin } from "./nats-login
 
 type Transport = typeof import("@nats-io/transport-node");
 
-/** What is needed to reach a server, and how one shows who one is. */
+/** Login and TLS settings for a server. */
 export interface NatsAccess extends NatsLogin {
   /** Paths of PEM files. */
   readonly tls?:
@@ -23,9 +23,9 @@ type Authenticator = ReturnType<Transport["credsAuthenticator"]>;
 export type NatsConnectionOptions = Parameters<Transport["connect"]>[0] & object;
 
 /**
- * Connects to one of `servers`, for good: what is lost comes back by itself. MeshError MESH_NO_NATS when the client is
- * not installed, InvalidOptionError when a file of `access` cannot be read; rejects as the client does otherwise.
- * `field` names the options in errors, `packages` what to install. A login may stand in `servers`, too.
+ * Connects to one of `servers`, and reconnects indefinitely. Rejects with MESH_NO_NATS if the client is not installed,
+ * InvalidOptionError if a file in `access` is unreadable, or else the client's error. In errors, `field` names the
+ * options and `packages` what to install. A URL in `servers` may contain a login.
  *
  * With `access.tls` or a `tls://` URL every connection uses TLS, including reconnects and servers that a cluster
  * announces. A server without TLS is sent nothing.
@@ -46,7 +46,7 @@ export async function connectNats(
   // The client ignores a URL's scheme.
   const tls = access.tls ?? (requiresTls(servers) ? {} : undefined);
   return transport.connect({
-    // To the client a password of digits in a URL is a port.
+    // The client would parse a numeric password in a URL as a port.
     servers: servers.map(withoutLogin),
     maxReconnectAttempts: -1,
     pingInterval: 5_000,
@@ -55,7 +55,7 @@ export async function connectNats(
   });
 }
 
-/** Throws MESH_NO_NATS where the client is not installed. */
+/** Throws MESH_NO_NATS if the client is not installed. */
 export function requireNatsClient(field: string, packages: string): void {
   try {
     import.meta.resolve("@nats-io/transport-node");
@@ -64,7 +64,7 @@ export function requireNatsClient(field: string, packages: string): void {
   }
 }
 
-/** MESH_NO_NATS: packages that are not there, and how they come there. */
+/** The MESH_NO_NATS error, which says which packages to install. */
 export function noClient(field: string, packages: string, cause: unknown): MeshError {
   const sentence = `${field}: expected the packages of the NATS client, which are not there: npm install ${packages}`;
   return new MeshError("MESH_NO_NATS", sentence, { cause });
@@ -119,7 +119,7 @@ function handshakeGuard(): { readonly tlsOptions: object; readonly authenticator
   };
 }
 
-/** As the file says at each connection: whoever makes logins that end puts a new one in its place. */
+/** Rereads the credentials file on each connection, so that expiring credentials can be rotated in place. */
 function renewedLogin(
   field: string,
   path: string,
@@ -133,7 +133,7 @@ function renewedLogin(
       last = next;
       return login;
     } catch {
-      // The client would close for good. It may be half written: the next try finds the whole.
+      // Throwing would close the client permanently. The file may be half written, and the next attempt rereads it.
       return last(nonce);
     }
   };
@@ -147,7 +147,7 @@ function readFile(field: string, path: string): Uint8Array {
   }
 }
 
-/** What an error says. */
+/** The message of a thrown value. */
 export function wordsOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

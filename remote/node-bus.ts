@@ -1,60 +1,60 @@
 import type { BucketRecord, BucketWrite, LeaseWritten } from "./lease-records.ts";
 
-/** Puts parts one behind the other. */
+/** Concatenates byte arrays. */
 export type Join = (parts: readonly Uint8Array[]) => Uint8Array;
 
-/** What nodes need of whatever carries their words: at most once, in order, and one bucket of records for all. */
+/** The transport between nodes: ordered, at-most-once messaging, and one shared bucket of records. */
 export interface NodeBus {
-  /** Whether it carries anything at this moment. */
+  /** Whether the bus is currently connected. */
   readonly connected: boolean;
-  /** Longest message that it carries, bytes. */
+  /** Maximum message size, bytes. */
   readonly maxBytes: number;
   /**
-   * Says something to whoever else listens at `subject`; nothing when nobody does, or nothing is carried. Nobody may
-   * alter `bytes` in this turn of the event loop. `join` puts them, and what has to stand before them, ahead of more
-   * that is said.
+   * Publishes to the other subscribers of `subject`. The message is dropped if there are none or the bus is
+   * disconnected. `bytes` must not change during this event loop iteration. `join` puts `bytes`, with any headers
+   * before them, in front of the rest of the message.
    */
   publish(subject: string, bytes: Uint8Array, join?: Join): void;
-  /** `*` stands for one part of a subject. */
+  /** `*` matches one token of a subject. */
   subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void;
   write(write: BucketWrite): Promise<LeaseWritten>;
-  /** Hears of every record as it is, and of each change; resolves when all that stand now have been told. */
+  /** Reports every current record, then each change. Resolves once the current records have been reported. */
   watch(listener: RecordListener): Promise<void>;
-  /** Keeps something under a name for whoever comes next; false when it could not be kept. */
+  /** Stores a value under a name for any node to read. Resolves with false on failure. */
   keep(name: string, bytes: Uint8Array): Promise<boolean>;
-  /** What is kept under a name; undefined when nothing is, or cannot be had. */
+  /** The value stored under a name; undefined if there is none or it is unavailable. */
   kept(name: string): Promise<Uint8Array | undefined>;
   /**
-   * Puts an entry behind `after`, the last one of a log; 0 where it has none yet, undefined behind whatever is there.
-   * `revision` is the number of the new one.
+   * Appends an entry if the log's last entry is number `after`. Pass 0 for an empty log, or undefined to append
+   * unconditionally. The result's `revision` is the new entry's number.
    */
   append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten>;
-  /** The last entry of a log; undefined where it has none. Rejects when that cannot be known. */
+  /** The last entry of a log; undefined if it is empty. Rejects if the log is unavailable. */
   last(log: string): Promise<LogEntry | undefined>;
-  /** All entries that a log has at this moment, in order, from number `from` on. Rejects when they cannot be had. */
+  /** The current entries of a log, in order, from number `from`. Rejects if the log is unavailable. */
   entries(log: string, from?: number): Promise<readonly LogEntry[]>;
-  /** Lets go of the entries before this one. */
+  /** Deletes the entries before number `before`. */
   forget(log: string, before: number): Promise<void>;
   close(): Promise<void>;
 }
 
 export interface LogEntry {
   readonly number: number;
-  /** When it was written, by the clock of whatever keeps the log, ms. */
+  /** When the entry was written, by the server's clock, ms. */
   readonly writtenMs: number;
   readonly bytes: Uint8Array;
 }
 
 export interface RecordListener {
   onEntry(key: string, value: BucketRecord, revision: number): void;
-  /** Something stands there that no node of this mesh has written, or nothing any more. */
+  /** The record was deleted, or holds something that no node of this mesh wrote. */
   onForeign(key: string, revision: number): void;
   /**
-   * Of which bucket the records are that are told from now on: at first, and when it is another one, because the server
-   * has lost the last. `madeMs` is when it was made, by the server's clock. Also when the same bucket has lost its last
-   * writes: known revisions are void then too, and a record older than a known one is reported as foreign.
+   * Identifies the bucket that the following records come from. Called first, and again whenever the server has lost
+   * the bucket. `madeMs` is its creation time by the server's clock. Also called when the same bucket has lost its last
+   * writes: known revisions are then void too, and a record older than a known one is reported as foreign.
    */
   onBucket(madeMs: number): void;
-  /** Records can be had again, all of them told; or no more. */
+  /** Called with true once the records are available and have all been reported again, or false on disconnect. */
   onConnection(connected: boolean): void;
 }

@@ -1,58 +1,57 @@
 /**
- * The link to one other node: what is to be said goes out in frames, is kept until that node has it, and comes out
- * there once and in order. Pure. Both clocks are compared by exchanges only: nothing is taken in before the offset
- * between them is known.
+ * The link to one other node. Payloads are sent in frames, kept until acknowledged, and delivered once and in order.
+ * Does no I/O. The clock offset is measured only by ping exchanges, and no frame is accepted before it is known.
  */
 import { ClockOffset, type ClockReading } from "../coordination/clock-offset.ts";
 import { type Acknowledgement, type LinkFrame, LinkReceiver, LinkSender } from "./link.ts";
 
-/** How often the other clock is asked, ms. */
+/** Ping interval for measuring the clock offset, ms. */
 const PING_MS = 1_000;
-/** A first ping that was not answered is sent again after this time, ms. */
+/** Ping interval until the first reply, ms. */
 const FIRST_PING_MS = 100;
 
-/** What goes over a link, T in a frame. Times are ms of the clock of whoever wrote them. */
+/** A message on a link; `T` is the frame payload. Times are in ms, by the clock of the node that wrote them. */
 export type LinkWord<T> =
   | { readonly kind: "frame"; readonly frame: LinkFrame<T>; readonly ack: Acknowledgement | null }
   | { readonly kind: "ack"; readonly ack: Acknowledgement }
   | { readonly kind: "ping"; readonly t0Ms: number }
   | { readonly kind: "pong"; readonly t0Ms: number; readonly t1Ms: number; readonly t2Ms: number };
 
-/** One node's end. */
+/** One end of a link. */
 export class NodeLink<T> {
   readonly #sender: LinkSender<T>;
   readonly #receiver = new LinkReceiver<T>();
   readonly #clock = new ClockOffset();
-  /** Frames have come that the other end has not been told of. */
+  /** Number of frames received but not yet acknowledged. */
   #untold = 0;
   #pingAtMs = 0;
 
-  /** `arrived`: a payload has come to the other end. */
+  /** `arrived` is called when the other end acknowledges a payload. */
   constructor(arrived?: (payload: T) => void) {
     this.#sender = new LinkSender<T>(1, { firstRetryMs: 250 }, arrived);
   }
 
-  /** What is known of the other clock; undefined before the first exchange. */
+  /** The estimate of the other node's clock; undefined before the first ping exchange. */
   get clock(): ClockReading | undefined {
     return this.#clock.reading;
   }
 
-  /** Frames that are not acknowledged. */
+  /** Number of sent frames that are unacknowledged. */
   get waiting(): number {
     return this.#sender.waiting;
   }
 
-  /** Frames that have come, and the other end has not been told so. */
+  /** Number of frames received but not yet acknowledged. */
   get untold(): number {
     return this.#untold;
   }
 
-  /** Whether it takes another frame. */
+  /** Whether the window has room for another frame. */
   get hasRoom(): boolean {
     return this.#sender.hasRoom;
   }
 
-  /** What is due: pings, and frames once more. */
+  /** Returns the pings and retransmissions that are due. */
   tick(nowMs: number): LinkWord<T>[] {
     const words: LinkWord<T>[] = [];
     if (nowMs >= this.#pingAtMs) {
@@ -64,8 +63,8 @@ export class NodeLink<T> {
   }
 
   /**
-   * Frames of what `next` gives, as long as it gives something and the window has room. The first one, or a word of its
-   * own, says what has come from the other end: call it soon while there is something {@link untold}.
+   * Builds frames from `next` until it is exhausted or the window is full. A pending acknowledgement goes in the first
+   * frame, or alone if there is none. Call this soon whenever {@link untold} is above 0.
    */
   pump(nowMs: number, next: () => T | undefined): LinkWord<T>[] {
     const words: LinkWord<T>[] = [];
@@ -80,14 +79,14 @@ export class NodeLink<T> {
     return words;
   }
 
-  /** What has come and the other end has not been told, for who says so now; null when there is nothing. */
+  /** Takes the pending acknowledgement, which the caller must send; null if there is none. */
   owedWord(): Acknowledgement | null {
     if (this.#untold === 0) return null;
     this.#untold = 0;
     return this.#receiver.acknowledgement;
   }
 
-  /** Takes a word of the other end; what is to be said at once, and what has come, in order. */
+  /** Handles a message from the other end. Returns the replies to send now, and the delivered payloads in order. */
   take(word: LinkWord<T>, nowMs: number): { words: LinkWord<T>[]; payloads: readonly T[] } {
     switch (word.kind) {
       case "ping":
@@ -103,7 +102,7 @@ export class NodeLink<T> {
         return { words: [], payloads: [] };
       case "frame":
         if (word.ack !== null) this.#sender.acknowledge(word.ack, nowMs);
-        // It comes again, and by then the times in it can be read.
+        // Drop the frame. By the time it is resent, its timestamps can be converted.
         if (this.#clock.reading === undefined) return { words: [], payloads: [] };
         this.#untold++;
         return { words: [], payloads: this.#receiver.take(word.frame) };

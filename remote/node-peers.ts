@@ -9,31 +9,31 @@ import type { NodeBus } from "./node-bus.ts";
 import { type LinkWord, NodeLink } from "./node-link.ts";
 import { behind, SpareMemory } from "./spare-memory.ts";
 
-/** Messages in one frame, at most. Each frame costs a signature; a stream lets go of whole frames. */
+/** Maximum messages per frame. Each frame costs a signature, and a stream drops whole frames. */
 const FRAME_MESSAGES: Readonly<Record<FrameWay, number>> = { core: 1_024, jetstream: 256 };
 
 /**
- * What nobody waits for, that frames have come and how their messages have ended, is said after this time, ms, unless
- * it can ride along before: each word costs its signature.
+ * Delay for non-urgent acknowledgements of frames and messages, ms. They may be piggybacked in the meantime, which
+ * saves a signature.
  */
 const OWED_MS = 10;
-/** But no later than so many frames have come: a quarter of what a node sends before it hears of any. */
+/** Acknowledge at once after this many frames, a quarter of the sender's window. */
 const MOST_UNTOLD = 16;
 
-/** Another node, in one incarnation. */
+/** One incarnation of another node. */
 export interface Peer {
   readonly key: string;
   readonly name: string;
   readonly incarnation: string;
   readonly link: NodeLink<Uint8Array>;
-  /** Both ends begin anew together: of words of another link than this one nothing is taken. */
+  /** Link generation. Both ends reset together, and messages of an older generation are ignored. */
   readonly generation: number;
   heardMs: number;
 }
 
 export interface NodePeersPorts {
   readonly name: string;
-  /** Of this node, by now. */
+  /** This node's current incarnation. */
   readonly incarnation: () => string;
   readonly frames: FrameWay;
   readonly bus: NodeBus;
@@ -41,12 +41,12 @@ export interface NodePeersPorts {
   readonly clock: Clock;
   readonly soon: (act: () => void) => void;
   readonly later: Later;
-  /** There is a new link to a node, which knows nothing of this one yet. */
+  /** Called for a new link. The peer knows nothing about this node yet. */
   readonly onMet: (peer: Peer) => void;
 }
 
 type Word = LinkWord<Uint8Array>;
-/** What a frame carries stands at the end: it may be half a megabyte, and is not to be copied twice. */
+/** The payload comes last, so that up to half a megabyte is not copied twice. */
 type Said = readonly [
   from: string,
   to: string,
@@ -57,18 +57,18 @@ type Said = readonly [
 
 const NOTHING = new Uint8Array(0);
 
-/** The other nodes, each with a link, and what is said over them. */
+/** The links to the other nodes, and the traffic on them. */
 export class NodePeers {
   readonly #ports: NodePeersPorts;
   readonly #codec = new PayloadCodec();
   readonly #memory = new SpareMemory();
   readonly #peers = new Map<string, Peer>();
-  /** By node: the link that it had last. */
+  /** By node: the generation of its last link. */
   readonly #generations = new Map<string, number>();
   readonly #wanted = new Set<string>();
   #pumping = false;
   readonly #pumpNow = (): void => this.#pump();
-  /** Nodes that are to hear what is owed to them in a moment. */
+  /** Nodes with a delayed acknowledgement pending. */
   readonly #owing = new Set<string>();
 
   constructor(ports: NodePeersPorts) {
@@ -76,7 +76,7 @@ export class NodePeers {
     ports.side.wanted = (key) => this.#want(key);
     ports.side.owes = (key) => this.#owe(key);
     ports.bus.subscribe(`link.*.${ports.name}`, (bytes) => this.#onLink(bytes, false));
-    // Whichever way this node has chosen for its own.
+    // Subscribe to both transports, whichever one this node sends on.
     ports.bus.subscribe(streamedSubject("*", ports.name), (bytes) => this.#onLink(bytes, true));
   }
 
@@ -93,7 +93,7 @@ export class NodePeers {
     return this.all.some(({ key, link }) => link.waiting > 0 || side.has(key));
   }
 
-  /** Begins a link to a node that there is none to. */
+  /** Opens a link to a node unless one exists. */
   meet(key: string, node: Pick<Peer, "name" | "incarnation">): void {
     if (!this.#peers.has(key)) this.#begin(key, node, (this.#generations.get(key) ?? 0) + 1);
   }
@@ -115,7 +115,7 @@ export class NodePeers {
     this.#ports.side.gone(key);
   }
 
-  /** Says what is due: never through the stream, which may be what has lost it. */
+  /** Sends pings and retransmissions. They bypass the stream, which may be what lost the frame. */
   tick(nowMs: number): void {
     for (const peer of this.#peers.values()) {
       for (const word of peer.link.tick(nowMs)) this.#say(peer, word);
@@ -156,7 +156,7 @@ export class NodePeers {
     }
   }
 
-  /** As bytes, which are kept until they have arrived; what they were made of is not. */
+  /** Encodes messages. Only the bytes are kept until they are acknowledged. */
   #written(messages: readonly NodeMessage[]): Uint8Array | undefined {
     const last = messages.at(-1);
     if (last === undefined) return undefined;
@@ -170,7 +170,7 @@ export class NodePeers {
     return this.#codec.bytes.slice(0, length);
   }
 
-  /** The inverse. What messages for agents carry is written on as it is; whoever gets anything else may keep it. */
+  /** Decodes a payload. Agent messages are decoded in place, since they are copied on; others may be retained. */
   #read(payload: Uint8Array): readonly NodeMessage[] {
     const messages = this.#codec.decodeInPlace(payload) as readonly NodeMessage[];
     if (messages.every(([kind]) => kind === NodeKind.MESSAGES || kind === NodeKind.DONE))
@@ -195,7 +195,7 @@ export class NodePeers {
     let peer = this.all.find(({ incarnation }) => incarnation === from);
     if (peer === undefined || generation < peer.generation) return;
     if (generation > peer.generation) {
-      // It had taken this node for lost, and what was on its way between them is.
+      // The peer had considered this node lost, so everything in flight between them is gone.
       this.part(peer.key);
       peer = this.#begin(peer.key, peer, generation);
     }
@@ -204,7 +204,7 @@ export class NodePeers {
     const wasFull = !link.hasRoom;
     const { words, payloads } = link.take(withPayload(word, carried), clock.nowMs());
     for (const answer of words) this.#say(peer, answer);
-    // While the stream carries nothing, it would not carry the word that this has come either.
+    // The frame bypassed the stream, which may be down, so the acknowledgement bypasses it too.
     const ack =
       word.kind === "frame" && !isStreamed && frames === "jetstream" ? link.owedWord() : null;
     if (ack !== null) this.#say(peer, { kind: "ack", ack });

@@ -1,9 +1,9 @@
-/** Whom a node meets when it comes, and why it may have to go again. */
+/** Checks made when a node joins, which may refuse it. */
 import { MeshError } from "../actors/errors.ts";
 import type { Clock } from "../actors/ports.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 
-/** Waits until it is known who of those in the bucket lives: whoever has this node's name keeps it. */
+/** Waits to see which nodes in the bucket are alive. Rejects with MESH_NODE_NAME if one has this node's name. */
 export async function meetNodes(
   leases: SectorLeases,
   clock: Clock,
@@ -27,7 +27,7 @@ export async function meetNodes(
   }
 }
 
-/** MESH_JOIN_SECRET when all who live there are of another mesh: each would take the other's sectors. */
+/** Throws MESH_JOIN_SECRET if all other live nodes fail authentication. Each side would take the other's sectors. */
 export function refuseStrangers({ strangers: [stranger], nodes, name: own }: SectorLeases): void {
   if (stranger === undefined || nodes.some(({ name }) => name !== own)) return;
   throw new MeshError(

@@ -6,9 +6,9 @@ import type { NodeBus } from "./node-bus.ts";
 import type { NodePeers } from "./node-peers.ts";
 import type { SectorLeases, SeenNode } from "./sector-leases.ts";
 
-/** A node that has said nothing for so long does not answer, ms; all say something every second. */
+/** A node silent for this long is reported as unresponsive, ms. Every node sends something each second. */
 const SILENT_MS = 2_500;
-/** Nodes that were given up are named for so long, ms. */
+/** How long lost nodes stay listed, ms. */
 const LOST_MS = 3_600_000;
 
 interface StatusParts {
@@ -17,13 +17,13 @@ interface StatusParts {
   readonly clock: Clock;
   readonly leases: SectorLeases;
   readonly peers: NodePeers;
-  /** By name, when a node was given up; those of long ago are taken out. */
+  /** By name: when a node was lost. Expired entries are deleted from this map. */
   readonly lost: Map<string, number>;
   /** Undefined without a journal. */
   readonly copied: boolean | undefined;
 }
 
-/** The nodes of a mesh as one of them sees them. */
+/** The status of all nodes as seen from this one. */
 export function nodesStatus(parts: StatusParts): NodesStatus {
   const { bus, side, clock, leases, lost, copied } = parts;
   let unhosted = 0;

@@ -1,25 +1,25 @@
 import { ClockOffset } from "../coordination/clock-offset.ts";
 import type { Stamps } from "./http-answer.ts";
 
-/** How an exchange is made up, ms. */
+/** The parts of a request's duration, ms. */
 export interface OneWay {
-  /** Twice the way there: what the impedance of an agent takes for a round trip is how long messages take to it. */
+  /** Twice the outbound latency, because the impedance model takes half the round trip as the delivery time. */
   readonly rttMs: number;
   readonly processingMs: number;
 }
 
 /**
- * Splits exchanges with systems that stamp their answers into the way there, the work and the way back. Of their
- * clocks only the offset counts, as far as their fastest exchanges tell it.
+ * Splits timestamped exchanges into outbound, processing and return time. Uses only each remote clock's offset,
+ * estimated from its fastest exchanges.
  */
 export class OneWayTimes {
-  /** By system: the agent where each has its own, else one for all. */
+  /** By remote system: the agent's index if each agent has its own, otherwise one entry for all. */
   readonly #clocks = new Map<number, ClockOffset>();
 
-  /** The request left at `sentMs` and its answer was here at `heardMs`, by the mesh's clock. */
+  /** `sentMs` and `heardMs` are when the request left and the answer arrived, by the mesh's clock. */
   measure(system: number, sentMs: number, heardMs: number, stamps: Stamps | undefined): OneWay {
     const wholeMs = heardMs - sentMs;
-    // Unstamped, nobody can tell the ways from the work: all of it is work.
+    // Without timestamps, transit cannot be separated from processing, so it all counts as processing.
     if (stamps === undefined) return { rttMs: 0, processingMs: wholeMs };
     const { receivedMs, answeredMs } = stamps;
     let clock = this.#clocks.get(system);

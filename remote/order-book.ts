@@ -3,19 +3,19 @@ import { type MeshOrders, NO_ORDERS } from "../runtime/api/node-api.ts";
 import { type LeaseWritten, ORDERS } from "./lease-records.ts";
 import type { NodeBus } from "./node-bus.ts";
 
-/** Writes that may fail because another node was first. */
+/** Maximum attempts when other nodes keep winning the compare-and-set. */
 const TRIES = 20;
-/** Until what the other has written is here, ms. */
+/** Delay for the winning write to arrive here, ms. */
 const AGAIN_MS = 25;
-/** Of a mesh that begins, and between two of them, ms. */
+/** Attempts at mesh startup, and the delay between them in ms. */
 const START_TRIES = 30;
 const START_AGAIN_MS = 1_000;
 
 type Change = (orders: MeshOrders) => Partial<MeshOrders> | undefined;
 
 /**
- * What the mesh as a whole is to do: one record in the bucket of the leases, which every node obeys. Whoever changes it
- * names the revision that it has read, so that of two who do at once one reads again: orders have one order.
+ * The shared configuration: one record in the lease bucket that every node applies. Changes use compare-and-set, and
+ * the loser of a race rereads and retries, so all changes are totally ordered.
  */
 export class OrderBook {
   readonly #bus: NodeBus;
@@ -24,7 +24,7 @@ export class OrderBook {
   #orders: MeshOrders = NO_ORDERS;
   #revision = 0;
   #isLost = false;
-  /** That there have been. */
+  /** Number of buckets seen so far. */
   #buckets = 0;
 
   constructor(
@@ -41,43 +41,43 @@ export class OrderBook {
     return this.#orders;
   }
 
-  /** Whether the bucket has older ones, or none. */
+  /** Whether the bucket's record is missing or older than this node's. */
   get isLost(): boolean {
     return this.#isLost;
   }
 
-  /** The record as it is in the bucket. */
+  /** Handles the record as read from the bucket. */
   onEntry(orders: MeshOrders, revision: number): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
-    // Of a bucket that has lost its memory: what is known is newer.
+    // The bucket has lost data, and this node's copy is newer.
     this.#isLost = orders.number < this.#orders.number;
     if (this.#isLost) return;
     this.#orders = orders;
     this.#obey(orders);
   }
 
-  /** Something else stands in the place of the record. */
+  /** The record was deleted or overwritten with something else. */
   onForeign(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
     this.#isLost = this.#orders.number > 0;
   }
 
-  /** The records are those of another bucket from now on. */
+  /** The bucket was replaced. */
   onBucket(): void {
     this.#buckets++;
     this.#revision = 0;
     this.#isLost = this.#orders.number > 0;
   }
 
-  /** Writes again what the bucket has lost. */
+  /** Rewrites the record if the bucket has lost it. */
   async renew(): Promise<void> {
     if (this.#isLost && this.#bus.connected) await this.#write(this.#orders);
   }
 
   /**
-   * Changes the orders, for all nodes; rejects with MESH_NODES_APART when they cannot be told. Undefined leaves them as
-   * they are.
+   * Changes the configuration for all nodes. `change` returns undefined to leave it as it is. Rejects with
+   * MESH_NODES_APART if the write fails.
    */
   async change(change: Change): Promise<MeshOrders> {
     for (let tries = 0; tries < TRIES && this.#bus.connected; tries++) {
@@ -97,8 +97,8 @@ export class OrderBook {
   }
 
   /**
-   * As `change`, for a mesh that begins: servers that have just been started keep nothing until they have elected who
-   * leads them, and are asked again. What `change` says must bear to be written twice.
+   * Like `change`, but retries, for mesh startup: a new NATS cluster stores nothing until it has elected a leader.
+   * `change` must be idempotent.
    */
   async begin(change: Change): Promise<MeshOrders> {
     for (let tries = 1; ; tries++) {
@@ -115,7 +115,7 @@ export class OrderBook {
     const write = { key: ORDERS, value: orders, revision: this.#revision };
     const bucket = this.#buckets;
     const written = await this.#bus.write(write);
-    // Its revision would hide all that is written into this one.
+    // A revision from the old bucket would mask all writes to the new one.
     if (bucket !== this.#buckets) return { ok: false, why: "conflict" };
     if (written.ok) this.onEntry(orders, written.revision);
     return written;

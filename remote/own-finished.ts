@@ -4,12 +4,12 @@ import type { JournalTail } from "../runtime/journal/journal-tail.ts";
 import type { Later } from "../runtime/machine/later.ts";
 import type { NodeSide } from "../runtime/nodes/node-side.ts";
 
-/** Sectors come and go many at a time: the journal is read once for all that ask within this time, ms. */
+/** Requests within this time share one read of the journal, ms. Sectors usually move many at a time. */
 const TOGETHER_MS = 10;
-/** A segment may be cleaned away while it is read. */
+/** Read attempts, because compaction may delete a segment during a read. */
 const TRIES = 3;
 
-/** Which durable messages the sectors of this node have finished, by its own journal. */
+/** Finds in this node's journal the durable messages that its sectors have finished. */
 export class OwnFinished {
   readonly #tail: JournalTail;
   readonly #side: NodeSide;
@@ -24,7 +24,7 @@ export class OwnFinished {
     this.#log = log;
   }
 
-  /** Of a sector whose agents do nothing; none when the journal cannot say. */
+  /** The finished messages of a sector whose agents are idle. Empty if the journal cannot be read. */
   async of(post: number): Promise<MessageNames> {
     const { agentsPerSector } = this.#side.topology;
     const from = post * agentsPerSector;

@@ -18,7 +18,7 @@ import { OwnFinished } from "./own-finished.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 import { TimeApart } from "./time-apart.ts";
 
-/** Between two looks at the copy, and how long a sector waits for it, ms. */
+/** Polling interval and timeout for a sector that waits for replication, ms. */
 const LOOK_MS = 10;
 const PATIENCE_MS = 10_000;
 
@@ -32,15 +32,15 @@ export interface OwnJournalPorts {
   readonly clock: Clock;
   readonly later: Later;
   readonly log: Log;
-  /** It is in another log: resolves when the sectors that this node still has name that one. */
+  /** Called when a new log starts. Resolves when this node's remaining sectors refer to it. */
   readonly renamed: () => Promise<void>;
-  /** Nothing is owed for a sector that was lost any more. */
+  /** Called when the repair of a lost sector has finished. */
   readonly madeGood: (post: number) => void;
 }
 
 /**
- * The journal of a node among others: it is copied to the server and entered in the register, takes in what lost nodes
- * had promised, and finds out what is still its own when others have gone on from it.
+ * A node's journal in a multi-node mesh. Replicates and registers the journal, inherits the open messages of lost
+ * nodes, and works out what still belongs to this node after others have continued from its log.
  */
 export class OwnJournal {
   readonly copy: JournalCopy;
@@ -52,17 +52,17 @@ export class OwnJournal {
   readonly #fenced: FencedTurns;
   /** Where the journal ended when this node started. */
   readonly #startedAt: JournalPlace;
-  /** Until it may have, all that the journal has is of an earlier start. */
+  /** False until this run may have acknowledged a write. Until then the whole journal is from an earlier run. */
   #hasPromised = false;
-  /** Sectors that this node had when it ended, cut off from the others. */
+  /** Sectors that this node held when it last stopped while cut off from the others. */
   #hadAlone: readonly number[];
-  /** Those of them that others had gone on with when it came back. */
+  /** The subset of those that other nodes had continued by the time this node returned. */
   #overtaken: readonly number[] = [];
   /** Sectors on its disk that other nodes had continued with at its start, until its log is known to be intact. */
   #replaced: readonly number[] = [];
   /** The last fence, while the sectors' records still name the log that ended there. */
   #lastFence: readonly [fence: Fence, at: JournalPlace] | undefined;
-  /** Seals under way since the node was given up. */
+  /** Seals in progress since the node was declared dead. */
   #sealing = 0;
   #isClosed = false;
 
@@ -105,7 +105,7 @@ export class OwnJournal {
     return this.disk.all.filter(([, { left }]) => left === undefined).map(([post]) => post);
   }
 
-  /** Whether others would find all that this node has promised. */
+  /** Whether other nodes could recover everything that this node has acknowledged. */
   get isCopied(): boolean {
     return this.copy.isInStep && !this.apart.isOpen;
   }
@@ -115,7 +115,7 @@ export class OwnJournal {
     return this.#finished.of(post);
   }
 
-  /** At its start, before it says anything of any sector. */
+  /** Call at startup, before writing any sector record. */
   cameBack(): void {
     const { leases, tail } = this.#ports;
     const overtaken = this.#onDisk.filter((post) => {
@@ -127,7 +127,7 @@ export class OwnJournal {
     this.#overtaken = tail.wasAlone ? overtaken : [];
   }
 
-  /** The node was declared dead: ends its log, and sends nothing durable before it knows what is still its own. */
+  /** The node was declared dead. Seals its log, and withholds durable sends until it knows what it still holds. */
   async givenUp(): Promise<void> {
     this.#sealing++;
     this.#ports.side.withhold();
@@ -138,7 +138,7 @@ export class OwnJournal {
     }
   }
 
-  /** Called several times in a lease; `isSettled`: the sectors that were lost have ended here. */
+  /** Called several times per lease. `isSettled`: all lost sectors have stopped on this node. */
   look(isSettled: boolean): void {
     const { leases, clock, side, tail } = this.#ports;
     tail.retain(!this.isCopied);
@@ -153,15 +153,15 @@ export class OwnJournal {
     }
   }
 
-  /** A sector has ended here that was another node's by then; `chunks` is what its agents had become. */
+  /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
   lost(post: number, chunks: readonly StateChunk[]): void {
     this.apart.lost(post, chunks);
     this.#fenced.lost([post]);
   }
 
   /**
-   * A sector is about to begin: resolves when what its agents will promise is copied, when that has taken too long, or
-   * when the node no longer `holds` it.
+   * Call before a sector starts. Resolves when replication has caught up, after a timeout, or when the node no longer
+   * `holds` the sector.
    */
   async beforePromises(post: number, holds: () => boolean): Promise<void> {
     const { tail, clock } = this.#ports;
@@ -171,14 +171,14 @@ export class OwnJournal {
     while (holds() && mustWait()) await this.#wait();
     if (!holds()) return;
     this.#fenced.regained(post);
-    // Then only this disk has it, and says so.
+    // Record that only this disk has the sector's writes.
     if (!this.copy.isInStep) tail.copied(false);
     this.#hasPromised = true;
     this.#hadAlone = [];
     this.#overtaken = [];
   }
 
-  /** Resolves when all that a lost node had promised is in the copy of this journal; with false when it cannot be. */
+  /** Resolves when a lost node's open messages are in this journal and replicated, or with false on failure. */
   async #inherit(log: string): Promise<boolean> {
     const { estates, side } = this.#ports;
     const { estate, offsetMs } = await estates.open(log);
@@ -187,12 +187,12 @@ export class OwnJournal {
     return isWritten && !this.#isClosed;
   }
 
-  /** What a log of this journal had open when it was sealed is its heir's to finish, if it has one. */
+  /** The messages that were open when this journal's log was sealed belong to its successor node, if it has one. */
   async #onSealed(log: string): Promise<void> {
     const { estates, side, tail } = this.#ports;
     const { at = tail.begin, isGone, estate: copied } = await estates.open(log);
     this.#replaced = [];
-    // The journal has what the server has let go of.
+    // The local journal still has what the server has deleted.
     const estate = isGone ? new JournalEstate(tail.filesUpTo(at)) : copied;
     // No record has named this log, so others continue from the one before it.
     if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
@@ -213,23 +213,23 @@ export class OwnJournal {
       side.disown(inherited());
       return;
     }
-    // What it wrote at last was promised to nobody, and the turns that sent it are repeated.
+    // The last writes were never acknowledged, and the turns that sent them are repeated.
     const unpromised = new JournalEstate(tail.files).messages.filter(
       ({ origin, sequence }) => !estate.isOpen(origin as number, sequence),
     );
     side.disown([...inherited(), ...unpromised]);
   }
 
-  /** The server has lost the log, and any seal on it; `at` is how far that had come, if that is known. */
+  /** The server has lost the log, and any seal on it. `at` is the position that it had reached, if known. */
   #onVanished(at: JournalPlace | undefined): void {
     const { tail } = this.#ports;
     if (at === undefined && !tail.wasAlone) this.#discardUnconfirmed();
     if (at === undefined) this.#hadAlone = this.#overtaken;
     if (at === undefined && this.#hadAlone.length === 0) return;
-    // Better all that the journal has once more: the sectors know what they have finished.
+    // If in doubt, redeliver the whole journal. The sectors know which messages they have finished.
     const place = at ?? tail.copiedUpTo ?? tail.begin;
     const before = new JournalEstate(tail.filesUpTo(place));
-    // The senders may not have given this node up, and wait for its acknowledgements.
+    // The senders may not consider this node dead, and may be waiting for its acknowledgements.
     this.#part({ before, arrivalsAreResent: false, inherited: () => [] }, place);
   }
 
@@ -249,7 +249,7 @@ export class OwnJournal {
     this.#replaced = [];
   }
 
-  /** Others may have gone on from the journal as it was at this place. */
+  /** Starts split-brain repair: other nodes may have continued from the journal as it was at `at`. */
   #part(fence: Fence, at: JournalPlace): void {
     const { tail, log } = this.#ports;
     tail.retain(true);
@@ -264,7 +264,7 @@ export class OwnJournal {
     this.#overtaken = [];
   }
 
-  /** When it has no sectors, and holds nothing for those of others, nobody needs its log any more. */
+  /** Deletes the log if this node holds no sectors and no messages for other nodes. */
   async close(): Promise<void> {
     const { leases, side } = this.#ports;
     this.#isClosed = true;

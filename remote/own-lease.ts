@@ -1,13 +1,15 @@
 import { RENEWALS } from "./lease-records.ts";
 
-/** How long a node's word that it lives holds. It is renewed several times in a lease, each time with another beat. */
+/**
+ * Tracks the validity of this node's lease. It is renewed several times per lease, each time with a new beat number.
+ */
 export class OwnLease {
   readonly #leaseMs: number;
   #beat = 0;
-  /** When each renewal that may still be told of was begun, by its beat. */
+  /** By beat: the start time of each recent renewal. */
   readonly #begun = new Map<number, number>();
   #nextMs = Number.NEGATIVE_INFINITY;
-  /** Until then the answer to a renewal is waited for. */
+  /** Deadline for the reply to the current renewal. */
   #awaitedMs = Number.NEGATIVE_INFINITY;
   #validUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -15,20 +17,20 @@ export class OwnLease {
     this.#leaseMs = leaseMs;
   }
 
-  /** Until when nobody can have declared the node dead, by its own clock, ms; -Infinity before its first renewal. */
+  /** Until when no other node can declare this one dead, by its own clock, ms; -Infinity before the first renewal. */
   get validUntilMs(): number {
     return this.#validUntilMs;
   }
 
-  /** The beat of the next word about the node. */
+  /** The beat number for the node's next record. */
   next(): number {
     return ++this.#beat;
   }
 
-  /** The beat of a renewal that is due now; undefined when none is. */
+  /** The beat of the renewal that is due now; undefined if none is. */
   renew(nowMs: number): number | undefined {
     if (nowMs < Math.max(this.#awaitedMs, this.#nextMs)) return undefined;
-    // Of a server that dies with it no answer comes, and the next one may know nothing of it.
+    // If the server dies with this write, no reply comes, and the next server may not have it.
     this.#awaitedMs = nowMs + this.#leaseMs / 2;
     this.#nextMs = nowMs + this.#leaseMs / RENEWALS;
     const beat = this.next();
@@ -37,24 +39,24 @@ export class OwnLease {
     return beat;
   }
 
-  /** It is to be renewed as soon as it can be. */
+  /** Makes the next renewal due as soon as possible. */
   hurry(): void {
     this.#nextMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** It is known what became of the last renewal. */
+  /** The result of the last renewal has arrived. */
   answered(): void {
     this.#awaitedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** All can see the renewal of this beat. */
+  /** The renewal with this beat is visible in the bucket. */
   seen(beat: number): void {
     const begunMs = this.#begun.get(beat);
     if (begunMs !== undefined)
       this.#validUntilMs = Math.max(this.#validUntilMs, begunMs + this.#leaseMs);
   }
 
-  /** What was renewed counts no more. */
+  /** Invalidates all earlier renewals. */
   end(): void {
     this.#validUntilMs = Number.NEGATIVE_INFINITY;
     this.#begun.clear();

@@ -2,21 +2,21 @@ import type { Clock } from "../actors/ports.ts";
 import type { Nodes } from "../runtime/api/node-api.ts";
 import type { SharedPause } from "./shared-pause.ts";
 
-/** How often it is told again while it lasts, ms. */
+/** Rebroadcast interval while a pause lasts, ms. */
 const AGAIN_MS = 1_000;
 
-/** What telling of a pause takes. */
+/** Dependencies of {@link PauseTeller}. */
 export interface PauseTellerPorts {
   readonly pause: SharedPause;
   readonly nodes: Pick<Nodes, "tellOthers" | "onTold">;
-  /** Names the pause among those of all agents. */
+  /** Identifies this pause among those of all agent modules. */
   readonly name: string;
   readonly clock: Clock;
 }
 
 /**
- * Has all nodes of a mesh keep one pause. They tell each other how long it still lasts, as each has its own clock;
- * the way there makes it a little longer.
+ * Shares a rate-limit pause among all nodes. Nodes broadcast the remaining time because their clocks differ, so transit
+ * time lengthens the pause slightly.
  */
 export class PauseTeller {
   readonly #ports: PauseTellerPorts;
@@ -25,11 +25,11 @@ export class PauseTeller {
   constructor(ports: PauseTellerPorts) {
     const { nodes, name, pause, clock } = ports;
     this.#ports = ports;
-    // Not told on: each way would make it longer.
+    // Not rebroadcast, because each hop would lengthen the pause.
     nodes.onTold(name, (leftMs) => pause.begin(clock.nowMs() + Number(leftMs)));
   }
 
-  /** A call of this node was told to wait: the others hear of it, and so does whoever comes while it lasts. */
+  /** Broadcasts a pause that began on this node, and repeats it for nodes that join while it lasts. */
   tell(): void {
     const { pause, nodes, name, clock } = this.#ports;
     clearTimeout(this.#timer);

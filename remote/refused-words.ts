@@ -1,16 +1,16 @@
 import type { Clock } from "../actors/ports.ts";
 import type { Refusal } from "../runtime/api/trust-api.ts";
 
-/** Between two sentences of one reason, ms: whoever sends a million forged words makes no million incidents. */
+/** Minimum interval between incidents for one reason, ms, so that a flood of forgeries is not a flood of incidents. */
 const QUIET_MS = 60_000;
 
 interface Told {
   readonly atMs: number;
-  /** Refused since, and not told. */
+  /** Rejections since then that have not been reported. */
   more: number;
 }
 
-/** Tells people of what was refused between nodes: each reason at once, then at most once a minute with how many. */
+/** Reports rejected messages between nodes: each reason at once, then at most once a minute with a count. */
 export class RefusedWords {
   readonly #clock: Clock;
   readonly #tell: (sentence: string) => void;
@@ -21,7 +21,7 @@ export class RefusedWords {
     this.#tell = tell;
   }
 
-  /** `about` is the subject or the name by which it came. */
+  /** `about` is the subject or name of the rejected message. */
   add(refusal: Refusal, about: string): void {
     const nowMs = this.#clock.nowMs();
     const told = this.#told.get(refusal);

@@ -1,6 +1,6 @@
 /**
- * Signatures of requests as Standard Webhooks has them (standardwebhooks.com), so that the other side checks them with
- * a library of its language: over `id.timestamp.body`, where the id is the idempotency key.
+ * Signs requests as specified by Standard Webhooks (standardwebhooks.com), so that receivers can verify them with an
+ * existing library. The signature covers `id.timestamp.body`, where the id is the idempotency key.
  */
 import { createHmac, createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { InvalidOptionError } from "../actors/errors.ts";
@@ -8,15 +8,15 @@ import { InvalidOptionError } from "../actors/errors.ts";
 /** Signs one attempt; `timestampS` is in whole seconds since the epoch. */
 export type Signer = (id: string, timestampS: number, body: string) => string;
 
-/** Shorter secrets can be found by trying. */
+/** Shorter secrets can be brute-forced. */
 const MIN_SECRET_BYTES = 16;
 const SEED_BYTES = 32;
-/** What stands before the seed in the PKCS #8 form of an Ed25519 key (RFC 8410). */
+/** The bytes before the seed in the PKCS #8 encoding of an Ed25519 key (RFC 8410). */
 const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
 
 /**
- * The signer of a secret: HMAC-SHA256 (`v1,…`) for `whsec_…` and for text, Ed25519 (`v1a,…`) for `whsk_…` and for a
- * private key as PEM. InvalidOptionError, which does not repeat the secret, when it is none.
+ * Creates a signer: HMAC-SHA256 (`v1,…`) for `whsec_…` or plain text, Ed25519 (`v1a,…`) for `whsk_…` or a PEM private
+ * key. Throws InvalidOptionError, without quoting the secret, if it is invalid.
  */
 export function createSigner(field: string, secret: string): Signer {
   if (secret.startsWith("whsk_") || secret.includes("PRIVATE KEY")) {
@@ -41,7 +41,7 @@ function readPrivateKey(field: string, secret: string): KeyObject {
       : createPrivateKey(secret);
     if (key.asymmetricKeyType === "ed25519") return key;
   } catch {
-    // Said below, without the key.
+    // Reported below, without the key.
   }
   throw new InvalidOptionError(
     field,
@@ -50,7 +50,7 @@ function readPrivateKey(field: string, secret: string): KeyObject {
   );
 }
 
-/** Some keep the public key behind the seed; it follows from it. */
+/** Some formats append the public key to the seed. It is derivable, so it is dropped. */
 function pkcs8Of(base64: string): Buffer {
   return Buffer.concat([PKCS8_HEAD, Buffer.from(base64, "base64").subarray(0, SEED_BYTES)]);
 }

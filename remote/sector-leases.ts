@@ -1,15 +1,14 @@
 /**
- * Which node runs which sector: leases in a bucket that all nodes share, written by compare-and-set. Pure: time comes
- * in, entries of the bucket come in, writes go out, and whoever owns it carries them.
+ * Assigns sectors to nodes through leases in a shared bucket, written by compare-and-set. Does no I/O: the owner passes
+ * in the time and the bucket's entries, and performs the returned writes.
  *
- * A node renews one record about itself; its posts (sectors, and the orchestrator's role) are its as long as that
- * lives. Others who see no change of it for longer than a lease, by their own clocks, declare it dead in that very
- * record: of that write and its next renewal only one can hold, so it learns of it. Only then are its posts free, and
- * each is taken under the next epoch, which fences whatever its last holder still says. No clock is compared with
- * another's.
+ * Each node renews one record about itself, and holds its posts (sectors and the orchestrator role) while that record
+ * is alive. Another node that sees no change for longer than a lease, by its own clock, marks that same record dead.
+ * Only one of this write and the next renewal can succeed, so the owner always finds out. Only then are its posts free.
+ * Each is claimed under the next epoch, which fences the previous holder. Clocks are never compared.
  *
- * Should the bucket lose its memory, nobody may know how high epochs were: those of a bucket begin above the time at
- * which it was made, in ms, and so above all of the one before. Who holds a post says so again under such a one.
+ * If the bucket is lost, the highest epoch may be unknown. Epochs in a bucket therefore start above its creation time
+ * in ms, which exceeds all epochs of the previous bucket. Holders rewrite their posts under such an epoch.
  */
 import type { LeaseChange } from "./lease-change.ts";
 import {
@@ -28,24 +27,24 @@ import {
 } from "./lease-records.ts";
 import { OwnLease } from "./own-lease.ts";
 
-/** What a node says of itself, and what it may do. */
+/** A node's identity and lease settings. */
 export interface LeaseOptions {
   readonly name: string;
-  /** Another at each start, and after each time that it was declared dead. */
+  /** Different at each start. A suffix is added each time the node is declared dead. */
   readonly incarnation: string;
   readonly sectors: number;
   /** A node that has not renewed for so long may be declared dead, ms. */
   readonly leaseMs: number;
-  /** Nodes that are expected: until they are there each takes only its share of what nobody ever had. Default 1. */
+  /** Expected number of nodes. Until they have joined, each takes only its share of new sectors. Default 1. */
   readonly expected?: number;
-  /** For so long, ms. Default 30,000. */
+  /** How long to wait for the expected nodes, ms. Default 30,000. */
   readonly patienceMs?: number;
 }
 
 /** A node as this one sees it. */
 export interface SeenNode extends NodeRecord {
   readonly name: string;
-  /** When its record changed last, by this node's clock. */
+  /** When its record last changed, by this node's clock. */
   readonly changedMs: number;
   readonly posts: number;
 }
@@ -59,25 +58,25 @@ interface Seen {
 interface Post {
   record: PostRecord | undefined;
   revision: number;
-  /** A write of this node is on its way. */
+  /** A write by this node is in flight. */
   writing: boolean;
-  /** Its own, and being given up. */
+  /** This node holds the post and is handing it over. */
   leaving: boolean;
-  /** Since when something else stands in its place in the bucket, or nothing any more; NaN while it is there. */
+  /** Since when the record has been deleted or overwritten with something else; NaN while it is intact. */
   foreignMs: number;
 }
 
-/** A node of which no word is believed. */
+/** A node whose records fail authentication. */
 interface Stranger {
   readonly revision: number;
   /** How often its record has changed. */
   readonly changes: number;
 }
 
-/** Writes of posts that are out at once. */
+/** Maximum post writes in flight. */
 const WRITES = 64;
 
-/** One node's side of the leases. */
+/** One node's view of the leases. */
 export class SectorLeases {
   readonly #options: LeaseOptions;
   readonly #nodes = new Map<string, Seen>();
@@ -85,14 +84,14 @@ export class SectorLeases {
   readonly #posts: Post[];
   readonly #changes: LeaseChange[] = [];
   #incarnation: string;
-  /** When the bucket was made, by the clock of its server: no epoch in it is lower. */
+  /** The bucket's creation time by the server's clock, which is a lower bound on its epochs. */
   #bucketMs = 0;
   #generation = 0;
   readonly #lease: OwnLease;
   #joinedMs = Number.NaN;
   /**
-   * The server has lost what it knew, and this node is of the mesh that was there: of a sector without a word whoever
-   * has its states may still come.
+   * The server has lost its data, and this node belonged to the earlier mesh. For a sector without a record, the node
+   * that has its states may still join.
    */
   isReturning = false;
   #draining = false;
@@ -121,7 +120,7 @@ export class SectorLeases {
     return this.#incarnation;
   }
 
-  /** Until when nobody can have declared this node dead, by its own clock, ms. */
+  /** Until when no other node can declare this one dead, by its own clock, ms. */
   get validUntilMs(): number {
     return this.#lease.validUntilMs;
   }
@@ -136,42 +135,42 @@ export class SectorLeases {
     this.#lease.hurry();
   }
 
-  /** Whether this node believes to hold the post. */
+  /** Whether this node holds the post, as far as it knows. */
   holds(post: number): boolean {
     const { record } = this.#posts[post];
     return record?.node === this.name && record.incarnation === this.#incarnation;
   }
 
-  /** Posts that it holds; the orchestrator's role is not counted. */
+  /** Number of sectors held, not counting the orchestrator role. */
   get held(): number {
     let held = 0;
     for (let post = 0; post < this.#options.sectors; post++) if (this.holds(post)) held++;
     return held;
   }
 
-  /** The epoch of a post as far as is known; 0 when nobody ever held it. */
+  /** The last known epoch of a post; 0 if it has never been held. */
   epochOf(post: number): number {
     return this.#posts[post].record?.epoch ?? 0;
   }
 
-  /** Whether the bucket has a word of a post. */
+  /** Whether a record of the post has been seen. */
   isKnown(post: number): boolean {
     return this.#posts[post].record !== undefined;
   }
 
-  /** Where the states of a sector's agents are; undefined when nobody has any. */
+  /** Where the states of a sector's agents are; undefined if there are none. */
   statesOf(post: number): PostRecord["states"] {
     return this.#posts[post].record?.states;
   }
 
-  /** Says where they are from now on; undefined when that cannot be written now, or the post is another's. */
+  /** The write that changes the location of a sector's states. Undefined if a write is in flight or it is not held. */
   moveStates(post: number, states: PostRecord["states"]): LeaseWrite | undefined {
     const { record, writing } = this.#posts[post];
     if (record === undefined || !this.holds(post) || writing) return undefined;
     return this.#write(post, recordOf(record, states));
   }
 
-  /** Who holds a post; undefined when nobody does who is not dead. */
+  /** The holder of a post; undefined if it has no live holder. */
   hostOf(post: number): PostHost | undefined {
     const { record } = this.#posts[post];
     if (record?.node === undefined || record.incarnation === undefined) return undefined;
@@ -179,7 +178,7 @@ export class SectorLeases {
     return { node: record.node, incarnation: record.incarnation, epoch: record.epoch };
   }
 
-  /** The nodes that have been heard of and are not dead, by name. */
+  /** The known nodes that are not dead, sorted by name. */
   get nodes(): readonly SeenNode[] {
     const counts = new Map<string, number>();
     for (const { record } of this.#posts.slice(0, this.#options.sectors))
@@ -195,17 +194,17 @@ export class SectorLeases {
       .sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** Who has said nothing for so long does not live, whoever it is, ms. */
+  /** The longest lease of any live node, ms. Any node that is silent for this long has expired. */
   get longestMs(): number {
     return Math.max(this.#options.leaseMs, ...this.nodes.map(({ leaseMs }) => leaseMs));
   }
 
-  /** What has changed since the last call, in order. */
+  /** Returns and clears the changes since the last call, in order. */
   takeChanges(): LeaseChange[] {
     return this.#changes.splice(0);
   }
 
-  /** An entry of the bucket as it is now. */
+  /** Handles the current value of a bucket entry. */
   onEntry(key: string, value: NodeRecord | PostRecord, revision: number, nowMs: number): void {
     const node = nodeOf(key);
     if (node !== undefined) this.#onNode(node, value as NodeRecord, revision, nowMs);
@@ -214,8 +213,8 @@ export class SectorLeases {
   }
 
   /**
-   * Something else stands in the place of a record: what was known of it holds, and whose it is writes it again. Of
-   * what was not known somebody may be about to.
+   * A record was deleted or overwritten with something else. The known value stays valid, and its owner rewrites it. If
+   * no value was known, an owner may be about to write one.
    */
   onForeign(key: string, revision: number, nowMs: number): void {
     const post = postOf(key, this.#options.sectors);
@@ -230,17 +229,17 @@ export class SectorLeases {
     if (node === this.name) this.#lease.hurry();
   }
 
-  /** Whether there are records of nodes of which no word is believed; they may be gone. */
+  /** Whether the bucket has node records that fail authentication. Those nodes may be gone. */
   get hasForeign(): boolean {
     return this.#strangers.size > 0;
   }
 
-  /** Those of them that are alive. */
+  /** The unauthenticated nodes that are alive. */
   get strangers(): readonly string[] {
     return [...this.#strangers].filter(([, { changes }]) => changes > 1).map(([name]) => name);
   }
 
-  /** It is another bucket than before: who held what goes on holding it, and says so again. */
+  /** The bucket was replaced. Holders keep their posts and rewrite their records. */
   onBucket(madeMs: number, nowMs: number): void {
     this.#bucketMs = madeMs;
     for (const seen of this.#nodes.values()) {
@@ -256,7 +255,7 @@ export class SectorLeases {
     this.#lease.hurry();
   }
 
-  /** What became of a write. */
+  /** Handles the result of a write. */
   onWritten(write: LeaseWrite, written: LeaseWritten, nowMs: number): void {
     const post = postOf(write.key, this.#options.sectors);
     if (post >= 0) {
@@ -271,31 +270,31 @@ export class SectorLeases {
     if (written.ok) this.#onNode(node, write.value as NodeRecord, written.revision, nowMs);
   }
 
-  /** Gives a post back that was to be given up, and no longer is worked at; `states` says where those are. */
+  /** The write that releases a post after its agents have stopped. `states` says where their states are. */
   release(post: number, states?: PostRecord["states"]): LeaseWrite | undefined {
     const entry = this.#posts[post];
     if (!this.holds(post) || entry.writing) return undefined;
     return this.#write(post, recordOf({ epoch: this.epochOf(post) }, states));
   }
 
-  /** A post that was to be given up stays for now; it is chosen again if this node still has too many. */
+  /** Cancels the handover of a post for now. It is chosen again if this node still has too many. */
   retain(post: number): void {
     this.#posts[post].leaving = false;
   }
 
-  /** Says that a sector that nobody has begins with these states; undefined when that cannot be written now. */
+  /** The write that sets the initial states of an unheld sector; undefined if a write is in flight. */
   layOut(post: number, states: PostRecord["states"]): LeaseWrite | undefined {
     if (this.#posts[post].writing) return undefined;
     return this.#write(post, recordOf({ epoch: this.epochOf(post) + 1 }, states));
   }
 
-  /** From now on takes no posts, and gives up those that it has. */
+  /** Stops claiming posts, and hands over those that this node holds. */
   drain(): void {
     this.#draining = true;
     this.#lease.hurry();
   }
 
-  /** Its last word, when it holds nothing any more. */
+  /** The node's final write, which marks it dead. Call when it holds nothing. */
   farewell(): LeaseWrite {
     this.#left = true;
     const value = this.#word(this.#lease.next(), "dead");
@@ -306,7 +305,7 @@ export class SectorLeases {
     return { incarnation: this.#incarnation, beat, state, leaseMs: this.#options.leaseMs };
   }
 
-  /** What is to be written now. */
+  /** Returns the writes that are due. */
   tick(nowMs: number): LeaseWrite[] {
     if (Number.isNaN(this.#joinedMs)) this.#joinedMs = nowMs;
     const writes = [...this.#renewal(nowMs), ...this.#declarations(nowMs)];
@@ -321,15 +320,15 @@ export class SectorLeases {
     return [{ key: nodeKey(this.name), value, revision: this.#ownRevision }];
   }
 
-  /** Declares dead who has not changed for longer than its lease. Who cannot write itself declares nobody. */
+  /** Declares dead the nodes whose leases have expired. A node without a valid lease declares none. */
   #declarations(nowMs: number): LeaseWrite[] {
     const wasValid = this.validUntilMs > Number.NEGATIVE_INFINITY;
     const writes: LeaseWrite[] = [];
     for (const [name, seen] of this.#nodes) {
       const { record, revision } = seen;
       const { leaseMs } = record;
-      // Maybe nobody could write meanwhile: when that is over all have twice as long as ever to say that they live, for
-      // they may still have to find a server that answers.
+      // The server may have been down for everyone. After it returns, give all nodes an extra lease to renew, because
+      // they may still have to find a working server.
       if (nowMs >= this.validUntilMs) seen.changedMs = nowMs + (wasValid ? leaseMs : 0);
       if (name === this.name || record.state === "dead" || this.#declared.has(name)) continue;
       if (nowMs - seen.changedMs < leaseMs * MARGIN) continue;
@@ -339,7 +338,7 @@ export class SectorLeases {
     return writes;
   }
 
-  /** Says again what it holds, where the bucket has lost it. */
+  /** Rewrites the records of held posts that the bucket has lost. */
   #assertions(): LeaseWrite[] {
     const writes: LeaseWrite[] = [];
     for (let post = 0; post < this.#posts.length && this.#writing < WRITES; post++) {
@@ -362,7 +361,7 @@ export class SectorLeases {
     const first = isPatient ? Math.ceil(sectors / Math.max(up.length, expected)) : share;
     const writes: LeaseWrite[] = [];
     let held = this.held;
-    // Each begins where its share would: nodes that claim at once then seldom want the same.
+    // Each node starts at its own offset, so that concurrent claims rarely collide.
     for (let i = 0; i < sectors && this.#writing < WRITES; i++) {
       const post = (rank * share + i) % sectors;
       const { record, writing } = this.#posts[post];
@@ -377,7 +376,7 @@ export class SectorLeases {
     }
     if (!this.#isTaken(sectors, nowMs) && !this.#posts[sectors].writing)
       writes.push(this.#claim(sectors));
-    // Whoever has more than its share gives the rest up, where somebody has room for it.
+    // Hand over any sectors beyond this node's share, if another node has room.
     if (up.some(({ posts, name }) => name !== this.name && posts < Math.floor(sectors / up.length)))
       this.#giveUp(this.held - share);
     return writes;
@@ -411,21 +410,21 @@ export class SectorLeases {
     return { key, value: { ...record, epoch }, revision: entry.revision };
   }
 
-  /** Whether somebody holds it who is not dead, this node included; or may, and is about to say so. */
+  /** Whether a live node, including this one, holds the post or may be about to rewrite its record. */
   #isTaken(post: number, nowMs: number): boolean {
     const { record, foreignMs } = this.#posts[post];
     if (record === undefined && nowMs - foreignMs < this.#options.leaseMs) return true;
     if (record?.node === undefined) return false;
-    // Whose it is says so again at once where the bucket has lost it: nobody has, so it was given up meanwhile.
+    // A holder rewrites a lost record at once. None has, so the post was released in the meantime.
     if (!this.holds(post) && nowMs - foreignMs > 2 * this.#options.leaseMs) return false;
     return this.isUp(record.node, record.incarnation as string);
   }
 
-  /** Whether a node lives in this incarnation. */
+  /** Whether this incarnation of a node is alive. */
   isUp(name: string, incarnation: string): boolean {
     if (name === this.name) return incarnation === this.#incarnation;
     const seen = this.#nodes.get(name);
-    // A holder that nothing is known of yet is believed until its own record is read.
+    // Assume that an unknown holder is alive until its own record has been read.
     if (seen === undefined) return true;
     return seen.record.incarnation === incarnation && seen.record.state !== "dead";
   }
@@ -437,7 +436,7 @@ export class SectorLeases {
   #onNode(name: string, record: NodeRecord, revision: number, nowMs: number): void {
     const seen = this.#nodes.get(name);
     if (seen !== undefined && revision <= seen.revision) return;
-    // Whoever only says that it lives holds what it held. Each does several times in a lease, and all hear it.
+    // A plain renewal changes no posts. Skip the scan, because every node sees every renewal.
     const isRenewal =
       seen?.record.incarnation === record.incarnation && seen.record.state === record.state;
     const before = isRenewal ? [] : this.#upPosts(name);
@@ -447,7 +446,7 @@ export class SectorLeases {
     for (const post of before) if (this.hostOf(post) === undefined) this.#tellOf(post);
   }
 
-  /** Posts whose holder is this node as far as is known. */
+  /** The posts held by the named node, if it is not this one. */
   #upPosts(name: string): number[] {
     const posts: number[] = [];
     for (let post = 0; post < this.#posts.length; post++)
@@ -461,7 +460,7 @@ export class SectorLeases {
       this.#lease.seen(record.beat);
       return;
     }
-    // A record of before this start: the next renewal replaces it, and frees what it held.
+    // A record from an earlier run. The next renewal replaces it and frees its posts.
     if (
       this.validUntilMs === Number.NEGATIVE_INFINITY &&
       record.incarnation !== this.#incarnation
@@ -472,7 +471,7 @@ export class SectorLeases {
     this.#beginAnew();
   }
 
-  /** Somebody has declared it dead, or goes by its name. */
+  /** Starts a new incarnation, because this node was declared dead or another node uses its name. */
   #beginAnew(): void {
     const held: number[] = [];
     for (let post = 0; post < this.#posts.length; post++) if (this.holds(post)) held.push(post);
@@ -505,7 +504,7 @@ export class SectorLeases {
     if (holds && !held) this.#changes.push({ kind: "gained", post, epoch });
     else if (holds && !isSame) this.#changes.push({ kind: "renumbered", post, epoch });
     else if (held && !holds) {
-      // Without a node this one has given it up; or another had taken it, and has given it up again.
+      // A record without a node: either this node released the post, or another took it and released it again.
       const isReleased = record.node === undefined && (entry.leaving || isSame);
       entry.leaving = false;
       if (isReleased) this.#tellOf(post);

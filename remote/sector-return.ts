@@ -9,9 +9,9 @@ import { MARGIN } from "./lease-records.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 import { isEmpty, type Parcel, type StateParcel } from "./state-parcel.ts";
 
-/** Between two looks at a record, ms. */
+/** Polling interval for a record, ms. */
 const LOOK_MS = 10;
-/** For one of them to be written, ms. */
+/** Timeout for writing one record, ms. */
 const PATIENCE_MS = 10_000;
 
 interface SectorReturnPorts extends Pick<StartPorts, "leases" | "clock" | "wait" | "write"> {
@@ -23,9 +23,9 @@ interface SectorReturnPorts extends Pick<StartPorts, "leases" | "clock" | "wait"
 }
 
 /**
- * Gives the server back what it has lost while nobody ran the mesh: a node that comes leaves the states that its disk
- * has as if it had just given up those sectors. Of two nodes that had one, the last one's count. Resolves with the
- * sectors of which the server knows nothing even then: their states are with nodes that are still to come, or nowhere.
+ * Restores sectors that the server lost while no node was running. A starting node stores the states from its disk as
+ * if it had just released those sectors. If two nodes had the same sector, the later holder wins. Resolves with the
+ * sectors that still have no record, whose states are on nodes yet to join, or lost.
  */
 export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlySet<number>> {
   const { disk, leases, topology, clock, wait, log } = ports;
@@ -33,7 +33,7 @@ export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlyS
   const posts = Array.from({ length: topology.sectors }, (_, post) => post);
   const isComplete = (): boolean => posts.every((post) => leases.isKnown(post));
   const endMs = clock.nowMs() + leases.longestMs * MARGIN;
-  // Whoever runs a sector says so again at once.
+  // A node that runs a sector rewrites its record at once.
   while (!isComplete() && clock.nowMs() < endMs) await wait(LOOK_MS);
   let estate: JournalEstate | undefined;
   for (const [post, { epoch, left }] of disk.all) {
@@ -49,18 +49,18 @@ export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlyS
   return new Set(posts.filter((post) => !leases.isKnown(post)));
 }
 
-/** Whether the server has nothing that is as new. */
+/** Whether the server lacks states as recent as `epoch`. */
 async function isLost(
   post: number,
   epoch: number,
   { leases, parcel }: SectorReturnPorts,
 ): Promise<boolean> {
   if (isOlder(post, epoch, leases)) return true;
-  // Whoever has the sector by now may wait for them.
+  // The sector's current holder may be waiting for this parcel.
   return leases.statesOf(post) === epoch && !(await parcel.has(post, epoch));
 }
 
-/** Whether its record is of a time before `epoch`, and nobody has begun from there. */
+/** Whether the sector's record is missing, or predates `epoch` and has no holder. */
 function isOlder(post: number, epoch: number, leases: SectorLeases): boolean {
   if (!leases.isKnown(post)) return true;
   const states = leases.statesOf(post);
@@ -83,14 +83,14 @@ async function layOut(
   }
 }
 
-/** What a sector takes along from a journal. */
+/** Builds a sector's handoff parcel from a journal. */
 export function parcelOf(estate: JournalEstate, topology: Topology, post: number): Parcel {
   const from = post * topology.agentsPerSector;
   const finished = estate.finishedOf(from, from + topology.agentsPerSector);
   return { chunks: statesOf(estate, topology, post), finished };
 }
 
-/** What a journal has of a sector's agents, in parts that fit into a message each. */
+/** The states of a sector's agents in a journal, in chunks that each fit into one message. */
 export function statesOf(
   estate: JournalEstate,
   { clustersPerSector, agentsPerCluster }: Topology,

@@ -19,15 +19,15 @@ import type { SectorLeases } from "./sector-leases.ts";
 import { parcelOf, returnSectors } from "./sector-return.ts";
 import { isEmpty, StateParcel, StatesMissingError } from "./state-parcel.ts";
 
-/** Between two looks at a record that is to change, and two tries to read what a node has left, ms. */
+/** Polling interval for a record change, and retry delay for reading or storing states, ms. */
 const LOOK_MS = 10;
 const AGAIN_MS = 250;
 /** No lease has this epoch, so nobody continues from a parcel that is left under it. */
 const TRIAL_EPOCH = 0;
-/** A sector does not wait longer than that for states that the server does not have, ms. */
+/** How long a sector waits for states that the server does not have, ms. */
 const PATIENCE_MS = 10_000;
 
-/** Who has said nothing for so much of a lease may be lost. */
+/** A node that is silent for this fraction of its lease may be lost. */
 const SILENT = 0.75;
 
 const ANEW = "the agents of a sector begin anew";
@@ -39,42 +39,42 @@ export interface SectorStatesPorts {
   readonly orders: OrderBook;
   /** How long a node that starts waits for the others, ms. */
   readonly patienceMs: number;
-  /** The journal of this node; undefined without a data folder. */
+  /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
   readonly write: (write: LeaseWrite) => void;
   readonly clock: Clock;
   readonly later: Later;
   readonly log: Log;
-  /** The cut that the mesh begins from. */
+  /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
 }
 
-/** With what a sector begins here. */
+/** The data that a sector starts with on this node. */
 interface Found {
   readonly states: SectorStart;
   readonly past: DurablePast;
 }
 
 /**
- * Where the states of sectors are, and how they get here: from the log of whoever had the sector and is lost, or from
- * the parcel of one who gave it up. The sector's own record says which, and is changed before its agents begin, so that
- * of two nodes that believe to have it only one goes on from there.
+ * Locates and fetches sector states: from the log of a lost holder, or from the parcel of one that released the sector.
+ * The sector's record says which. It is updated before the agents start, so that if two nodes both think they hold the
+ * sector, only one continues.
  */
 export class SectorStates {
   readonly #ports: SectorStatesPorts;
   readonly #parcel: StateParcel;
   readonly #estates: JournalEstates;
-  /** Undefined without a data folder. */
+  /** Undefined without a data directory. */
   readonly journal: OwnJournal | undefined;
-  /** By sector, what this node has given up and nobody has begun from. */
+  /** By sector: states that this node has released and no node has started from yet. */
   readonly #left = new Map<number, DiskSector>();
-  /** Sectors of which the server has lost every word. */
+  /** Sectors whose records the server has lost. */
   #unknown: ReadonlySet<number> = new Set();
-  /** Sectors that were lost, and whose agents still run here as if they were not. */
+  /** Sectors that were lost, but whose agents are still running here. */
   readonly outdated: Set<number> = new Set();
-  /** Logs of which this node knows the operations. */
+  /** Logs whose operations this node has already loaded. */
   readonly #inherited = new Set<string>();
-  /** Until then others may still come with what is missed. */
+  /** Until this time, other nodes may still join with missing states. */
   #patientMs = 0;
   #isClosed = false;
 
@@ -103,7 +103,7 @@ export class SectorStates {
     return this.journal?.disk;
   }
 
-  /** Before this node takes anything: what its disk has, and the server has lost. */
+  /** Restores from this node's disk what the server has lost. Call before claiming any sector. */
   async giveBack(): Promise<void> {
     const { side, tail, leases, cut, clock, patienceMs } = this.#ports;
     this.#patientMs = clock.nowMs() + patienceMs;
@@ -120,7 +120,7 @@ export class SectorStates {
     leases.isReturning = this.#unknown.size > 0;
   }
 
-  /** The server has lost all that it had, or its last writes. */
+  /** The server has lost all its data, or its last writes. */
   onBucket(): void {
     this.#estates.forgetAll();
     this.#copy?.doubt();
@@ -133,21 +133,21 @@ export class SectorStates {
       if (left !== undefined && !isEmpty(left)) void this.#parcel.leave(post, epoch, left);
   }
 
-  /** The server answers, or no more. */
+  /** The connection to the server was restored or lost. */
   connected(isConnected: boolean): void {
-    // Without it nobody waits for what may be under way.
+    // While disconnected, writes must not wait for replication.
     if (!isConnected) this.#ports.tail?.copied(false);
     else this.#leaveAgain();
     this.#copy?.verify();
   }
 
   /**
-   * The states with which the agents of a sector begin here; `own` when this node's journal has them, `cut` when they
-   * begin as in that. None when they are missing or damaged for long; a server that fails is waited for.
+   * The states that a sector's agents start with: `own` if this node's journal has them, `cut` if the cut does. Empty
+   * if they stay missing or corrupt past the timeout. Waits indefinitely for a failing server.
    */
   async fetch(post: number, holds: () => boolean): Promise<Found> {
     const { leases, clock, log } = this.#ports;
-    // Those who have them may be starting, too.
+    // The nodes that have the states may still be starting.
     let endMs = Math.max(clock.nowMs() + PATIENCE_MS, this.#patientMs);
     while (holds() && !this.#isClosed) {
       const states = leases.statesOf(post);
@@ -181,20 +181,20 @@ export class SectorStates {
     return found([]);
   }
 
-  /** Called several times in a lease. */
+  /** Called several times per lease. */
   look(): void {
     this.#foresee();
     this.journal?.look(this.outdated.size === 0);
   }
 
-  /** Reads ahead what those have left who may be lost. */
+  /** Prefetches the logs of nodes that may be lost. */
   #foresee(): void {
     const { leases, clock } = this.#ports;
     const nowMs = clock.nowMs();
     const silent = leases.nodes.filter(({ name, changedMs, leaseMs }) => {
       return name !== leases.name && changedMs < nowMs - leaseMs * SILENT;
     });
-    // Who does not hear itself either knows nothing of the others, and needs its time for its own lease.
+    // A node that misses its own renewals knows nothing about the others, and should spend its time on its lease.
     const isHeard = leases.nodes.some(({ name, changedMs, leaseMs }) => {
       return name === leases.name && changedMs > nowMs - leaseMs / 2;
     });
@@ -211,7 +211,7 @@ export class SectorStates {
     }
   }
 
-  /** From a node that is lost. */
+  /** Reads a sector from the log of a lost node. */
   async #inherit(post: number, log: string): Promise<Found> {
     const { side } = this.#ports;
     const { estate, offsetMs } = await this.#estates.open(log);
@@ -226,11 +226,11 @@ export class SectorStates {
     return { states: chunks, past: { finished, open, offsetMs } };
   }
 
-  /** The states are in this node's journal: from now on they are where that is. False when the sector is another's. */
+  /** Points the sector's record at this node's journal, once the states are in it. False if the sector was lost. */
   async settle(post: number, holds: () => boolean): Promise<boolean> {
     const { side, leases, log } = this.#ports;
     await side.flushed().catch((error) => {
-      // The sector begins all the same: should this node be lost too, it begins anew.
+      // The sector starts anyway. If this node is lost too, its agents restart without state.
       log.error({ sector: post + 1, error: String(error) }, "states are not in the journal");
     });
     await this.journal?.beforePromises(post, () => holds() && !this.#isClosed);
@@ -240,7 +240,7 @@ export class SectorStates {
     return this.#say(post, () => this.#copy?.name, holds);
   }
 
-  /** Resolves when the record of a sector says where its states are; with false when that is not wanted any more. */
+  /** Writes the location of a sector's states to its record. Resolves with false if `isWanted` turns false first. */
   async #say(
     post: number,
     where: () => PostRecord["states"],
@@ -256,32 +256,31 @@ export class SectorStates {
     return false;
   }
 
-  /** The log has another name: the sectors that are here and still this node's say so before anything is promised. */
+  /** Points the records of this node's running sectors at the new log, before any write is acknowledged. */
   async #renameAll(): Promise<void> {
     const { side, leases } = this.#ports;
     const posts = Array.from({ length: side.topology.sectors }, (_, post) => post);
-    // One that has come again meanwhile begins with what the other node made of it, not with what is here.
+    // A sector that was lost and regained must start from the other node's states, not from those here.
     const isOurs = (post: number): boolean =>
       leases.holds(post) && side.isHere(post) && !this.outdated.has(post);
     const name = (): string | undefined => this.#copy?.name;
     await Promise.all(posts.map((post) => this.#say(post, name, () => isOurs(post))));
   }
 
-  /** This node was given up: what its journal says from now on is not what its sectors go on from. */
+  /** This node was declared dead, so its sectors do not continue from anything it writes from now on. */
   async givenUp(): Promise<void> {
     await this.journal?.givenUp();
     for (const post of this.outdated) this.#ports.side.gateway.durable?.forget(post);
   }
 
-  /** A sector has ended here that was another's by then, and `chunks` is what its agents had become. */
+  /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
   reconcile(post: number, chunks: readonly StateChunk[]): void {
     this.outdated.delete(post);
     this.journal?.lost(post, chunks);
   }
 
   /**
-   * Whether the states of a running sector can be left for another node, tried with the states as they are now. Rejects
-   * when they cannot be read.
+   * Tests whether a running sector can be handed over, by storing its current states. Rejects if they cannot be read.
    */
   async canLeave(post: number): Promise<boolean> {
     const { side, leases, clock } = this.#ports;
@@ -290,7 +289,7 @@ export class SectorStates {
     return clock.nowMs() < leases.validUntilMs && this.#parcel.leave(post, TRIAL_EPOCH, trial);
   }
 
-  /** Leaves the states of a sector that is given up for whoever has it next; where they are then. */
+  /** Stores the states of a released sector for its next holder. Resolves with the parcel's epoch, if there is one. */
   async leave(
     post: number,
     chunks: readonly StateChunk[],
@@ -299,28 +298,28 @@ export class SectorStates {
     const { leases, clock } = this.#ports;
     const epoch = leases.epochOf(post);
     const left = { chunks, finished: (await this.journal?.finishedOf(post)) ?? [] };
-    // The sector stays this node's until the server has them.
+    // The sector stays with this node until the server has the states.
     while (!isEmpty(left)) {
-      // Others find what the journal has.
+      // Other nodes will use the journal instead.
       if (this.#isClosed || !holds()) return undefined;
-      // Who may have been given up would put them in the place of those that count.
+      // Without a valid lease this node could overwrite the current holder's parcel.
       const isLeased = clock.nowMs() < leases.validUntilMs;
       if (isLeased && (await this.#parcel.leave(post, epoch, left))) break;
       await this.#wait(AGAIN_MS);
     }
     const where = isEmpty(left) ? undefined : epoch;
-    // First, should the server lose them at once.
+    // Remember them first, in case the server loses them at once.
     this.#left.set(post, { epoch, left });
-    // Before the journal has the end of the agents: whoever went on from there would find nothing.
+    // Update the record before the journal records the agents' stop, or a node reading it would find no states.
     if (await this.#say(post, () => where, holds)) this.#noted(this.#disk?.delete(post));
     else this.#left.delete(post);
     return where;
   }
 
-  /** A sector is another's, or nobody's: what is here of it counts as long as nobody has gone on from there. */
+  /** Another node holds the sector, or none does. Keeps the local copy until some node has continued from it. */
   elsewhere(post: number): void {
     const { leases } = this.#ports;
-    // Should this node end before that is made good, its disk must say that it had the sector.
+    // If this node stops before the repair is done, its disk must still show that it had the sector.
     if (leases.holds(post) || this.outdated.has(post) || this.journal?.apart.owes(post) === true)
       return;
     const { epoch } = this.#left.get(post) ?? this.#disk?.get(post) ?? {};
@@ -341,7 +340,7 @@ export class SectorStates {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#estates.close();
-    // What nobody has taken over the server alone would have.
+    // Save parcels that no node has taken over, or the server would have the only copy.
     for (const [post, sector] of this.#left) this.#noted(this.#disk?.set(post, sector));
     await this.#noted(this.#disk?.saved());
     await this.journal?.close();

@@ -1,15 +1,15 @@
 /**
- * A pause that all threads keep: when one call is told that there are too many, the others wait as well. Two words of
- * shared memory: when the pause ends, and how often on end one was asked for.
+ * A rate-limit pause shared by all threads: when one call is rate-limited, the others wait too. Two words of shared
+ * memory hold the end time and the number of consecutive pauses.
  */
 
-/** Bytes of a pause. */
+/** Bytes of shared memory for a pause. */
 export const PAUSE_BYTES = 16;
 
 const UNTIL = 0;
 const STRIKES = 1;
 
-/** The pause as one thread sees it. Times are ms of the mesh clock, which is one for all threads. */
+/** One thread's view of the pause. Times are in ms of the mesh clock, which all threads share. */
 export class SharedPause {
   readonly #words: BigInt64Array;
 
@@ -17,7 +17,7 @@ export class SharedPause {
     this.#words = new BigInt64Array(memory, offset, 2);
   }
 
-  /** When it ends, or has ended; 0 before the first. */
+  /** End time of the current or last pause; 0 before the first. */
   get untilMs(): number {
     return Number(Atomics.load(this.#words, UNTIL));
   }
@@ -27,7 +27,7 @@ export class SharedPause {
     return Math.max(0, this.untilMs - nowMs);
   }
 
-  /** Has everybody wait until `untilMs` at least: an earlier end does not shorten a later one. */
+  /** Pauses all threads until at least `untilMs`. Never shortens a pause. */
   begin(untilMs: number): void {
     const until = BigInt(Math.ceil(untilMs));
     for (;;) {
@@ -37,13 +37,13 @@ export class SharedPause {
     }
   }
 
-  /** Counts a call that was told so at `nowMs`; how often that was on end. Within one pause it is the same one. */
+  /** Records a rate-limited call and returns the number of consecutive pauses. Calls during a pause add none. */
   strike(nowMs: number): number {
     if (this.waitMs(nowMs) > 0) return Math.max(1, Number(Atomics.load(this.#words, STRIKES)));
     return Number(Atomics.add(this.#words, STRIKES, 1n)) + 1;
   }
 
-  /** A call got through. */
+  /** Resets the count after a successful call. */
   clear(): void {
     if (Atomics.load(this.#words, STRIKES) !== 0n) Atomics.store(this.#words, STRIKES, 0n);
   }

@@ -14,21 +14,21 @@ import { VerificationBudget } from "../trust/verification-budget.ts";
 import type { BucketWrite, LeaseWritten } from "./lease-records.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 
-/** What an entry of a log names that may stand behind any other. */
+/** The predecessor number of a log entry that may follow any other. */
 const ANYWHERE = Number.MAX_SAFE_INTEGER;
 
-/** What a signed bus needs. */
+/** Dependencies of {@link SignedBus}. */
 export interface SignedBusPorts {
   readonly bus: NodeBus;
   readonly trust: NodeTrust;
   readonly clock: Clock;
-  /** Something was not let in; `about` is the subject or the name by which it came. */
+  /** Called for each rejection. `about` is the subject or name of the rejected message. */
   readonly onRefused: (refusal: Refusal, about: string) => void;
 }
 
-/** A key that was believed, and what was heard under it. */
+/** A verified key and its replay windows. */
 interface Heard extends BelievedKey {
-  /** By the subject that a word is signed for: what comes through a stream may be far behind what comes at once. */
+  /** One window per signed subject, because streamed messages can lag far behind direct ones. */
   readonly windows: Map<string, ReplayWindow>;
 }
 
@@ -39,17 +39,17 @@ interface OwnRecord {
 }
 
 /**
- * Lets nodes of one mesh hear each other, and nobody else: all that goes out is signed, and nothing comes in that is
- * not signed by a key under the root of the mesh, for this very subject or key, and once. Whoever can reach the server
- * can still keep it from coming.
+ * Authenticates the traffic between the nodes of one mesh. Signs everything it sends. Accepts only what is signed by a
+ * key under the mesh's root, for that exact subject or key, and only once. Any client with access to the server can
+ * still block delivery.
  */
 export class SignedBus implements NodeBus {
   readonly #ports: SignedBusPorts;
-  /** By its certificates. */
+  /** Verified keys, by certificate chain. */
   readonly #heard = new Map<string, Heard>();
-  /** For certificates that are not known: three signatures each, whoever brings them. */
+  /** Limits verification of unknown certificates, which costs three signature checks whatever their source. */
   readonly #budget = new VerificationBudget(Number.POSITIVE_INFINITY);
-  /** Revision of each record as it was seen last. */
+  /** The last seen revision of each record. */
   readonly #revisions = new Map<string, number>();
   readonly #own = new Map<string, OwnRecord>();
   #listener: RecordListener | undefined;
@@ -98,7 +98,7 @@ export class SignedBus implements NodeBus {
     return written;
   }
 
-  /** What was signed by a key that has been followed by another is to be written again: the old one will end. */
+  /** Has records that were signed with a superseded key rewritten, because that key will expire. */
   #renewOwn(certificate: Uint8Array): void {
     for (const [key, own] of this.#own) {
       if (own.certificate === certificate) continue;
@@ -117,7 +117,7 @@ export class SignedBus implements NodeBus {
         const { seal, ...record } = value as typeof value & { readonly seal?: unknown };
         const head = Buffer.from(typeof seal === "string" ? seal : "", "base64");
         const word = this.#open(Buffer.concat([head, bytesOf(record)]), recordName(key), true);
-        // It says which one it replaces: an old one that was put back does not follow the last.
+        // Each record signs the revision that it replaces, so a replayed old record does not follow the last one.
         if (word !== undefined && word.number >= last)
           listener.onEntry(key, record as typeof value, revision);
         else {
@@ -148,7 +148,7 @@ export class SignedBus implements NodeBus {
 
   async kept(name: string): Promise<Uint8Array | undefined> {
     const sealed = await this.#ports.bus.kept(name);
-    // What was deleted is empty.
+    // A deleted value is empty.
     if (sealed === undefined || sealed.length === 0) return undefined;
     return this.#open(sealed, keptName(name), true)?.bytes;
   }
@@ -164,13 +164,13 @@ export class SignedBus implements NodeBus {
     const last = await bus.last(log);
     if (last === undefined) return undefined;
     const own = (await this.entries(log)).at(-1);
-    // What is next comes behind all that is there, whoever has written it.
+    // The next append must follow the log's true last entry, even a foreign one.
     if (own !== undefined) return { ...own, number: last.number };
     await bus.forget(log, last.number + 1);
     return undefined;
   }
 
-  /** Without those of strangers, and without those that stood elsewhere and were put there again. */
+  /** Omits entries that fail authentication, and entries replayed from another position. */
   async entries(log: string, from?: number): Promise<readonly LogEntry[]> {
     const entries: LogEntry[] = [];
     let before: number | undefined;
@@ -199,7 +199,7 @@ export class SignedBus implements NodeBus {
     return signWord(key, trust.meshId, word, join);
   }
 
-  /** The checks, in their order: form, certificates, time, replay, signature. */
+  /** Checks, in order: format, certificates, expiry, replay, signature. */
   #open(sealed: Uint8Array, about: string, lasting: boolean): SignedWord | undefined {
     const { trust, clock } = this.#ports;
     const word = readWord(sealed, about);
@@ -221,14 +221,14 @@ export class SignedBus implements NodeBus {
     const name = String(lasting) + certificates.map(textOf).join("");
     const known = this.#heard.get(name);
     if (known !== undefined) return nowMs < known.notAfterMs ? known : "expired";
-    // An honest node says so much that it gets its turn among any number of others.
+    // A legitimate node sends often enough to get through among any number of forgers.
     if (this.#budget.state(nowMs) !== "open") return "throttled";
     const believed = this.#ports.trust.believe(certificates, lasting, nowMs);
     if (typeof believed === "string") {
       this.#budget.failed(nowMs);
       return believed;
     }
-    // Those that have ended are refused by their certificates.
+    // Evict expired keys. Their certificates are rejected from now on.
     for (const [other, { notAfterMs }] of this.#heard)
       if (nowMs >= notAfterMs) this.#heard.delete(other);
     const heard = { ...believed, windows: new Map() };
@@ -250,7 +250,7 @@ function bytesOf(record: object): Uint8Array {
   return Buffer.from(JSON.stringify(record));
 }
 
-/** What a word is about begins with what it is: no record can be taken for a word at a subject of its name. */
+/** The signed name starts with its kind, so that a record cannot pass for a message on a subject of the same name. */
 function recordName(key: string): string {
   return `record ${key}`;
 }

@@ -1,18 +1,18 @@
-/** From here on memory is worth keeping; bytes. */
+/** Minimum size of a buffer worth pooling, bytes. */
 const LARGE = 64 * 1024;
-/** Pieces of it that are kept, at most: as many as are on their way at once, usually. */
+/** Maximum pooled buffers; about the usual number of frames in flight. */
 const MOST = 16;
-/** Free before what stands in it: for the words between nodes, and for their signature with its certificates. */
+/** Bytes reserved at the front of a buffer for the link header, signature and certificates. */
 const HEADROOM = 1_024;
 
 /**
- * Memory for what a node has said and may have to say again: half a megabyte each hundredth of a second. V8 would look
- * through the whole heap as often as so much is thrown away, which takes longer than to write it.
+ * Buffer pool for frames that are kept for retransmission, up to half a megabyte every 10 ms. Discarding that much
+ * would trigger full garbage collections, which take longer than writing the frames.
  */
 export class SpareMemory {
   readonly #spare: Uint8Array[] = [];
 
-  /** Both, one behind the other. */
+  /** Concatenates two byte arrays, in a pooled buffer if they are large. */
   join(first: Uint8Array, second: Uint8Array): Uint8Array {
     const length = first.length + second.length;
     if (length < LARGE) return Buffer.concat([first, second]);
@@ -24,7 +24,7 @@ export class SpareMemory {
     return memory.subarray(HEADROOM, end);
   }
 
-  /** Takes back what {@link join} gave, and nobody looks at any more. */
+  /** Returns a result of {@link join} to the pool. It must no longer be in use. */
   takeBack(joined: Uint8Array): void {
     if (hasHeadroom(joined) && this.#spare.length < MOST)
       this.#spare.push(new Uint8Array(joined.buffer));
@@ -32,8 +32,8 @@ export class SpareMemory {
 }
 
 /**
- * What has been joined, behind these parts: without a copy where they have room before it. Good until the next parts
- * are put there, or it is taken back.
+ * Prepends `parts` to a joined buffer, without copying it if they fit in its headroom. The result is valid until the
+ * next call on that buffer, or until the buffer returns to the pool.
  */
 export function behind(parts: readonly Uint8Array[], joined: Uint8Array): Uint8Array {
   let length = 0;
@@ -53,7 +53,7 @@ function hasHeadroom({ buffer, byteOffset }: Uint8Array): boolean {
   return buffer.byteLength >= LARGE && byteOffset === HEADROOM;
 }
 
-/** Of a power of two, so that it does for others as well. */
+/** Rounds the size up to a power of two, so that the buffer fits other frames too. */
 function newMemory(length: number): Uint8Array {
   return Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(length)));
 }

@@ -3,29 +3,29 @@ import type { MessageNames } from "../runtime/journal/finished-messages.ts";
 import type { StateChunk } from "../runtime/nodes/sector-moves.ts";
 import type { NodeBus } from "./node-bus.ts";
 
-/** Numbers of names in one part: far less than a server takes at once. */
+/** Numbers of the `finished` list per stored part; well below the server's message size limit. */
 const NAMES_A_PART = 16_384;
 
-/** What a sector takes along. */
+/** The data that moves with a sector. */
 export interface Parcel {
   readonly chunks: readonly StateChunk[];
-  /** The durable messages that are in these states, as far as is known. */
+  /** The durable messages known to be reflected in these states. */
   readonly finished: MessageNames;
 }
 
-/** Whether a sector that begins with it is as one that nobody ever had. */
+/** Whether starting from this parcel is the same as starting a new sector. */
 export function isEmpty({ chunks, finished }: Parcel): boolean {
   return finished.length === 0 && chunks.every(({ states }) => states.length === 0);
 }
 
-/** The server answers, and does not have the states. */
+/** The server is reachable, but does not have the states. */
 export class StatesMissingError extends Error {}
 
 type Part = StateChunk | MessageNames;
 
 /**
- * The states of a sector's agents between its last holder and its next: kept under the epoch of the lease that ended,
- * under which the sector's record names them.
+ * Stores the states of a sector's agents between two holders. They are tagged with the epoch of the lease that ended,
+ * which is how the sector's record refers to them.
  */
 export class StateParcel {
   readonly #bus: NodeBus;
@@ -36,7 +36,7 @@ export class StateParcel {
     this.#codec = codec;
   }
 
-  /** Keeps them for whoever holds the sector after `epoch`; false when they are lost. */
+  /** Stores a parcel for the sector's next holder after `epoch`. Resolves with false on failure. */
   async leave(sector: number, epoch: number, { chunks, finished }: Parcel): Promise<boolean> {
     const parts: Part[] = [...chunks];
     for (let at = 0; at < finished.length; at += NAMES_A_PART)
@@ -44,12 +44,12 @@ export class StateParcel {
     const kept = await Promise.all(
       parts.map((part, i) => this.#bus.keep(nameOf(sector, i), this.#encode([epoch, part]))),
     );
-    // Last, and only when all is there: without it nothing of it counts.
+    // The manifest commits the parcel, so write it last and only if all parts were stored.
     if (kept.includes(false)) return false;
     return this.#bus.keep(`${sector + 1}`, this.#encode([epoch, parts.length]));
   }
 
-  /** What was left under `epoch`. Rejects with StatesMissingError when it is not all there. */
+  /** The parcel stored under `epoch`. Rejects with StatesMissingError if it is incomplete. */
   async fetch(sector: number, epoch: number): Promise<Parcel> {
     const manifest = await this.#read<number>(`${sector + 1}`, epoch);
     const names = Array.from({ length: manifest ?? 0 }, (_, i) => nameOf(sector, i));
@@ -63,7 +63,7 @@ export class StateParcel {
     return { chunks, finished: parts.flatMap((part) => ("states" in part ? [] : part)) };
   }
 
-  /** Whether something is there that was left under `epoch`. */
+  /** Whether a parcel was stored under `epoch`. */
   async has(sector: number, epoch: number): Promise<boolean> {
     return (await this.#read<number>(`${sector + 1}`, epoch)) !== undefined;
   }

@@ -11,23 +11,23 @@ import type { StateChunk } from "../runtime/nodes/sector-moves.ts";
 import { isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { statesOf } from "./sector-return.ts";
 
-/** In the journal's folder, from when a log of it is found to have ended until all that came after is made good. */
+/** File in the journal directory. Exists from when a log is found to have ended until the repair is complete. */
 const NAME = "apart";
-/** Sectors that are lost within this time are dealt with together, and the journal is read once, ms. */
+/** Sectors lost within this time are repaired together, with one read of the journal, ms. */
 const TOGETHER_MS = 50;
-/** Between two looks for who has a sector, and for all of them, ms. */
+/** Polling interval and timeout for finding a sector's holder, ms. */
 const AGAIN_MS = 250;
 const PATIENCE_MS = 10_000;
-/** After the journal could not be read or written, ms. */
+/** Retry delay after a failed journal read or write, ms. */
 const RETRY_MS = 2_000;
 
-/** Up to where others may have gone on from the journal, and the sectors that it had then. */
+/** The journal position from which other nodes may have continued, and the sectors that this node had then. */
 interface Parting {
   readonly at: JournalPlace;
   readonly posts: readonly number[];
 }
 
-/** What the agents of a sector were that another node had by then. */
+/** The last local states of a sector that another node had already taken. */
 type LostSector = readonly [post: number, chunks: readonly StateChunk[], lostMs: number];
 
 export interface TimeApartPorts {
@@ -36,29 +36,29 @@ export interface TimeApartPorts {
   readonly clock: Clock;
   readonly later: Later;
   readonly log: Log;
-  /** Nothing may be owed for a sector any more. */
+  /** Called after each repair attempt for a sector, which may now be complete. */
   readonly madeGood: (post: number) => void;
 }
 
 /**
- * What a node has done with sectors that were another's by then is neither believed nor thrown away: the durable
- * messages that it has handled are handled once more where the sector is now, and whoever has that is told of the
- * agents that it has changed. Messages that a repeated turn or another node sends again are left out.
+ * Split-brain repair. Work that a node did in sectors it had already lost is neither trusted nor discarded. The durable
+ * messages that it handled are redelivered to the current holder, which is also told which agents changed. Messages
+ * that a repeated turn or another node sends again are left out.
  */
 export class TimeApart {
   readonly #ports: TimeApartPorts;
-  /** The journal as others may have gone on from it; undefined while there is nothing to make good. */
+  /** The journal at the point from which others may have continued; undefined if there is nothing to repair. */
   #before: JournalEstate | undefined;
   readonly #lost: LostSector[] = [];
-  /** Every sector that was lost since then, including those that are made good. */
+  /** Every sector lost since then, including those already repaired. */
   readonly #everLost = new Set<number>();
   /** See `Fence.arrivalsAreResent`; not known after a restart. */
   #arrivalsAreResent = false;
   #againMs = 0;
-  /** Those that are being made good. */
+  /** The sectors under repair. */
   #atWork: readonly LostSector[] | undefined;
 
-  /** Goes on with what the node had not made good when it ended. */
+  /** Resumes a repair that was unfinished when the node stopped. */
   constructor(ports: TimeApartPorts) {
     this.#ports = ports;
     const { tail } = ports;
@@ -68,22 +68,24 @@ export class TimeApart {
     this.had(posts);
   }
 
-  /** Whether this node's disk may have what nobody else knows of. */
+  /** Whether this node's disk may hold work that no other node knows about. */
   get isOpen(): boolean {
     return this.#before !== undefined;
   }
 
-  /** Sectors that were lost, and are not made good yet. */
+  /** Lost sectors that are not repaired yet. */
   get posts(): number[] {
     return [...this.#lost, ...(this.#atWork ?? [])].map(([post]) => post);
   }
 
-  /** Whether a sector was lost, and that is not made good yet. */
+  /** Whether a sector was lost and is not repaired yet. */
   owes(post: number): boolean {
     return this.posts.includes(post);
   }
 
-  /** A log has ended where `before` does. Of several in a row the first counts: nobody has gone on from the next. */
+  /**
+   * A log has ended at the end of `before`. Of several in a row the first counts, as no node continued from the rest.
+   */
   begin(before: JournalEstate, parting: Parting, arrivalsAreResent: boolean): void {
     this.#arrivalsAreResent = arrivalsAreResent && (this.#arrivalsAreResent || !this.isOpen);
     if (this.isOpen) return;
@@ -91,7 +93,7 @@ export class TimeApart {
     this.#note((files) => files.replace(NAME, new TextEncoder().encode(JSON.stringify(parting))));
   }
 
-  /** A disk that does not take it takes no promises either, and its journal says so. */
+  /** Failure is only logged: a disk that rejects this also rejects journal writes, so nothing is acknowledged. */
   #note(change: (files: JournalFolder) => void): void {
     const { tail, log } = this.#ports;
     try {
@@ -101,7 +103,7 @@ export class TimeApart {
     }
   }
 
-  /** The node had these sectors when it ended. */
+  /** Queues for repair the sectors that the node held when it stopped. */
   had(posts: readonly number[]): void {
     const { side, tail } = this.#ports;
     if (posts.length === 0) return;
@@ -109,14 +111,14 @@ export class TimeApart {
     for (const post of posts) this.lost(post, statesOf(estate, side.topology, post));
   }
 
-  /** A sector has ended here, which was another's; `chunks` is what its agents had become. */
+  /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
   lost(post: number, chunks: readonly StateChunk[]): void {
     this.#everLost.add(post);
     if (!this.#lost.some(([other]) => other === post))
       this.#lost.push([post, chunks, this.#ports.clock.nowMs()]);
   }
 
-  /** When the node knows which sectors it has, and those that it has lost have ended. */
+  /** Call once the node knows which sectors it holds, and the lost ones have stopped. */
   look(): void {
     const { clock, later, log, madeGood } = this.#ports;
     if (this.#atWork !== undefined || clock.nowMs() < this.#againMs) return;
@@ -160,22 +162,22 @@ export class TimeApart {
       const changed = chunks
         .flatMap(({ states }) => states)
         .filter(([agent, state]) => !isDeepStrictEqual(before.get(agent), state));
-      // What is younger was handled by right: the sector has come back meanwhile.
+      // Later messages were handled legitimately, after the sector came back.
       const repeated = handled.filter(
         ({ target, createdMs }) => target >= from && target < to && createdMs < lostMs,
       );
-      // The states first: held against what the messages make of the agents, all would differ.
+      // Report the states first. After the messages are redelivered, every state would differ.
       const isTold = changed.length === 0 || (await this.#tell(post, changed));
       if (!(await side.inherit(repeated, 0))) throw new Error("the journal cannot be written");
       if (!isTold)
         log.error({ sector: post + 1 }, "nobody has it: what was done meanwhile is not told");
     });
-    // All have ended when this has, whatever becomes of one.
+    // Wait for all sectors, even if one fails.
     await Promise.allSettled(told);
     await Promise.all(told);
   }
 
-  /** As soon as it is known who has the sector; false when that takes too long. */
+  /** Sends the changed states once the sector's holder is known. Resolves with false on timeout. */
   async #tell(post: number, changed: readonly SavedState[]): Promise<boolean> {
     const { side, clock, later } = this.#ports;
     const endMs = clock.nowMs() + PATIENCE_MS;

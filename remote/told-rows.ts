@@ -5,21 +5,21 @@ import type { PostHost } from "./lease-records.ts";
 import type { NodeBus } from "./node-bus.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 
-/** How often it is said that nothing has changed, ms. */
+/** Interval between updates for an unchanged sector, ms. */
 const UNCHANGED_MS = 10_000;
-/** How often all of a sector is told, changed or not, ms: how far its node is away is added when it comes. */
+/** Interval between full updates of a sector, ms. The receiver adds the latency to its node when rows arrive. */
 const WHOLE_MS = 60_000;
-/** What is told of several sectors goes out together, in messages that keep nothing else waiting for long, bytes. */
+/** Size limit for a batch of sector updates, so that it does not delay other traffic, bytes. */
 const MESSAGE_BYTES = 65_536;
 
-/** What was told last of a sector of this node. */
+/** The last published rows of a local sector. */
 interface Told {
   readonly rows: SectorRows;
   readonly atMs: number;
   readonly wholeMs: number;
 }
 
-/** Which message about a sector of another node was taken last. */
+/** The last accepted update for a remote sector. */
 interface Heard extends Pick<PostHost, "incarnation" | "epoch"> {
   readonly number: number;
 }
@@ -27,26 +27,26 @@ interface Heard extends Pick<PostHost, "incarnation" | "epoch"> {
 type SectorWord = readonly [epoch: number, sector: number, number: number, rows: SectorRows];
 type RowsWord = readonly [incarnation: string, sectors: readonly SectorWord[]];
 
-/** What it takes to tell of agents. */
+/** Dependencies of {@link ToldRows}. */
 export interface ToldRowsPorts {
   readonly name: string;
   readonly bus: NodeBus;
   readonly side: NodeSide;
   readonly leases: SectorLeases;
-  /** How long messages to a node need, as far as is known, ms. */
+  /** Estimated one-way latency to a node, ms. */
   readonly latencyTo: (host: PostHost) => number;
 }
 
 /**
- * Tells all nodes how the agents of this one are, and hears how theirs are. Of a sector only those are told that have
- * changed; the messages about it are numbered, and whoever has missed one asks for all.
+ * Gossips the registry rows of this node's agents, and receives those of other nodes. An update carries only the
+ * changed rows. Updates are numbered per sector, and a node that misses one requests a full update.
  */
 export class ToldRows {
   readonly #ports: ToldRowsPorts;
   readonly #codec = new PayloadCodec();
   readonly #told = new Map<number, Told>();
   readonly #heard = new Map<number, Heard>();
-  /** Of the messages about each sector that this node has told of. */
+  /** By sector: the number of the last update published. */
   readonly #numbers = new Map<number, number>();
 
   constructor(ports: ToldRowsPorts) {
@@ -59,7 +59,7 @@ export class ToldRows {
     bus.subscribe("missed.*", (_, subject) => this.repeat(Number(subject.split(".")[1]) - 1));
   }
 
-  /** All of a sector is told next time. */
+  /** Makes the sector's next update a full one. */
   repeat(sector: number): void {
     this.#told.delete(sector);
   }
@@ -94,7 +94,7 @@ export class ToldRows {
     bus.publish(`rows.${name}`, this.#codec.bytes.slice(0, length));
   }
 
-  /** What there is to tell of a sector; undefined when that is nothing. */
+  /** The next update for a sector; undefined if none is due. */
   #wordOf(sector: number, nowMs: number): SectorWord | undefined {
     const { side, leases } = this.#ports;
     const now = side.rowsOf(sector);
@@ -117,7 +117,7 @@ export class ToldRows {
 
   #take(incarnation: string, [epoch, sector, number, rows]: SectorWord): void {
     const { side, leases, bus, latencyTo } = this.#ports;
-    // A node of another size is none of this mesh.
+    // A node with a different topology does not belong to this mesh.
     if (sector >= side.topology.sectors) return;
     const host = leases.hostOf(sector);
     if (host === undefined || host.incarnation !== incarnation || host.epoch !== epoch) return;

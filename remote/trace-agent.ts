@@ -1,7 +1,6 @@
-// Agents that stand for systems elsewhere by replaying what was measured of such systems: for planning,
-// benches and demos. A sample follows the one before it as it did when measured, but the time between
-// them is that of the mesh: series go by sample, not by time. Which series an agent replays, and from
-// where, follows from its index alone, so the same mesh replays the same run and nothing need be saved.
+// Agents that simulate remote systems by replaying measured latencies, for planning, benchmarks and demos. Samples are
+// replayed in their measured order, one per message, regardless of the original time between them. An agent's index
+// alone determines its series and starting point, so runs are repeatable and no state needs saving.
 import { type Behavior, defineAgent, type Probe } from "../actors/behavior.ts";
 import type { ActorContext } from "../actors/context.ts";
 import { InvalidOptionError } from "../actors/errors.ts";
@@ -9,40 +8,40 @@ import { ready } from "../actors/result.ts";
 import { hash32 } from "./drawn-series.ts";
 import { type ClassTraces, loadTraceMix, type TraceMix } from "./traces.ts";
 
-/** What the mesh's `agentOptions` may say to trace agents. */
+/** The `agentOptions` of trace agents. */
 export interface TraceAgentOptions {
-  /** A folder of traces to replay instead of the shipped ones; examples/traces/README.md has the format. */
+  /** A directory of traces to replay instead of the shipped ones; examples/traces/README.md has the format. */
   readonly traces?: string;
 }
 
 /** Where an agent is in its series. */
 export interface TraceState {
-  /** Index among the paths of its class; -1 when the class has none. */
+  /** Index into the class's round-trip series; -1 if it has none. */
   readonly path: number;
-  /** Index among the works of its class; -1 when the class has none, or the path is its own work. */
+  /** Index into the class's processing series; -1 if it has none, or the path includes processing times. */
   readonly work: number;
-  /** The current sample; counted on and never wrapped, since the two series end at different samples. */
+  /** The current sample. Never wrapped, because the two series differ in length. */
   cursor: number;
 }
 
 /** What a trace agent answers. */
 export interface TraceSample extends Probe {
-  /** The way there and back, ms; 0 when the source did not measure it. */
+  /** Round-trip time, ms; 0 if the source did not measure it. */
   readonly rttMs: number;
-  /** What the other side took, ms; 0 when the source did not measure it. */
+  /** Remote processing time, ms; 0 if the source did not measure it. */
   readonly processingMs: number;
 }
 
 const PATH_SALT = 1;
 const WORK_SALT = 2;
 const START_SALT = 3;
-/** Starts are below 2^20, so that a cursor stays a small integer for as long as any mesh runs. */
+/** Start positions are below 2^20, so that a cursor stays a small integer for any realistic run. */
 const START_BITS = 20;
 
 /** The traces of this worker thread, shared by all its agents. */
 let mix: TraceMix | undefined;
 
-/** Reads the traces; once a worker thread, before its first agent. */
+/** Loads the traces. Called once per worker thread, before its first agent starts. */
 export async function configure(options?: TraceAgentOptions): Promise<void> {
   const directory: unknown = options?.traces;
   if (directory !== undefined && (typeof directory !== "string" || directory === "")) {
@@ -56,8 +55,8 @@ export async function configure(options?: TraceAgentOptions): Promise<void> {
 }
 
 /**
- * Every message waits as long as the next sample says, the way there, the work and the way back, and is
- * answered READY with that sample. `{ type: "sample" }` is answered at once with the current sample.
+ * Each message waits for the next sample's transit and processing time, then is answered READY with that sample. `{
+ * type: "sample" }` is answered at once with the current sample.
  */
 const traceAgent: Behavior<TraceState, unknown, TraceSample> = defineAgent({
   capabilities: ["trace"],
@@ -73,9 +72,9 @@ const traceAgent: Behavior<TraceState, unknown, TraceSample> = defineAgent({
   async receive(state: TraceState, message: unknown, ctx: ActorContext) {
     if (asksForSample(message)) return ready(current(state, ctx));
     const sample = next(state, ctx);
-    // Of an operation it is READY when the other side is; of anything else when its asker hears of it. One
-    // sleep for all: nobody can see the message on its way. It rejects when the turn is aborted, and then
-    // nothing has been measured.
+    // An operation's message is READY when the remote side finishes; any other only when the reply is back. One sleep
+    // covers all phases, since they cannot be observed separately. If the turn is aborted, it rejects and nothing is
+    // measured.
     const wayMs = ctx.envelope.operation === undefined ? sample.rttMs : sample.rttMs / 2;
     await ctx.timers.sleep(wayMs + sample.processingMs);
     ctx.measured(sample.rttMs, sample.processingMs);

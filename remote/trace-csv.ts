@@ -4,7 +4,7 @@ import { isUtf8 } from "node:buffer";
 import { createRequire } from "node:module";
 import { MeshError } from "../actors/errors.ts";
 
-/** A trace file is not in the format: where, what stands there, and what was expected. */
+/** A malformed trace file. The message gives the location, the value and what was expected. */
 export class TraceFileError extends MeshError {
   readonly file: string;
   /** Counted from 1, as an editor does; undefined when the file as a whole is at fault. */
@@ -27,7 +27,7 @@ export class TraceFileError extends MeshError {
   }
 }
 
-/** Lines of one file after the first. */
+/** Maximum lines per file, excluding the first. */
 export const MAX_ROWS = 2_000_000;
 /** Largest value of a field, ms for times: eleven days, which a timer can still wait for. */
 const MAX_VALUE = 1e9;
@@ -91,7 +91,7 @@ interface Header {
   readonly names: readonly string[];
 }
 
-/** Takes one row. A number is NaN when it was not measured. */
+/** Receives one row. A number is NaN if it was not measured. */
 export type RowVisitor = (
   agent: string,
   className: string,

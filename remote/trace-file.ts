@@ -7,13 +7,13 @@ import type { ImpedanceClass } from "../coordination/impedance-class.ts";
 import { plainRows } from "./plain-trace-rows.ts";
 import { type RowVisitor, TraceCsv, TraceFileError, type TraceRows } from "./trace-csv.ts";
 
-/** Bytes of one file, packed or unpacked: a trace is for a start of a second, not for an archive. */
+/** Maximum file size, compressed or not, so that traces load in about a second. */
 export const MAX_FILE_BYTES: number = 64 * 1024 * 1024;
 
-/** How often the rows of one agent may begin again: a second run is a second series, more is no order. */
+/** Maximum separate runs of one agent's rows. Each run is a series; more runs suggest an unsorted file. */
 export const MAX_RUNS = 8;
 
-/** Larger than zlib's own: a file then unpacks in a few callbacks instead of hundreds. */
+/** Larger than zlib's default, so that a file decompresses in a few callbacks instead of hundreds. */
 const CHUNK_BYTES = 1024 * 1024;
 const CLASSES: readonly ImpedanceClass[] = [
   "CLASS_A_EDGE",
@@ -25,15 +25,15 @@ const CLASSES: readonly ImpedanceClass[] = [
 ];
 
 /**
- * One stream, sample by sample. An array is as long as the stream, or empty when the stream never
- * measured it. Series go by sample and not by time: what follows what is kept, how long after is not.
+ * The samples of one stream. Each array has one value per sample, or is empty if it was never measured. The order of
+ * samples is kept, but not the time between them.
  */
 export interface Series {
   readonly name: string;
-  /** What the file says the stream stands in for; the mix may decide otherwise. */
+  /** The class given in the file. The trace mix may override it. */
   readonly impedanceClass: ImpedanceClass;
   readonly rttMs: Float32Array;
-  /** Processing and whatever else the caller waited for besides the way there and back. */
+  /** Processing time plus any other waiting, excluding the round trip. */
   readonly processingMs: Float32Array;
   readonly weight: Float32Array;
   readonly queue: Float32Array;
@@ -68,12 +68,12 @@ function tooLong(file: string, got: string): TraceFileError {
   return new TraceFileError(file, undefined, "size", got, `at most ${MAX_FILE_BYTES} bytes`);
 }
 
-/** The series of one unpacked file, in its order; `file` is for the errors. */
+/** The series of one decompressed file, in file order. `file` is only used in errors. */
 export function parseTrace(file: string, bytes: Uint8Array): readonly Series[] {
   return new SeriesBuilder(plainRows(file, bytes) ?? new TraceCsv(file, bytes)).build();
 }
 
-/** Of what was never measured. */
+/** The empty array for a quantity that was never measured. */
 export const NOTHING: Float32Array = new Float32Array(0);
 
 const LETTERS = "ABCDEF";
@@ -98,7 +98,7 @@ class SeriesBuilder {
   readonly #processingMs: Float32Array;
   readonly #weight: Float32Array;
   readonly #queue: Float32Array;
-  /** Agent → how many times its rows have begun. */
+  /** By agent: the number of runs of its rows so far. */
   readonly #runs: Map<string, number> = new Map();
   readonly #series: Series[] = [];
   #stream: OpenStream | undefined;
@@ -188,7 +188,7 @@ const CLASS_INDEX: ReadonlyMap<string, number> = new Map(
   ]),
 );
 
-/** Of a letter or a full name such as `CLASS_E_LOCAL`, in either case; −1 for anything else. */
+/** The index of a class letter or full name such as `CLASS_E_LOCAL`, ignoring case; −1 for anything else. */
 function classIndexOf(text: string): number {
   return CLASS_INDEX.get(text) ?? CLASS_INDEX.get(text.trim().toUpperCase()) ?? -1;
 }

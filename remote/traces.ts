@@ -1,6 +1,6 @@
-// Which measured system stands in for which impedance class. A class is given round trips (paths) and
-// processing times (works), often from different sources: no one source measured both ends of a machine
-// that is far away. The parts are those the project's figures for prediction are measured on.
+// Maps measured traces to impedance classes. A class has round-trip series (paths) and processing series (works), often
+// from different sources, because no single source measured both for a distant machine. The project's prediction
+// figures are measured on this mapping.
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,34 +11,34 @@ import { drawPeople, drawServerless } from "./drawn-series.ts";
 import { readTraceFile, type Series } from "./trace-file.ts";
 import { TRACE_PATTERNS, traceFilesAmong, traceName } from "./trace-names.ts";
 
-/** What the agents of one class replay; one of the two lists may be empty, not both. */
+/** The series that one class replays. At most one of the two lists is empty. */
 export interface ClassTraces {
-  /** Series with a round trip. One that measured processing as well is its own work. */
+  /** Series with round-trip times. One that also has processing times needs no separate work series. */
   readonly paths: readonly Series[];
-  /** Series with processing only, to be put at the end of any path. */
+  /** Series with processing times only, which can be combined with any path. */
   readonly works: readonly Series[];
 }
 
-/** What a folder holds for each class; a class it has nothing for is left out. */
+/** A directory's traces by class. Classes without traces are absent. */
 export type FolderTraces = ReadonlyMap<ImpedanceClass, ClassTraces>;
 
 /** What every class of a mesh replays. */
 export type TraceMix = Readonly<Record<ImpedanceClass, ClassTraces>>;
 
-/** How many files a folder may hold. */
+/** Maximum trace files per directory. */
 export const MAX_FILES = 256;
 
-/** Medians of processing above this are off the impedance scale (0–1000), so they are left out. */
+/** Series with a higher median processing time are off the impedance scale (0–1000), and are left out. */
 const MAX_MEDIAN_MS = 1_000;
 
 interface Part {
   readonly classes: readonly ImpedanceClass[];
   readonly as: "path" | "work";
-  /** Only the streams whose name ends so. */
+  /** Use only the streams whose names have this suffix. */
   readonly suffix?: string;
 }
 
-/** The parts of files known by name; the streams of any other file go where their class field says. */
+/** The roles of the known file names. Streams in any other file are assigned by their class field. */
 const PARTS: ReadonlyMap<string, Part> = new Map<string, Part>([
   ["cell5g", { classes: ["CLASS_A_EDGE"], as: "path" }],
   ["faas", { classes: ["CLASS_B_SERVERLESS"], as: "work" }],
@@ -52,12 +52,12 @@ const PARTS: ReadonlyMap<string, Part> = new Map<string, Part>([
 const UNUSED: ReadonlySet<string> = new Set(["queue", "planetlab", "faas_cold"]);
 
 /**
- * What every class replays: the traces of `directory` where it has any, else the shipped ones, else (for
- * serverless functions and people) the drawn ones.
+ * The traces for every class: from `directory` if it has any for the class, otherwise the shipped ones, otherwise
+ * synthetic ones (for serverless functions and people).
  */
 export async function loadTraceMix(directory?: string): Promise<TraceMix> {
   const chosen: FolderTraces = directory === undefined ? new Map() : await loadTraces(directory);
-  // A folder that says everything costs no second reading.
+  // Skip the shipped traces if the directory covers all their classes.
   const isComplete = SHIPPED_CLASSES.every((impedanceClass) => chosen.has(impedanceClass));
   const shipped: FolderTraces = isComplete ? new Map() : await loadTraces(shippedDirectory());
   const pick = (impedanceClass: ImpedanceClass): ClassTraces => {
@@ -84,7 +84,7 @@ const SHIPPED_CLASSES: readonly ImpedanceClass[] = [
   "CLASS_E_LOCAL",
 ];
 
-/** Reads every trace of a folder that is in some class; errors name the file, the line and the field. */
+/** Reads every trace in a directory that belongs to a class. Errors name the file, line and field. */
 export async function loadTraces(directory: string): Promise<FolderTraces> {
   const names = await traceFiles(directory);
   // Unpacking runs on other threads, so one file unpacks while another is scanned here.
@@ -104,7 +104,7 @@ export async function loadTraces(directory: string): Promise<FolderTraces> {
   );
 }
 
-/** The shipped traces: `examples/traces`, beside the sources or one folder above what is built. */
+/** The directory of the shipped traces, `examples/traces`, found from either the sources or the build. */
 export function shippedDirectory(): string {
   const places = ["../examples/traces/", "../../examples/traces/"].map((place) =>
     fileURLToPath(new URL(place, import.meta.url)),

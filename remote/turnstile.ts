@@ -1,4 +1,4 @@
-/** Lets so many in at once, and the others in their order as places become free. */
+/** A FIFO counting semaphore. */
 export class Turnstile {
   #free: number;
   readonly #waiting = new Set<() => void>();
@@ -7,7 +7,7 @@ export class Turnstile {
     this.#free = places;
   }
 
-  /** Resolves with a place; rejects with what `signal` aborts with while there is none. */
+  /** Acquires a permit. Rejects with the abort reason if `signal` aborts while waiting. */
   enter(signal: AbortSignal): Promise<void> {
     if (this.#free > 0) {
       this.#free--;
@@ -28,7 +28,7 @@ export class Turnstile {
     });
   }
 
-  /** Gives a place back. */
+  /** Releases a permit. */
   leave(): void {
     const [next] = this.#waiting;
     if (next === undefined) this.#free++;

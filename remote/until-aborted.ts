@@ -1,4 +1,4 @@
-/** The promise, or the reason of whichever signal aborts before. */
+/** Settles like `promise`, or rejects with the reason of a signal that aborts first. */
 export function untilAborted<T>(promise: Promise<T>, signals: readonly AbortSignal[]): Promise<T> {
   return new Promise((resolve, reject) => {
     const onAbort = ({ target }: Event): void => reject((target as AbortSignal).reason);

@@ -1,8 +1,8 @@
-/** URLs in which `{address}`, `{sector}`, `{cluster}` and `{agent}` stand for an agent's own. */
+/** URL templates, with `{address}`, `{sector}`, `{cluster}` and `{agent}` filled in per agent. */
 
 const PLACES = /\{(address|sector|cluster|agent)\}/g;
 
-/** Whether agents have each their own URL. */
+/** Whether a URL has placeholders, so that each agent has its own. */
 export function isTemplate(url: string): boolean {
   return url.search(PLACES) >= 0;
 }

@@ -1,29 +1,29 @@
-/** Tells somebody elsewhere of what has happened, once each: signed, tried again with back-off, in a bounded queue. */
+/** Sends webhook notifications: signed, with an idempotency key, retried with backoff, from a bounded queue. */
 import type { Clock, Log, Random } from "../actors/ports.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "./back-off.ts";
 import { HttpPool, originOf } from "./http-pool.ts";
 import { withCollections } from "./message-body.ts";
 import type { Signer } from "./request-signature.ts";
 
-/** Where notices go. */
+/** The webhook endpoint. */
 export interface NoticeTarget {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly sign: Signer | undefined;
 }
 
-/** Notices on their way at once; further ones are dropped, with a line in the log. */
+/** Maximum notifications in flight. Further ones are dropped and logged. */
 const MAX_NOTICES = 1000;
 const ATTEMPTS = 10;
 const BACK_OFF: BackOff = { firstMs: 500, mostMs: 60_000 };
 const TIMEOUT_MS = 10_000;
 
-/** JSON has no bigints, and agents ask about anything. */
+/** JSON has no bigints, but a question can contain any value. */
 function withBigints(name: string, value: unknown): unknown {
   return typeof value === "bigint" ? `${value}n` : withCollections(name, value);
 }
 
-/** The notices of one sender. */
+/** The notification queue of one sender. */
 export class WebhookNotices {
   readonly #target: NoticeTarget;
   readonly #ports: { readonly clock: Clock; readonly random: Random; readonly log: Log };
@@ -40,7 +40,7 @@ export class WebhookNotices {
     this.#ports = ports;
   }
 
-  /** Sends one; its receiver knows by `id` whether it has had it before. */
+  /** Sends a notification. The receiver can deduplicate by `id`. */
   send(id: string, notice: unknown): void {
     if (this.#under >= MAX_NOTICES) {
       this.#ports.log.warn({ notice: id }, `dropped: ${MAX_NOTICES} notices are on their way`);
@@ -50,7 +50,7 @@ export class WebhookNotices {
     this.#attempt(id, JSON.stringify(notice, withBigints), 1);
   }
 
-  /** Gives up what is on its way. */
+  /** Abandons the notifications in flight. */
   async close(): Promise<void> {
     this.#closed = true;
     for (const wait of this.#waits) clearTimeout(wait);

@@ -7,7 +7,7 @@ import type { RestartOptions, RestartResult } from "./api/restart-api.ts";
 import type { Headquarters } from "./headquarters.ts";
 import type { NodeAnswers, OtherNodes } from "./nodes/node-questions.ts";
 
-/** How long an answer is waited for unless somebody says so, ms, and how much longer its node is. */
+/** Default ask timeout, and the extra time allowed for the request to the child's node, ms. */
 const ASK_MS = 5_000;
 const MORE_MS = 1_000;
 
@@ -15,7 +15,7 @@ interface Refused {
   readonly refusal: RefusalReason;
 }
 
-/** A child as whoever is at another node calls it. */
+/** The address of a child as seen from another node. */
 const ELSEWHERE = /^([^/]+)\/(spawned-\d+)$/;
 
 /**
@@ -34,7 +34,7 @@ export class NodesChildren {
     this.#nodes = nodes;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     const { entrance, interventions, incidents } = this.#headquarters;
     return {
@@ -53,7 +53,7 @@ export class NodesChildren {
     };
   }
 
-  /** Undefined for who is no child of another node; so do all below. */
+  /** Returns undefined if the target is not a child on another node, as do the methods below. */
   ask(target: unknown, message: unknown, options: AskOptions = {}): Promise<Answer> | undefined {
     const { signal, ...rest } = options;
     signal?.throwIfAborted();

@@ -6,8 +6,8 @@ import { type NodeAnswers, type OtherNodes, otherHostOf } from "./nodes/node-que
 import type { CircuitFailure, MeshCircuits } from "./recovery/circuits.ts";
 
 /**
- * The circuit breakers of all nodes: those of a sector are where it runs, that of the mesh is the orchestrator's. All
- * nodes are told how they stand and keep traffic from what is open.
+ * The circuit breakers of all nodes. A sector's breaker is on the node that runs it, and the global breaker is on the
+ * orchestrator's node. Their states are gossiped, so that every node blocks traffic to open ones.
  */
 export class NodesCircuits implements Circuits {
   readonly #own: MeshCircuits;
@@ -18,7 +18,7 @@ export class NodesCircuits implements Circuits {
     this.#own = own;
     this.#news = news;
     this.#nodes = nodes;
-    // Of a sector that nobody runs, or whose node cannot be reached, it is not the agents that fail.
+    // If the sector has no host or the host is unreachable, the failure is not the agents' fault.
     own.onElsewhere = (sector, failure) => {
       const host = otherHostOf(nodes, sectorAddress(sector));
       if (host === undefined || !nodes.status().connected) return;
@@ -26,7 +26,7 @@ export class NodesCircuits implements Circuits {
     };
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     return {
       "circuits.trip": (address: string, reason?: string) => this.#own.trip(address, reason),
@@ -35,7 +35,7 @@ export class NodesCircuits implements Circuits {
     };
   }
 
-  /** Follows what the others tell; called about once a second. `leads` says whether this node decides for the mesh. */
+  /** Applies the other nodes' breaker states, about once a second. `leads`: this node controls the global breaker. */
   tick(leads: boolean): void {
     const others = this.#news.circuits();
     const open = others.filter(({ level, state }) => level === "sector" && state === "OPEN");
@@ -60,7 +60,7 @@ export class NodesCircuits implements Circuits {
     return this.#at(address, "circuits.reset", [address]) ?? this.#own.reset(address);
   }
 
-  /** Asks the node whose circuit it is; undefined when that is this one. */
+  /** Forwards a request to the node that owns the breaker; undefined if that is this node. */
   #at(
     address: string,
     question: string,
@@ -72,7 +72,7 @@ export class NodesCircuits implements Circuits {
 
   async #asked(host: string, question: string, words: readonly unknown[]): Promise<CircuitStatus> {
     const circuit = (await this.#nodes.ask(host, question, words)) as CircuitStatus;
-    // Who has changed it finds it changed, and does not wait until that node tells all.
+    // Cache the result, so that the caller sees its change before the next gossip.
     this.#news.noteCircuit(host, circuit);
     return circuit;
   }

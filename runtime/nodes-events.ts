@@ -2,10 +2,10 @@ import type { MeshEvents } from "./api/mesh-api.ts";
 import { MeshListeners } from "./api/mesh-listeners.ts";
 import { EventTape, type ToldEvent } from "./nodes/event-tape.ts";
 
-/** What the others do not hear of anyway: their own state, mode and reloads each node tells itself. */
+/** The events forwarded to other nodes. Each node emits its own state, mode and reload events. */
 const TOLD = ["workerLost", "workerBack", "circuit", "threat", "restart", "quorumMissed"] as const;
 
-/** The events of all nodes to whoever listens at one, those of others about a second late. */
+/** Delivers the events of all nodes to local listeners. Remote events arrive about a second late. */
 export class NodesEvents {
   readonly tape: EventTape = new EventTape();
   readonly #own: MeshListeners;
@@ -24,7 +24,7 @@ export class NodesEvents {
     };
   }
 
-  /** What another node tells. */
+  /** Emits the events reported by another node. */
   heard(node: string, events: readonly ToldEvent[]): void {
     for (const each of events) {
       const [event, detail] = inNameOf(node, each);
@@ -33,7 +33,7 @@ export class NodesEvents {
   }
 }
 
-/** Workers and threats are numbered by each node: the names of another's have its own before them. */
+/** Prefixes worker and threat ids with the node's name, because each node numbers its own. */
 function inNameOf(node: string, told: ToldEvent): ToldEvent {
   switch (told[0]) {
     case "workerLost":
