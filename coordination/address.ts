@@ -1,7 +1,6 @@
 /**
- * Addresses as people read and type them: `sector-7/cluster-4/agent-12`, `sector-7/cluster-4` (the lead),
- * `sector-7` (the coordinator), `orchestrator`, `spawned-3`. People count from 1, as the specification's
- * drawings and examples do; indices count from 0.
+ * Human-readable addresses: `sector-7/cluster-4/agent-12`, `sector-7/cluster-4` (the lead), `sector-7` (the
+ * coordinator), `orchestrator`, `spawned-3`. Addresses count from 1; indices count from 0.
  */
 import { agentIndex, coordinatorOf, kindOf, leadOf, type Topology } from "./topology.ts";
 
@@ -26,18 +25,18 @@ export function addressOf(topology: Topology, index: number): string {
   }
 }
 
-/** Address of a sector, counted from 0. */
+/** Address of a sector, given its index from 0. */
 export function sectorAddress(sector: number): string {
   return `sector-${1 + sector}`;
 }
 
-/** Address of a cluster, counted over the whole mesh from 0. */
+/** Address of a cluster, given its mesh-wide index from 0. */
 export function clusterAddress(topology: Topology, cluster: number): string {
   const sector = Math.floor(cluster / topology.clustersPerSector);
   return `${sectorAddress(sector)}/cluster-${1 + (cluster % topology.clustersPerSector)}`;
 }
 
-/** Index of an address, or −1 when the mesh has no such place. */
+/** Index of an address, or −1 if the mesh has no such address. */
 export function indexOfAddress(topology: Topology, address: string): number {
   if (address === "orchestrator") return topology.orchestrator;
   const place = ADDRESS.exec(address);

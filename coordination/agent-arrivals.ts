@@ -1,9 +1,9 @@
 /**
- * The predictor that learns: for each agent a centre, the best of four experts by their recent loss, and above
- * it a margin for each of three probabilities. A margin comes from the agent's fading sample and from its
- * class, and is then steered by how often it was missed: by the agent's own offset and by its class's. That
- * outer loop keeps the promised share whatever the delays do (adaptive conformal inference), so the inner
- * parts need only be sharp, never right.
+ * The default predictor, which learns online. For each agent it keeps a centre, chosen from four experts by their
+ * recent loss, and a margin above the centre for each of three probabilities. A margin is estimated from the agent's
+ * fading sample and its class, then corrected by two offsets, the agent's and the class's, that track how often it was
+ * missed. This outer loop (adaptive conformal inference) maintains the target hit rate for any delay distribution, so
+ * the inner estimates need only be sharp, not calibrated.
  */
 
 import { AgentLoad, type MeasuredLoad, queuedOf, weightSpread } from "./agent-load.ts";
@@ -59,7 +59,7 @@ import { MAX_DELAY_MS } from "./observation-bounds.ts";
 import type { Load, Observation, Predictor, PredictorKind } from "./prediction.ts";
 import { decodeShort, encodeShort } from "./short-float.ts";
 
-/** Experts: the level, the centre of near values, the middle of both, the densest interval of the sample. */
+/** The experts: the level, the centre of nearby values, the mean of those two, and the sample's densest interval. */
 const EXPERTS = 4;
 const LEVEL_STEP = 1 / 6;
 const NEAR_STEP = 1 / 4;
@@ -67,61 +67,61 @@ const SCALE_STEP = 1 / 16;
 const LEAST_SCALE_MS = 0.1;
 const LOSS_STEP = 1 / 64;
 const OFFSET_STEP = 0.2;
-/** How much more the losses of all agents of the class count than the agent's own. */
+/** Weight of the class's loss relative to the agent's own when choosing an expert. */
 const CLASS_TRUST = 1;
-/** Loss of a miss: up to REACH in proportion, and little; 1 up to FAR; 2 beyond. */
+/** Loss of an error: small and proportional up to `REACH_MS`, 1 up to `FAR_MS`, and 2 beyond. */
 const NEAR_LOSS = 0.1 / REACH_MS;
 const FAR_MS = 86;
-/** Steps of an agent's own offsets after a miss and after none, and their limit, in offset units. */
+/** Steps of an agent's offsets after a miss and after a hit, and their limit, in offset units. */
 const OFFSET_UP = LEVELS.map((level) => Math.round((OFFSET_STEP * level) / OFFSET_UNIT));
 const OFFSET_DOWN = LEVELS.map((level) => Math.round((OFFSET_STEP * (1 - level)) / OFFSET_UNIT));
 const OFFSET_LIMIT = 3 / OFFSET_UNIT;
-/** A sample this small counts as much as its class, for each level. */
+/** For each probability level, the sample size at which an agent's sample weighs as much as its class. */
 const SAMPLE_TRUST = [5, 5, 20] as const;
 const TRUSTED = 128;
-/** Share of an agent's own sample in its margins, by level and count; in the end all, for rare pauses to be met. */
+/** Weight of an agent's own sample in its margins, by level and count. It ends at 1, to cover rare pauses. */
 const TRUST = Float64Array.from({ length: LEVELS.length * TRUSTED }, (_, at) => {
   const count = at % TRUSTED;
   if (count === TRUSTED - 1) return 1;
   return count ** 2 / (count ** 2 + SAMPLE_TRUST[Math.floor(at / TRUSTED)] ** 2);
 });
-/** Influence is bounded: a value further off than this many scales counts as one that far off. */
+/** Outliers are clipped to this many scales from the centre, which bounds their influence. */
 const FAR_SCALES = 10;
-/** That ends after some eight misses of the margins beyond those that were promised: the offsets count them. */
+/** Clipping stops after about eight more margin misses than the target allows, as counted by the offsets. */
 const BELIEVED = (8 * OFFSET_STEP) / OFFSET_UNIT;
 const MAX_COUNT = 2 ** 24;
 
-/** While an agent is this young, one of its first messages may have been far off, and the next ones tell. */
+/** Below this many observations, an early outlier may have skewed the estimates and later ones can correct it. */
 const YOUNG = 16;
-/** Further off than the reach and this many scales, it has gone astray with one of them. */
+/** An estimate further from the densest interval than both the reach and this many scales was skewed by an outlier. */
 const STRAY_SCALES = 3;
 
 /**
- * Many agents of a class that at once take far longer may be lying together. While more than this share of its
- * messages do so, they are not followed, only allowed for by the margins, until one has done so often enough.
- * What takes less time than expected is followed at once: nobody can be READY before the truth.
+ * If many agents of a class suddenly take far longer, they may be colluding. While more than this share of the class's
+ * messages jump, a jump widens the margins but does not move the centre, until the agent has jumped often enough.
+ * Shorter delays are followed at once, because an agent cannot fake being READY early.
  */
 const SUSPECT_SHARE = 0.18;
-/** How often an agent jumps until it is believed, each jump being forgotten after so many messages without. */
+/** Jumps after which an agent is believed. Each jump is forgotten after `JUMP_WORTH` messages without one. */
 const BELIEVED_AFTER = 25;
 const JUMP_WORTH = 8;
-/** How many of its jumps count towards an alarm: no agent raises one alone. */
+/** Jumps per agent that count toward the class's alarm, so that no agent can raise it alone. */
 const HEARD_JUMPS = 3;
-/** A jump is off by more than this, and so many scales. */
+/** A jump is a delay that exceeds the prediction by more than `JUMP_MS` plus `JUMP_SCALES` scales. */
 const JUMP_MS = 10;
 const JUMP_SCALES = 8;
-/** From here on an agent's margins are those of its last message. */
+/** From this many observations on, an agent's margins are cached at each observation. */
 const SETTLED = 18;
 
-/** One message as it is learned from, ms. */
+/** One observation, prepared for learning. Times are ms. */
 interface Measured extends MeasuredLoad {
-  /** Its delay at no load, as far from the centre as it was off. */
+  /** The delay at zero load: the centre plus the prediction error. */
   readonly value: number;
-  /** Its delay less what its load is believed to cost. */
+  /** The delay with the estimated cost of its load removed. */
   readonly unloaded: number;
 }
 
-/** Of the message that is observed: handed on one by one, its figures would be allocated with each call. */
+/** Reused for each observation, because passing these numbers as arguments would allocate on each call. */
 const measured = { value: 0.5, off: 0.5, scale: 0.5, level: 0.5, spread: 0.5, unloaded: 0.5 };
 const margins = new Float64Array(3);
 const expected = new Float64Array(EXPERTS);
@@ -149,7 +149,7 @@ export class AgentArrivals implements Predictor {
     const members = new Float64Array(CLASSES);
     for (const classIndex of classOf) members[classIndex]++;
     this.#paces = members.map(classPace);
-    // The classes in a cluster are apart: what one of them needs says nothing of another.
+    // Track each class in a cluster separately, since one class's delays say nothing about another's.
     const slots = clusterSlots(classOf.length);
     this.#clusterOf = clusters.map((cluster, at) => (cluster * CLASSES + classOf[at]) % slots);
   }
@@ -157,7 +157,7 @@ export class AgentArrivals implements Predictor {
   predict(agent: number, q: number, load: Load): number {
     const row = agent * FLOATS;
     const floats = this.#floats;
-    // Of an agent that was never measured each message before it is believed to take as long as it.
+    // For an unmeasured agent, assume that each queued message takes as long as this one.
     if (floats[row + COUNT] === 0) return this.#firstLead(agent, q) * (1 + queuedOf(load));
     const shorts = this.#shorts;
     const short = agent * SHORTS;
@@ -176,7 +176,7 @@ export class AgentArrivals implements Predictor {
     }
     if (q > 0.5) {
       const at = short + MARGIN;
-      // What a class learns while an agent is new must reach it at once, not with its next message.
+      // A new agent must benefit from what its class learns immediately, not only after its next message.
       if (count < SETTLED) this.#layMargins(agent, count);
       else for (let level = 0; level < 3; level++) margins[level] = decodeShort(shorts[at + level]);
       let margin: number;
@@ -202,7 +202,7 @@ export class AgentArrivals implements Predictor {
       observeDelay(this.#columns, classIndex, cluster, delayMs);
       return;
     }
-    // Later messages of one agent say little more about another's first.
+    // An agent's later messages add little to the estimate of another agent's first.
     const young = count < 8;
     if (young) observeDelay(this.#columns, classIndex, cluster, delayMs);
     const queued = queuedOf(seen);
@@ -241,7 +241,7 @@ export class AgentArrivals implements Predictor {
     const m95 = this.predict(agent, LEVELS[1], load) - centre;
     const m99 = this.predict(agent, LEVELS[2], load) - centre;
     if (availableMs >= centre) return probabilityAt(availableMs - centre, m90, m95, m99);
-    // Below the centre predict has no lead: the chance falls to nothing at the least delay there was.
+    // `predict` is undefined below the centre, so fall linearly to 0 at the shortest observed delay.
     const least = this.#least(agent, centre);
     return availableMs <= least ? 0 : (0.5 * (availableMs - least)) / (centre - least);
   }
@@ -294,13 +294,13 @@ export class AgentArrivals implements Predictor {
     observeMember(classes, classIndex, agent, value);
   }
 
-  /** Moves the offsets, the agent's and its class's, by what this message was against its margins. */
+  /** Updates the agent's and the class's offsets according to which margins this message exceeded. */
   #observeMisses(agent: number, count: number, { off, scale }: Measured): void {
     const shorts = this.#shorts;
     const short = agent * SHORTS;
     const classIndex = this.#classOf[agent];
     const stage = stageOf(count);
-    // One of four speaks of the settled ones, and may say as much as four.
+    // A settled agent updates its class on only one message in four, so it takes four times the step.
     const pace = Math.min(1, (count < SETTLED ? 1 : 4) * this.#paces[classIndex]);
     if (count < SETTLED) this.#layMargins(agent, count);
     else {
@@ -338,13 +338,13 @@ export class AgentArrivals implements Predictor {
       const miss = factor * Math.abs(value - expected[expert]);
       const loss = miss <= REACH_MS ? miss * NEAR_LOSS : miss <= FAR_MS ? 1 : 2;
       const at = short + LOSS + expert;
-      // Stored without its fraction: half a unit rounds it.
+      // The store truncates, so add half a unit to round.
       shorts[at] += (loss / LOSS_UNIT - shorts[at]) * LOSS_STEP + 0.5;
       if (shared) observeLoss(this.#classes, this.#classOf[agent], expert, loss);
     }
   }
 
-  /** What each expert says, into {@link expected}. */
+  /** Writes each expert's prediction to {@link expected}. */
   #ask(agent: number): void {
     const level = this.#floats[agent * FLOATS + LEVEL];
     const near = this.#floats[agent * FLOATS + NEAR];
@@ -354,12 +354,12 @@ export class AgentArrivals implements Predictor {
     expected[3] = decodeShort(this.#shorts[agent * SHORTS + DENSEST]);
   }
 
-  /** Takes the value into level, scale and near centre. */
+  /** Updates the level, the scale and the near centre. */
   #track(agent: number, count: number, { value, off, scale, level, unloaded }: Measured): void {
     const floats = this.#floats;
     const row = agent * FLOATS;
     const step = count < 6 ? 1 / (count + 1) : LEVEL_STEP;
-    // What the level is multiplied with must not come back into it by subtraction: the two would swing.
+    // The queue cost multiplies the level, so subtracting it here would feed back and oscillate.
     const next = level + clipped(unloaded - level, 2 * scale) * step;
     floats[row + LEVEL] = next > 0 ? next : 0;
     const distance = Math.min(Math.abs(off), 4 * scale + 1);
@@ -371,7 +371,7 @@ export class AgentArrivals implements Predictor {
     floats[row + NEAR] = near + pulled(value - near) * (count < 5 ? 1 / (count + 1) : NEAR_STEP);
   }
 
-  /** Whether a message that took far longer than expected is not to be followed: see {@link SUSPECT_SHARE}. */
+  /** Whether to withhold a much longer delay than expected from the centre: see {@link SUSPECT_SHARE}. */
   #isSuspect(agent: number, count: number, { off, scale }: Measured): boolean {
     const shorts = this.#shorts;
     const at = agent * SHORTS + JUMPS;
@@ -386,14 +386,14 @@ export class AgentArrivals implements Predictor {
     return alarmed && jump && shorts[at] <= BELIEVED_AFTER * JUMP_WORTH;
   }
 
-  /** Takes the value into the sample. */
+  /** Adds the value to the fading sample. */
   #keep(agent: number, count: number, { value, off, scale }: Measured, suspect: boolean): void {
     const { sample } = this.#columns;
     const shorts = this.#shorts;
     const short = agent * SHORTS;
     const believed = shorts[short + OFFSET + 1] > BELIEVED || shorts[short + OFFSET + 2] > BELIEVED;
-    // The first may itself be one far off, and must not keep the true ones away; of agents under suspicion the
-    // margins allow for what is not followed.
+    // Do not clip shorter delays of a young agent, whose first value may itself be an outlier. Do not clip suspect
+    // delays either: the margins must cover what the centre ignores.
     const raw = believed || suspect || (count < YOUNG && off < 0);
     const far = raw ? Math.abs(off) : FAR_SCALES * scale + 1;
     const bounded = encodeShort(value - off + clipped(off, far));
@@ -405,7 +405,7 @@ export class AgentArrivals implements Predictor {
     this.#shorts[agent * SHORTS + DENSEST] = encodeShort(all);
   }
 
-  /** The delay aimed at, at no load, ms. One measurement is told by what the class has taught since. */
+  /** The predicted delay at zero load, ms. A single measurement is adjusted by what the class has learned. */
   #centreOf(agent: number, count: number): number {
     const centre = this.#floats[agent * FLOATS + CENTRE];
     return count === 1 ? likelyLevel(this.#classes, this.#classOf[agent], centre) : centre;
@@ -418,7 +418,7 @@ export class AgentArrivals implements Predictor {
     return scale > LEAST_SCALE_MS ? scale : LEAST_SCALE_MS;
   }
 
-  /** Chooses the centre, and lays the margins above it. */
+  /** Chooses the best expert as the centre, and updates the margins. */
   #aim(agent: number, count: number): void {
     const short = agent * SHORTS;
     const row = agent * FLOATS;
@@ -439,7 +439,7 @@ export class AgentArrivals implements Predictor {
     this.#setMargins(agent, count);
   }
 
-  /** Takes what follows the messages one by one to where most of the first ones are, if it is far from there. */
+  /** Resets the running estimates to the sample's densest interval if they are far from it. */
   #recentre(agent: number): void {
     const floats = this.#floats;
     const row = agent * FLOATS;
@@ -457,7 +457,7 @@ export class AgentArrivals implements Predictor {
       this.#shorts[at + level] = encodeShort(margins[level]);
   }
 
-  /** Margins of an agent from what is known now, into {@link margins}. */
+  /** Computes an agent's current margins into {@link margins}. */
   #layMargins(agent: number, count: number): void {
     const shorts = this.#shorts;
     const short = agent * SHORTS;
@@ -482,13 +482,13 @@ export class AgentArrivals implements Predictor {
   }
 }
 
-/** How a value this far from the near centre pulls at it: beyond twice the reach it is of another kind. */
+/** The pull on the near centre of a value `off` ms away. Beyond twice the reach it is an outlier, and capped. */
 function pulled(off: number): number {
   if (off > 2 * REACH_MS) return 0.8 * REACH_MS;
   return off < -2 * REACH_MS ? -0.8 * REACH_MS : off;
 }
 
-/** Whether a message tells its class something: all of a new agent's, then one of four. */
+/** Whether a message updates the class: all of a new agent's do, then one in four. */
 function speaksForClass(agent: number, count: number): boolean {
   return count < SETTLED || ((agent + count) & 3) === 0;
 }

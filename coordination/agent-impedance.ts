@@ -1,4 +1,4 @@
-/** The row of an agent as an object for people and for machines outside (spec 2.3). */
+/** An agent's registry row as a plain object, for operators and external programs. */
 
 import { addressOf, clusterAddress, sectorAddress } from "./address.ts";
 import { ACTIVE, type OperationalState, operationalState } from "./agent-state.ts";
@@ -14,41 +14,41 @@ import {
 import { isPerson } from "./timing-class.ts";
 import { clusterOf, sectorOf, type Topology } from "./topology.ts";
 
-/** Spec 2.3's `AgentImpedance`, its names in camelCase. A copy: it does not follow the row. */
+/** A snapshot of an agent's registry row. It does not follow later changes. */
 export interface AgentImpedance {
   /** Address, such as `sector-7/cluster-4/agent-12`. */
   readonly agentId: string;
   readonly agentClass: ImpedanceClass;
   /** Whether it is treated as a person. A program is not, even if the default class mix labels it CLASS_F_HUMAN. */
   readonly isPerson: boolean;
-  /** Address of the sector; empty for actors that are in none. */
+  /** Address of the sector; empty for an actor outside any sector. */
   readonly sectorId: string;
-  /** Address of the cluster; empty for actors that are in none. */
+  /** Address of the cluster; empty for an actor outside any cluster. */
   readonly clusterId: string;
-  /** One-way (the specification's own profiler measures one way, spec 4.1), ms. */
+  /** One-way latency, ms. */
   readonly currentLatencyMs: number;
   readonly currentProcessingMs: number;
   readonly currentQueueDepth: number;
   /** ISO 8601; null before the first heartbeat. */
   readonly lastHeartbeat: string | null;
-  /** 0–1000, of the last heartbeat. */
+  /** 0–1000, as of the last heartbeat. */
   readonly impedanceScore: number;
-  /** The lowest score of the last five to ten minutes; 0 for who has not been followed for five. */
+  /** The lowest score of the last five to ten minutes; 0 if the agent has been tracked for less than five. */
   readonly lastingScore: number;
   /** The score that is normal for this agent when no message waits for it. */
   readonly usualScore: number;
   /** 0–1. */
   readonly reliabilityScore: number;
-  /** Spread of the latency in proportion to itself. */
+  /** The latency's spread divided by the latency. */
   readonly driftCoefficient: number;
-  /** `degraded` also for an agent that works but is slow or failing: one that `status` counts as degraded. */
+  /** Also `degraded` for an agent that works but is slow or failing, as `status` counts it. */
   readonly operationalState: OperationalState;
   /** Eight hexadecimal digits; empty when no context is loaded. */
   readonly currentContextHash: string;
   readonly capabilities: readonly string[];
 }
 
-/** Reads one row; how it was before is not in the registry. RangeError for an index outside the topology. */
+/** Reads a row. The registry has no history, so `lastingScore` is passed in. RangeError for an invalid index. */
 export function readRow(
   registry: Registry,
   topology: Topology,

@@ -1,6 +1,6 @@
 /**
- * What a message's weight and the work queued before it cost one agent: what its class has learned of them, in
- * proportion to how much of that is true of this agent.
+ * The cost of a message's weight and of queued work for one agent: the cost learned by its class, scaled by a per-agent
+ * gain.
  */
 import {
   type ArrivalColumns,
@@ -17,31 +17,31 @@ import { MAX_LOAD } from "./observation-bounds.ts";
 import type { Load } from "./prediction.ts";
 
 const COVARIATE_STEP = 0.1;
-/** Slower than the class's costs, which it multiplies: one of the two must lead. */
+/** Smaller than the step of the class's costs, which the gain multiplies, so that one of the two leads. */
 const QUEUE_GAIN_STEP = 0.02;
-/** However light a message is, it takes some time. */
+/** Even the lightest message takes some time. */
 const LEAST_FACTOR = 0.1;
 const LEAST_LEVEL_MS = 0.1;
 
-/** Work ahead of a message; none where none is known. */
+/** The work queued ahead of a message, capped at `MAX_LOAD`; 0 if unknown. */
 export function queuedOf(load: Load): number {
   const queued = load.queuedWork;
   return queued > 0 ? (queued < MAX_LOAD ? queued : MAX_LOAD) : 0;
 }
 
-/** How much further delays spread of messages that take `factor` times as long: some of it is not of the message. */
+/** Factor on the spread for messages that take `factor` times as long. Half of the spread is independent of them. */
 export function weightSpread(factor: number): number {
   return (1 + factor) / 2;
 }
 
-/** What a message under load has told. */
+/** An observation of a message under load. */
 export interface MeasuredLoad {
-  /** How far it was off what was expected, in spreads of its load. */
+  /** The prediction error divided by `spread`. */
   readonly off: number;
-  /** Scale and level of the agent before it, ms. */
+  /** The agent's scale and level before this message, ms. */
   readonly scale: number;
   readonly level: number;
-  /** How much further delays spread under its load. */
+  /** Factor by which this load widens the spread of delays. */
   readonly spread: number;
 }
 
@@ -58,7 +58,7 @@ export class AgentLoad {
     this.#classOf = classOf;
   }
 
-  /** How many times a message of usual weight one of this weight takes. */
+  /** Time of a message of this weight, relative to one of weight 1. */
   weightFactor(agent: number, weight: number): number {
     const gain = this.#shorts[agent * SHORTS + WEIGHT_GAIN];
     if (gain === 0 || weight === 1) return 1;
@@ -67,14 +67,14 @@ export class AgentLoad {
     return factor > LEAST_FACTOR ? factor : LEAST_FACTOR;
   }
 
-  /** Cost of the work before a message, in levels of the agent. */
+  /** Cost of the queued work, in multiples of the agent's level. */
   queueCost(agent: number, queued: number): number {
     if (queued === 0) return 0;
     const gain = 1 + this.#floats[agent * FLOATS + QUEUE_GAIN];
     return gain * queueCost(this.#classes, this.#classOf[agent], queued);
   }
 
-  /** Learns what weight and queue cost: normalized steps, outliers clipped. */
+  /** Learns the costs of weight and queue, with normalized steps and clipped outliers. */
   observe(
     agent: number,
     weight: number,
@@ -96,7 +96,7 @@ export class AgentLoad {
       floats[row + QUEUE_GAIN] = clippedBetween(floats[row + QUEUE_GAIN] + gain, -1, 4);
       observeQueue(this.#classes, this.#classOf[agent], queued, offMs / wide, size);
     }
-    // Behind a queue a delay says more of the queue than of the message.
+    // With a queue, the delay says more about the queue than about the message's weight.
     const centre = floats[row + CENTRE];
     const ln = queued > 0 ? 0 : lnOf(weight);
     if (ln === 0) return;
@@ -114,7 +114,7 @@ export class AgentLoad {
   }
 }
 
-/** Ln of a weight; that of the usual one, 0, where none is known. */
+/** Natural log of a weight; 0, as for weight 1, if the weight is invalid. */
 function lnOf(weight: number): number {
   return weight !== 1 && weight > 0 && weight < MAX_LOAD ? Math.log(weight) : 0;
 }

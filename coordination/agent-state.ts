@@ -1,13 +1,13 @@
 /**
- * The operational state of an agent as a byte of the registry. Zeroed memory means "not started", and the
- * order is chosen so that "has a score" and "takes work" are single comparisons in the heartbeat.
+ * An agent's lifecycle state, stored as a byte in the registry. Zeroed memory means "not started". The codes are
+ * ordered so that the heartbeat can test "has a score" and "takes work" with single comparisons.
  */
 
 import { FLAG_UNRESTORED, type Registry } from "./registry.ts";
 
-/** No thread has made this agent yet. */
+/** No thread has created this agent yet. */
 export const NOT_STARTED = 0;
-/** Ended in good order, and not to come back by itself. */
+/** Stopped gracefully, and will not restart automatically. */
 export const STOPPED = 1;
 /** Its `init` is running. */
 export const STARTING = 2;
@@ -15,11 +15,11 @@ export const STARTING = 2;
 export const ACTIVE = 3;
 /** Takes messages, but its supervisor has decided to spare it. A slow agent is flagged, not put here. */
 export const DEGRADED = 4;
-/** Expected to be there and is not: its thread is lost, or it is waiting for its restart. */
+/** Should be running but is not: its thread was lost, or it is waiting for a restart. */
 export const OFFLINE = 5;
-/** Kept from work until a person or its supervisor lets it go: poison, crash loop, suspicion. */
+/** Given no work until an operator or its supervisor releases it. Causes: poison message, crash loop, suspicion. */
 export const QUARANTINED = 6;
-/** Nobody: a place kept for growth that has not been filled, or one whose agent was removed. */
+/** No agent: an unfilled slot reserved for growth, or one whose agent was removed. */
 export const VACANT_SEAT = 7;
 
 /** Code of an agent's state, 0–7. */
@@ -56,27 +56,27 @@ export const AGENT_STATES: readonly AgentState[] = Object.freeze([
   "vacant",
 ]);
 
-/** Whether whoever was in this state does not come back by itself, or nobody ever was. */
+/** Whether an agent in this state will not come back automatically, or the slot is vacant. */
 export function isOver(code: number): boolean {
   return code === STOPPED || code === QUARANTINED || code === VACANT_SEAT;
 }
 
-/** Whether an agent of the topology is stopped, with its snapshot kept, because that could not be restored. */
+/** Whether a topology agent is stopped because its snapshot could not be restored. The snapshot is kept. */
 export function isUnrestored({ state, flags }: Registry, agent: number): boolean {
   return state[agent] === STOPPED && (flags[agent] & FLAG_UNRESTORED) !== 0;
 }
 
-/** Whether an agent of the topology is left down when its worker or sector starts; a failed restore is tried again. */
+/** Whether a topology agent stays down when its worker or sector starts. A failed restore is retried. */
 export function staysDown(registry: Registry, agent: number): boolean {
   return isOver(registry.state[agent]) && !isUnrestored(registry, agent);
 }
 
-/** The four words of spec 2.3. */
+/** The four states shown in an impedance report. */
 export type OperationalState = "active" | "degraded" | "offline" | "quarantined";
 
 /**
- * The specification's word for a state code. It has none for agents that have not started or have
- * stopped; they cannot be reached, so they are offline.
+ * Maps a state code to an {@link OperationalState}. Agents that have not started or have stopped are unreachable, so
+ * they count as offline.
  */
 export function operationalState(code: number): OperationalState {
   if (code === ACTIVE) return "active";

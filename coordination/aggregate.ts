@@ -1,7 +1,7 @@
 /**
- * How 30,000 rows become one line: a lead folds its agents' rows into a cluster summary, a coordinator its
- * clusters' into a sector summary (spec 4.2, 4.3). Each fold is one pass over shared columns and allocates
- * nothing; the lead's is also the heartbeat of its agents, since both must look at every row.
+ * Aggregation of registry rows: a lead folds its agents' rows into a cluster summary, and a coordinator folds its
+ * clusters' summaries into a sector summary. Each fold is one pass over shared columns and allocates nothing. The
+ * lead's fold also runs its agents' heartbeats, since both must visit every row.
  *
  *     registry rows ── foldCluster ──▶ cluster row ── foldSector ──▶ sector row ── readGlobalStats
  *        30 each                          10 each                        all
@@ -13,12 +13,12 @@ import { FLAG_DEGRADED, FLAG_SPIKING, FLAG_UNSTABLE, type Registry } from "./reg
 import type { ClusterSummaries, SectorSummaries } from "./summary-columns.ts";
 import type { Topology } from "./topology.ts";
 
-// As in heartbeat.ts: constants of this module are part of the code, imported ones are not.
+// As in heartbeat.ts: V8 inlines a module's own constants, but not imported ones.
 const HAS_SCORE = ACTIVE;
 const UP = ACTIVE;
 const GONE = OFFLINE;
 const LOCKED_UP = QUARANTINED;
-/** States from the first that has a score to the last. */
+/** Width of the range of state codes that have a score. */
 const SCORED_STATES = QUARANTINED - ACTIVE;
 const NOBODY = VACANT_SEAT;
 const SLOW = FLAG_DEGRADED;
@@ -29,10 +29,9 @@ const SPIKING = FLAG_SPIKING;
 const top: Float64Array = new Float64Array(64);
 
 /**
- * Heartbeat of the agents of one cluster that are up, and their summary, at `nowMs` (mesh clock). For the
- * thread that owns the cluster. `cluster` counts over the whole mesh. Agents that are offline or in
- * quarantine keep their last score in the statistics, as in the specification; those that have not
- * started or have stopped have none. Places that are vacant are not counted at all.
+ * Runs the heartbeat of a cluster's running agents and updates its summary at `nowMs` (mesh clock). Call on the thread
+ * that owns the cluster. `cluster` is a mesh-wide index. Offline and quarantined agents keep their last score in the
+ * statistics. Agents that have not started or have stopped have no score. Vacant slots are not counted.
  */
 export function foldCluster(
   registry: Registry,
@@ -61,7 +60,7 @@ export function foldCluster(
   let slowest = from;
   for (let row = from; row < to; row++) {
     const state = states[row];
-    // One comparison for both ends: as an unsigned number what lies below is far above.
+    // One unsigned comparison checks both ends of the range.
     if ((state - HAS_SCORE) >>> 0 > SCORED_STATES) {
       if (state === NOBODY) vacant++;
       continue;
@@ -69,14 +68,14 @@ export function foldCluster(
     if (isBeating(state)) {
       heartbeat(registry, row, nowMs);
       const found = flags[row];
-      // Bits are summed as they stand and divided by their weight below: no branch to guess.
+      // Branch-free: sum the flag bits as they are, and divide by their values below.
       degraded += found & SLOW;
       unstable += found & UNSTABLE;
       spiking += found & SPIKING;
       if (state === UP) active++;
     } else if (state === GONE) offline++;
     else if (state === LOCKED_UP) quarantined++;
-    // As stored, so that whoever recomputes the summary from the registry gets the same figures.
+    // Use the stored score, so that recomputing the summary from the registry gives the same figures.
     const score = scores[row];
     scored++;
     sum += score;
@@ -105,7 +104,7 @@ export function foldCluster(
   summaries.lastUpdatedMs[cluster] = nowMs;
 }
 
-/** Summary of one sector from those of its clusters that have reported. For the thread that owns it. */
+/** Updates a sector's summary from those of its clusters that have reported. Call on the sector's thread. */
 export function foldSector(
   clusters: ClusterSummaries,
   topology: Topology,
@@ -144,7 +143,7 @@ export function foldSector(
   sectors.lastUpdatedMs[sector] = nowMs;
 }
 
-/** Puts a score among the largest `kept`; the smallest of them falls out. */
+/** Inserts a score among the largest `kept`, dropping the smallest. */
 function insert(score: number, kept: number): void {
   let place = kept - 1;
   while (place > 0 && top[place - 1] < score) {

@@ -1,18 +1,18 @@
 /**
- * From single agents that misbehave to compromised clusters and sectors (spec 9.2). One agent is rogue by itself. When
- * several of one cluster are, within a while, it is their cluster that is not to be trusted, whoever leads it; and when
- * several clusters of a sector are, it is the sector.
+ * Escalates misbehavior from agents to clusters and sectors. An agent becomes rogue through its own anomalies. Several
+ * rogue agents within a time window compromise their cluster, regardless of its lead, and several compromised clusters
+ * compromise their sector.
  *
- * Anomalies are what no fault explains: contradicting one's peers, saying of oneself what is measured otherwise,
- * sending what one may not. Crashes, silence and slowness are none: these are what the failure classes are for.
+ * An anomaly is behavior that no fault explains: contradicting peers, self-reporting what measurements refute, or
+ * sending without permission. Crashes, silence and slowness are not anomalies; the failure classes cover them.
  */
 import type { Topology } from "./topology.ts";
 
-/** Figures of the tree; all may be set for tests. */
+/** Thresholds of the anomaly tree; tests may override them. */
 export interface AnomalySettings {
-  /** Anomalies of one agent within the window that make it rogue, where each by itself may be a mistake. */
+  /** Weak anomalies, each possibly a mistake, that make an agent rogue within the window. */
   readonly weakToRogue: number;
-  /** Rogue agents of a cluster, and compromised clusters of a sector, that compromise it. */
+  /** Rogue agents that compromise a cluster, and compromised clusters that compromise a sector. */
   readonly agents: number;
   readonly clusters: number;
   /** How long an anomaly counts, ms. */
@@ -26,20 +26,20 @@ export const ANOMALY_SETTINGS: AnomalySettings = Object.freeze({
   windowMs: 60_000,
 });
 
-/** What an anomaly comes to, the narrowest first; each is said once until it is forgotten. */
+/** A new finding. Findings are listed narrowest first, and each is reported once until it expires. */
 export interface Escalation {
   readonly level: "agent" | "cluster" | "sector";
-  /** Index of the agent, of the cluster over the mesh, of the sector; from 0. */
+  /** Mesh-wide index of the agent, cluster or sector, from 0. */
   readonly index: number;
 }
 
-/** Agents whose anomalies are remembered; of more the oldest are forgotten. */
+/** Most agents tracked. Beyond this, the oldest is dropped. */
 const MOST_AGENTS = 10_000;
 
-/** When something last became so, in the order of time. */
+/** When each index was last flagged, oldest first. */
 type Since = Map<number, number>;
 
-/** Follows the anomalies of all agents; reads no clock. */
+/** Tracks the anomalies of all agents. Reads no clock. */
 export class AnomalyTree {
   readonly #topology: Topology;
   readonly #settings: AnomalySettings;
@@ -54,7 +54,7 @@ export class AnomalyTree {
     this.#settings = settings;
   }
 
-  /** Notes an anomaly of an agent. A strong one needs no second; of spawned children nothing is known. */
+  /** Records an agent's anomaly. A single strong one makes it rogue. Spawned children are ignored. */
   note(agent: number, isStrong: boolean, nowMs: number): readonly Escalation[] {
     const { agents, agentsPerCluster, clustersPerSector } = this.#topology;
     if (!(agent >= 0 && agent < agents)) return [];
@@ -75,7 +75,7 @@ export class AnomalyTree {
     return found;
   }
 
-  /** A person has looked at it: what was noted of this place counts no more. */
+  /** Clears the findings for an agent, cluster or sector after a person has reviewed them. */
   forgive({ level, index }: Escalation): void {
     const { agentsPerCluster, agentsPerSector, clustersPerSector } = this.#topology;
     const size = { agent: 1, cluster: agentsPerCluster, sector: agentsPerSector }[level];
@@ -94,7 +94,7 @@ export class AnomalyTree {
       this.#clusters.delete(cluster);
   }
 
-  /** Whether this weak anomaly is one too many. */
+  /** Records a weak anomaly and returns whether it reaches the threshold. */
   #isWorn(agent: number, nowMs: number): boolean {
     const { windowMs, weakToRogue } = this.#settings;
     const times = (this.#weak.get(agent) ?? []).filter((atMs) => nowMs - atMs <= windowMs);

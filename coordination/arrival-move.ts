@@ -1,6 +1,6 @@
 import { arrivalBytes, arrivalColumns, FLOATS, SAMPLE, SHORTS } from "./arrival-columns.ts";
 
-/** What an arrival predictor has learned of the agents `from` to `to` (not included). */
+/** An arrival predictor's state for the agents `from` to `to` (exclusive). */
 export interface ArrivalShare {
   readonly from: number;
   readonly to: number;
@@ -8,10 +8,9 @@ export interface ArrivalShare {
 }
 
 /**
- * Fills the fresh memory of a predictor of the agents `from` to `to` with what others, which shared the agents out
- * in another way, have learned of them. What they know of classes is that of the share in which these agents begin;
- * what they know of clusters, which only counts for agents that nobody knows, is left to be learned again. So is a
- * share of another length than such agents have here: another version wrote it, and its columns lie elsewhere.
+ * Fills a fresh predictor for the agents `from` to `to` from saved states that partitioned the agents differently.
+ * Class state is copied from the share that contains the first agent. Cluster state, which matters only for unmeasured
+ * agents, is relearned. A share of unexpected length comes from a version with another layout, and is skipped.
  */
 export function moveArrivals(
   shares: readonly ArrivalShare[],

@@ -1,11 +1,11 @@
 /**
- * When the agents of an operation should be READY: a time (ms of the epoch, a Date, ISO 8601), `"in 500ms"`
- * (also `in 2s`, `in 1m30s`), `"now"` (as soon as they can, without a plan), or `"earliest-quorum"` (the
- * earliest time by which the quorum is expected READY).
+ * When the agents of an operation should be READY: a time (ms since the epoch, a Date, ISO 8601), `"in 500ms"` (also
+ * `in 2s`, `in 1m30s`), `"now"` (as soon as possible, without a plan), or `"earliest-quorum"` (the earliest time by
+ * which the quorum is expected to be READY).
  */
 export type ArrivalTime = number | Date | string;
 
-/** An {@link ArrivalTime} as read. `atMs` is ms of the epoch; `orLater`: when the quorum can, if that is later. */
+/** A parsed {@link ArrivalTime}. `atMs` is ms since the epoch; `orLater` allows a later T if the quorum needs it. */
 export type Arrival =
   | { readonly kind: "now" }
   | { readonly kind: "earliest-quorum" }
@@ -15,7 +15,7 @@ const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 
 const EXPECTED =
   'a time (ms of the epoch, a Date, ISO 8601), "in 500ms", "now" or "earliest-quorum"';
 
-/** Reads an arrival time at `nowMs`; RangeError `at: expected …, got …` when it is none. */
+/** Parses an arrival time relative to `nowMs`. Throws a RangeError (`at: expected …, got …`) if it is invalid. */
 export function readArrivalTime(at: ArrivalTime, nowMs: number): Arrival {
   if (at === "now" || at === "earliest-quorum") return { kind: at };
   const atMs = typeof at === "string" ? textMs(at, nowMs) : Number(at);
@@ -30,7 +30,7 @@ export function readArrivalTime(at: ArrivalTime, nowMs: number): Arrival {
 function textMs(text: string, nowMs: number): number {
   const ahead = /^in\s+((?:\d+(?:\.\d+)?\s*(?:ms|s|m|h)\s*)+)$/.exec(text.trim());
   if (ahead !== null) return nowMs + durationMs(ahead[1]);
-  // Date.parse reads far more than ISO 8601, and not the same everywhere.
+  // Date.parse accepts far more than ISO 8601, and inconsistently across engines.
   return /^\d{4}-\d\d-\d\dT\d\d:\d\d/.test(text) ? Date.parse(text) : Number.NaN;
 }
 

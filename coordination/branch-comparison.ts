@@ -1,12 +1,12 @@
 /**
- * Where two contexts meet and where they do not (spec 5.1, BRANCH_AND_RECONCILE): compared member by member. What one
- * has and the other lacks is no contradiction, the other is only behind; what both have and differ in is one.
+ * Compares two contexts property by property, for the BRANCH_AND_RECONCILE strategy. A property that only one has is
+ * not a contradiction: the other is merely behind. A property with different values in the two is a contradiction.
  */
 import { writeMeaning } from "./written-value.ts";
 
-/** A place at which both branches have something, and not the same. */
+/** A path at which the two branches have different values. */
 export interface Contradiction {
-  /** Names and numbers of members from the top, joined by dots; empty for the whole. */
+  /** Property names joined by dots; empty for the root. */
   readonly path: string;
   readonly expected: unknown;
   readonly received: unknown;
@@ -20,11 +20,11 @@ export interface BranchComparison {
   readonly onlyExpected: readonly string[];
   readonly onlyReceived: readonly string[];
   readonly contradictions: readonly Contradiction[];
-  /** Both put together, where nothing contradicts. */
+  /** The merged value, valid if there are no contradictions. */
   readonly merged: unknown;
 }
 
-/** Places that are told of each kind; more are counted as the last one's. */
+/** Most paths listed of each kind; further ones are omitted. */
 const MAX_PLACES = 1000;
 
 /** Compares two branches. */
@@ -75,7 +75,7 @@ function note<T>(places: T[], place: T): void {
 function same(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
   const meaning = writeMeaning(a);
-  // What cannot be compared may differ.
+  // Values that cannot be compared count as different.
   return meaning !== undefined && meaning === writeMeaning(b);
 }
 

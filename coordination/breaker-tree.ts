@@ -1,10 +1,10 @@
 /**
- * The breakers of a whole mesh (spec 6.2): a circuit for each cluster, for each sector and one for all. A failure of
- * an agent counts for its cluster and its sector; sectors that are OPEN count for the mesh. Circuits are made when
- * first needed: most never fail.
+ * The levels of a mesh's circuit breakers: one per cluster, one per sector, and one global. An agent's failure counts
+ * toward its cluster and its sector, and OPEN sectors count toward the global breaker. Breakers are created lazily,
+ * since most never see a failure.
  *
- * A threshold that the user has set opens its circuits by itself. A default threshold is only the minimum: most of the
- * region must be failing too (`failing-agents.ts`).
+ * Exceeding a threshold that the user set is enough to open a breaker. With a default threshold, most of the region
+ * must also be failing (`failing-agents.ts`).
  */
 import { BREAKER_TIMES, type BreakerTimes, Circuit, type CircuitState } from "./breaker.ts";
 import { wholeNumber } from "./check.ts";
@@ -13,21 +13,21 @@ import { clusterOf, type Topology } from "./topology.ts";
 
 export type CircuitLevel = "cluster" | "sector" | "global";
 
-/** Which circuit: clusters and sectors by their number in the mesh from 0, the global one is 0. */
+/** Identifies a breaker: a cluster or sector by its mesh-wide index from 0; the global breaker has index 0. */
 export interface CircuitPlace {
   readonly level: CircuitLevel;
   readonly index: number;
 }
 
-/** Thresholds (spec 6.2) and times of a mesh's breakers. */
+/** Thresholds and timings of a mesh's breakers. */
 export interface BreakerSettings extends BreakerTimes {
-  /** Failures that a cluster bears within the window. */
+  /** Failures tolerated in a cluster within the window. */
   readonly clusterFailures: number;
-  /** Failures that a sector bears within the window. */
+  /** Failures tolerated in a sector within the window. */
   readonly sectorFailures: number;
   /** Sectors that may be OPEN at once. */
   readonly globalSectors: number;
-  /** Failures of one agent that count within the window: its own and its replacement's. More is its supervisor's. */
+  /** Failures counted per agent within the window: its own and its replacement's. Its supervisor handles the rest. */
   readonly agentFailures: number;
 }
 
@@ -39,28 +39,28 @@ export const BREAKER_SETTINGS: BreakerSettings = Object.freeze({
   agentFailures: 2,
 });
 
-/** A circuit has changed its state. */
+/** A breaker's state change. */
 export interface CircuitChange extends CircuitPlace {
   readonly from: CircuitState;
   readonly to: CircuitState;
   readonly atMs: number;
   readonly reason: string;
-  /** How often it had opened before: another tenth of the traffic is let in each time. */
+  /** How often it had opened before. Each attempt admits a different tenth of the traffic. */
   readonly attempt: number;
 }
 
-/** Who hears of changes and sends probes. */
+/** Callbacks for reporting changes and sending probes. */
 export interface BreakerPorts {
   readonly onChange: (change: CircuitChange) => void;
-  /** Sends a probe; its outcome is told by {@link BreakerTree.probed} with this number. */
+  /** Sends a probe. Report its outcome to {@link BreakerTree.probed} with the same number. */
   readonly probe: (place: CircuitPlace, probe: number) => void;
   /** Which agents are failing. Without it the counts decide alone. */
   readonly agents?: FailingAgents;
 }
 
-/** Agents whose failures are counted one by one; beyond these the oldest are forgotten. */
+/** Most agents whose failures are tracked individually. Beyond this, the oldest is dropped. */
 const COUNTED_AGENTS = 10_000;
-/** Probes that are out at once: a storm opens a thousand circuits, but is not to be answered by a thousand probes. */
+/** Most concurrent probes, so that a failure storm that opens a thousand breakers does not send a thousand probes. */
 export const PROBES_AT_ONCE = 32;
 
 const THRESHOLDS = {
@@ -80,15 +80,15 @@ export class BreakerTree {
   readonly #clusters = new Map<number, Circuit>();
   readonly #sectors = new Map<number, Circuit>();
   readonly #global: Circuit;
-  /** Why each circuit that is not CLOSED is so; the list of those. */
+  /** Why each breaker that is not CLOSED opened; `#places` lists those breakers. */
   readonly #reasons = new Map<string, string>();
   readonly #places = new Map<string, CircuitPlace>();
-  /** By agent: the times of the failures of it that counted, the last of them last. */
+  /** For each agent, the times of its counted failures, oldest first. */
   readonly #agents = new Map<number, number[]>();
   #openSectors = 0;
   /** Sectors that are OPEN at other nodes. */
   #elsewhere = 0;
-  /** Whether the circuit of the mesh is decided here; of several nodes only one decides it. */
+  /** Whether this node controls the global breaker. In a multi-node mesh only one does. */
   leads: () => boolean = () => true;
   #probing = 0;
 
@@ -102,7 +102,7 @@ export class BreakerTree {
     this.#global = new Circuit(this.#settings.globalSectors, this.#settings);
   }
 
-  /** A failure of one agent of the topology; of others it does nothing. */
+  /** Records a failure of a topology agent. Other actors are ignored. */
   fail(agent: number, nowMs: number, reason: string): void {
     const cluster = clusterOf(this.#topology, agent);
     if (cluster < 0 || agent >= this.#topology.agents) return;
@@ -112,12 +112,12 @@ export class BreakerTree {
       { level: "cluster", index: cluster },
       { level: "sector", index: sector },
     ] as const) {
-      // On trial every failure tells: the few who are let in may be who failed before.
+      // While HALF_OPEN every failure counts, since the few admitted agents may be the ones that failed before.
       if (counts || this.#made(place).state === "HALF_OPEN") this.#fail(place, nowMs, reason);
     }
   }
 
-  /** A failure of a cluster as a whole: an operation was answered by hardly anybody in it. */
+  /** Records a failure of a whole cluster: almost none of its agents answered an operation. */
   failCluster(cluster: number, nowMs: number, reason: string): void {
     const sector = Math.floor(cluster / this.#topology.clustersPerSector);
     this.#fail({ level: "cluster", index: cluster }, nowMs, reason);
@@ -151,7 +151,7 @@ export class BreakerTree {
       from + size,
       isTrial ? sinceMs : windowStartMs,
     );
-    // A trial lets few agents in, and is judged by those.
+    // A trial admits only a few agents, so judge it by those.
     return isMostlyFailing(failing, used, isTrial ? used : all);
   }
 
@@ -172,7 +172,7 @@ export class BreakerTree {
     return isMostlyFailing(this.#openSectors + this.#elsewhere, used, all);
   }
 
-  /** Closes what has been tried long enough, and has probed what is due. */
+  /** Closes the breakers whose trial has ended, and sends the probes that are due. */
   tick(nowMs: number): void {
     for (const [key, place] of [...this.#places]) {
       const circuit = this.#made(place);
@@ -187,7 +187,7 @@ export class BreakerTree {
     }
   }
 
-  /** The outcome of a probe; each that was asked for is told once. */
+  /** Reports a probe's outcome. Call exactly once for each requested probe. */
   probed(place: CircuitPlace, probe: number, succeeded: boolean, nowMs: number): void {
     this.#probing--;
     const circuit = this.#made(place);
@@ -196,7 +196,7 @@ export class BreakerTree {
       this.#changed(place, circuit, from, nowMs, "a probe was answered");
   }
 
-  /** Opens a circuit, which is probed after `probeInMs`, by default as any other; false if it was OPEN. */
+  /** Forces a breaker open, with a probe after `probeInMs` (default: `probeAfterMs`). False if it was already OPEN. */
   trip(place: CircuitPlace, nowMs: number, reason: string, probeInMs?: number): boolean {
     const circuit = this.#made(place);
     const from = circuit.state;
@@ -205,7 +205,7 @@ export class BreakerTree {
     return true;
   }
 
-  /** Closes a circuit and forgets its failures; false if it was CLOSED. */
+  /** Closes a breaker and clears its failures. False if it was already CLOSED. */
   reset(place: CircuitPlace, nowMs: number, reason: string): boolean {
     const circuit = this.#made(place);
     const from = circuit.state;
@@ -214,17 +214,17 @@ export class BreakerTree {
     return true;
   }
 
-  /** The circuit, whatever its state. Not to be changed. */
+  /** The breaker at `place`, in any state. Treat it as read-only. */
   circuit(place: CircuitPlace): Circuit {
     return this.#made(place);
   }
 
-  /** Why a circuit is not CLOSED; undefined when it is. */
+  /** Why a breaker opened; undefined if it is CLOSED. */
   reason(place: CircuitPlace): string | undefined {
     return this.#reasons.get(keyOf(place));
   }
 
-  /** All that are not CLOSED, in the order in which they opened. */
+  /** All breakers that are not CLOSED, in the order in which they opened. */
   list(): readonly CircuitPlace[] {
     return [...this.#places.values()];
   }
@@ -243,7 +243,7 @@ export class BreakerTree {
       this.#places.delete(key);
     } else {
       this.#places.set(key, place);
-      // What a trial is about is why the circuit was opened.
+      // HALF_OPEN keeps the reason for which the breaker opened.
       if (to === "OPEN") this.#reasons.set(key, reason);
     }
     const attempt = Math.max(0, circuit.openings - 1);
@@ -258,19 +258,19 @@ export class BreakerTree {
     this.#judge(nowMs);
   }
 
-  /** So many sectors are OPEN at other nodes. */
+  /** Sets the number of sectors that are OPEN at other nodes. */
   setElsewhere(count: number, nowMs: number): void {
     const isMore = count > this.#elsewhere;
     this.#elsewhere = count;
     if (isMore) this.#judge(nowMs);
   }
 
-  /** More sectors are open than before. */
+  /** Re-evaluates the global breaker after more sectors have opened. */
   #judge(nowMs: number): void {
     if (!this.leads()) return;
     const open = this.#openSectors + this.#elsewhere;
     const reason = `${open} sectors are open`;
-    // While the mesh is on trial each sector that opens is a failure of it.
+    // While the global breaker is HALF_OPEN, each sector that opens counts as a failure.
     if (this.#global.state === "HALF_OPEN") this.#fail(GLOBAL, nowMs, reason);
     else if (
       open > this.#settings.globalSectors &&

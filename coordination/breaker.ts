@@ -1,37 +1,37 @@
 /**
- * A circuit breaker (spec 6.2): it isolates what fails too often, looks after a while whether it has recovered,
- * and lets a little traffic in before all of it.
+ * The states of a circuit breaker. It isolates a region that fails too often, probes it after a delay, and admits a
+ * little traffic before all of it.
  *
  *                  too many failures
- *      CLOSED ───────────────────────▶ OPEN ◀──────┐ too many for the little traffic
+ *      CLOSED ───────────────────────▶ OPEN ◀──────┐ too many failures in the trial
  *        ▲                              │ probe ok  │
  *        └──────────── HALF_OPEN ◀──────┘           │
  *          halfOpenMs     └─────────────────────────┘
  *
- * The specification counts failures for ever, by which every mesh would end OPEN. Here they count for `windowMs`,
- * a sliding window, because with a tumbling one ten failures in a row may fall on both sides of its edge.
+ * Failures count only for `windowMs`; otherwise every breaker would eventually open. The window slides, because a
+ * tumbling one could split ten consecutive failures across its edge.
  */
 import { wholeNumber } from "./check.ts";
 
 export type CircuitState = "CLOSED" | "OPEN" | "HALF_OPEN";
 
-/** When a circuit opens, and how it closes again. */
+/** Timings that govern when a breaker opens and closes. */
 export interface BreakerTimes {
   /** Failures older than this no longer count, ms. */
   readonly windowMs: number;
   /** From opening to the first probe, ms. */
   readonly probeAfterMs: number;
-  /** How long the trial with little traffic lasts, ms. */
+  /** Length of the HALF_OPEN trial, ms. */
   readonly halfOpenMs: number;
   /** From a failed probe or trial to the next probe, ms. */
   readonly retryMs: number;
-  /** Share of the traffic let in while HALF_OPEN, and of the failures that are then too many. */
+  /** Share of the traffic admitted while HALF_OPEN. The failure limit is scaled by the same share. */
   readonly share: number;
 }
 
 /**
- * Spec 6.2, and what it leaves open: a window of 60 s, as long as a trial and as the period in which a supervisor
- * counts restarts; and a tenth of the traffic.
+ * The default timings. The 60 s window equals the length of a trial and a supervisor's restart window. A trial admits a
+ * tenth of the traffic.
  */
 export const BREAKER_TIMES: BreakerTimes = Object.freeze({
   windowMs: 60_000,
@@ -41,22 +41,22 @@ export const BREAKER_TIMES: BreakerTimes = Object.freeze({
   share: 0.1,
 });
 
-/** What a circuit's time has come for. */
+/** The action that is due for a breaker. */
 export type CircuitDue = "probe" | "close" | "nothing";
 
-/** One circuit. It reads no clock: times are ms of whoever calls, and never go back. */
+/** One circuit breaker. Reads no clock: the caller passes times in ms, which must never decrease. */
 export class Circuit {
   readonly #times: BreakerTimes;
-  /** Failures within the window that are still borne. */
+  /** Failures tolerated within the window. */
   readonly limit: number;
-  /** Times of the last failures, as many as it takes to open. */
+  /** Ring of the times of the last `limit` + 1 failures. */
   readonly #failures: Float64Array;
   #next = 0;
   #state: CircuitState = "CLOSED";
   #sinceMs = 0;
   #dueMs = Infinity;
   #trialFailures = 0;
-  /** Number of the probe that is out; 0 when none is. */
+  /** Number of the outstanding probe; 0 if there is none. */
   #probe = 0;
   #probes = 0;
   #openings = 0;
@@ -72,12 +72,12 @@ export class Circuit {
     return this.#state;
   }
 
-  /** Since when it is in its state, ms; 0 when it always was. */
+  /** When it entered its current state, ms; 0 if the state never changed. */
   get sinceMs(): number {
     return this.#sinceMs;
   }
 
-  /** When it will be probed or closed, ms; Infinity while CLOSED or while a probe is out. */
+  /** When it will be probed or closed, ms; Infinity while CLOSED or while a probe is outstanding. */
   get dueMs(): number {
     return this.#probe === 0 ? this.#dueMs : Infinity;
   }
@@ -87,7 +87,7 @@ export class Circuit {
     return this.#openings;
   }
 
-  /** Failures within the window before `nowMs`; no more than it takes to open. */
+  /** Failures within the window that ends at `nowMs`, capped at `limit` + 1. */
   failures(nowMs: number): number {
     let count = 0;
     for (const atMs of this.#failures) if (nowMs - atMs < this.#times.windowMs) count++;
@@ -95,13 +95,13 @@ export class Circuit {
   }
 
   /**
-   * Notes a failure; true when it opened the circuit. `mayOpen` is asked once the failures are too many, and can keep
-   * the circuit as it is. O(1), allocates nothing.
+   * Records a failure and returns true if it opened the breaker. Once the limit is exceeded, `mayOpen` can veto
+   * opening. O(1), allocates nothing.
    */
   fail(nowMs: number, mayOpen?: () => boolean): boolean {
     switch (this.#state) {
       case "CLOSED": {
-        // Now the next place has the oldest of the last limit + 1 failures: if that still counts, they are too many.
+        // The next slot then holds the oldest of the last limit + 1 failures. If it is in the window, open.
         this.#failures[this.#next] = nowMs;
         this.#next = (this.#next + 1) % this.#failures.length;
         if (nowMs - this.#failures[this.#next] >= this.#times.windowMs) return false;
@@ -120,20 +120,20 @@ export class Circuit {
     }
   }
 
-  /** What is to be done now: send a probe ({@link beginProbe}), or {@link close} after a trial that went well. */
+  /** The action due now: send a probe ({@link beginProbe}), or {@link close} after a successful trial. */
   due(nowMs: number): CircuitDue {
     if (nowMs < this.dueMs) return "nothing";
     return this.#state === "OPEN" ? "probe" : "close";
   }
 
-  /** Says that a probe goes out; returns its number, with which its outcome is told. 0 when none is due. */
+  /** Starts a probe and returns the number to report its outcome with; 0 if no probe is due. */
   beginProbe(nowMs: number): number {
     if (this.due(nowMs) !== "probe") return 0;
     this.#probe = ++this.#probes;
     return this.#probe;
   }
 
-  /** The outcome of a probe; true when it changed the state. One that was overtaken by events changes nothing. */
+  /** Records a probe's outcome; true if it changed the state. A stale probe is ignored. */
   probed(probe: number, succeeded: boolean, nowMs: number): boolean {
     if (probe === 0 || probe !== this.#probe) return false;
     this.#probe = 0;
@@ -147,14 +147,14 @@ export class Circuit {
     return true;
   }
 
-  /** Ends a trial whose time is over; false when it is not. */
+  /** Closes the breaker if its trial has ended; otherwise returns false. */
   close(nowMs: number): boolean {
     if (this.due(nowMs) !== "close") return false;
     this.#close(nowMs);
     return true;
   }
 
-  /** Opens it, whatever its failures; of an open one the time until the probe begins anew. False if it was open. */
+  /** Forces the breaker open. If it is already open, restarts the wait for the probe and returns false. */
   trip(nowMs: number, probeInMs: number = this.#times.probeAfterMs): boolean {
     const wasOpen = this.#state === "OPEN";
     if (wasOpen) this.#dueMs = nowMs + probeInMs;
@@ -163,7 +163,7 @@ export class Circuit {
     return !wasOpen;
   }
 
-  /** Closes it and forgets its failures, whatever its state. False if it was closed. */
+  /** Forces the breaker closed and clears its failures. False if it was already closed. */
   reset(nowMs: number): boolean {
     const wasClosed = this.#state === "CLOSED";
     this.#failures.fill(-Infinity);
@@ -180,7 +180,7 @@ export class Circuit {
   #close(nowMs: number): void {
     this.#become("CLOSED", nowMs);
     this.#dueMs = Infinity;
-    // What it failed at before is no reason to open again.
+    // Failures from before it closed must not reopen it.
     this.#failures.fill(-Infinity);
   }
 

@@ -1,16 +1,16 @@
 /**
- * What agents can do, as 64 bits a row. A table gives each name of the mesh its bit; the same names in the
- * same order on every thread make the same table.
+ * Agents' capabilities, as 64 bits per row. A table maps each of the mesh's capability names to a bit. The same names
+ * in the same order give the same table on every thread.
  */
 import type { Registry } from "./registry.ts";
 
-/** Bits of a row. */
+/** Most capability names in a mesh, one bit each. */
 export const MAX_CAPABILITIES = 64;
 
 /** The capability names of a mesh, by bit. */
 export interface CapabilityTable {
   readonly names: readonly string[];
-  /** Bit 0–63 of a name, or −1 when nobody in the mesh has it. */
+  /** The bit (0–63) of a name, or −1 if no agent in the mesh has it. */
   bitOf(name: string): number;
 }
 
@@ -33,7 +33,7 @@ export function createCapabilityTable(names: Iterable<string>): CapabilityTable 
   });
 }
 
-/** Writes what a row can do. RangeError for a name that the table does not have. */
+/** Sets a row's capabilities. Throws RangeError for a name that is not in the table. */
 export function setCapabilities(
   registry: Registry,
   row: number,
@@ -56,7 +56,7 @@ export function setCapabilities(
   registry.capabilitiesHigh[row] = high;
 }
 
-/** Whether a row has the capability of this bit, 0–63. A negative bit (a name nobody has) is had by none. */
+/** Whether a row has the capability with this bit (0–63). Always false for a negative bit (an unknown name). */
 export function hasCapability(registry: Registry, row: number, bit: number): boolean {
   if (bit < 0) return false;
   const word = bit < 32 ? registry.capabilitiesLow[row] : registry.capabilitiesHigh[row];

@@ -1,9 +1,9 @@
-/** Which agents have which capability: the rows of each bit, so that few are looked at where few are able. */
+/** An index from capability to rows, so that finding agents with a rare capability does not scan every row. */
 import { hasCapability, MAX_CAPABILITIES } from "./capability.ts";
 import type { Registry } from "./registry.ts";
 import type { Topology } from "./topology.ts";
 
-/** An index over the capability columns; agents and spawned children count, those who lead do not. */
+/** An index over the capability columns. Includes agents and spawned children, but not leads or coordinators. */
 export class CapableAgents {
   readonly #registry: Registry;
   readonly #topology: Topology;
@@ -16,8 +16,8 @@ export class CapableAgents {
   }
 
   /**
-   * Forgets what is known when capabilities have changed since; true when they had. One pass over two columns, for
-   * the caller to make as often as it must be right; between, an agent's new capability is not seen.
+   * Clears the index and returns true if any capabilities have changed. Costs one pass over two columns. Changes
+   * between calls are not seen, so call it as often as the index must be current.
    */
   refresh(): boolean {
     const checksum = this.#sum();
@@ -27,7 +27,7 @@ export class CapableAgents {
     return true;
   }
 
-  /** Rows that have the capability of this bit, rising; none for −1. Not to be written to. */
+  /** The rows with this capability bit, ascending; none for −1. Treat the array as read-only. */
   having(bit: number): Int32Array {
     if (bit < 0) return new Int32Array(0);
     this.#rows[bit] ??= this.#find(bit);
@@ -44,7 +44,7 @@ export class CapableAgents {
     return Int32Array.from(found);
   }
 
-  /** FNV-1a over the words: depends on who has what, not only on how many. */
+  /** FNV-1a of the capability words, so it changes when a capability moves between agents too. */
   #sum(): number {
     const { capabilitiesLow, capabilitiesHigh, rows } = this.#registry;
     let sum = 0x811c9dc5;

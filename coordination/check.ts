@@ -1,6 +1,6 @@
 /**
- * Checks of arguments where they enter this folder. Bounds are checked where an index is born, so that
- * the columns may be indexed without a check afterwards.
+ * Argument checks for this directory's entry points. An index is checked where it is created, so that columns can be
+ * indexed without further checks.
  */
 
 /** Throws RangeError unless `value` is a whole number in [min, max]; returns it. */
@@ -15,7 +15,7 @@ export function share(field: string, value: number): number {
   throw new RangeError(`${field}: expected a share from 0 to 1, got ${value}`);
 }
 
-/** Returns a time, ms of a clock that began at 0; RangeError naming the field otherwise. */
+/** Returns a time in ms, from 0 up; otherwise throws a RangeError that names the field. */
 export function instant(field: string, timeMs: number): number {
   if (timeMs >= 0 && timeMs <= Number.MAX_SAFE_INTEGER) return timeMs;
   throw new RangeError(`${field}: expected a time from 0 ms, got ${timeMs}`);

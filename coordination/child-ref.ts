@@ -20,7 +20,7 @@ function tagCount({ spawnCapacity }: Topology): number {
   return Math.min(2 ** 44, Math.floor((Number.MAX_SAFE_INTEGER - TAGGED) / spawnCapacity));
 }
 
-/** Hands out the tags of one thread. */
+/** Allocates the tags of one thread. */
 export class ChildTags {
   readonly #count: number;
   #next: number;
@@ -68,7 +68,7 @@ export function senderRefOf(
     : refWithTag(topology, row, ENDED_TAG);
 }
 
-/** The row of a ref. A number that is no ref with a tag is returned as it is. */
+/** The row of a ref. An untagged or invalid number is returned unchanged. */
 export function rowOfRef({ spawnBase, spawnCapacity }: Topology, ref: number): number {
   if (ref < TAGGED || !Number.isSafeInteger(ref) || spawnCapacity === 0) return ref;
   return spawnBase + ((ref - TAGGED) % spawnCapacity);

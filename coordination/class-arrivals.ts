@@ -1,7 +1,7 @@
 /**
- * What the agents of a class have in common, and those of a cluster: how long a first message takes, how far
- * margins must be moved at each stage of an agent's life, which expert is best, what a queue costs. All of
- * it is learned in small steps, most of them by signs alone, so that no agent can sway the others.
+ * Statistics shared by the agents of a class or cluster: the delay of a first message, the margin offsets at each stage
+ * of an agent's life, the best expert, and the cost of a queue. All are learned in small steps, mostly from signs
+ * alone, so that no single agent can skew the others' predictions.
  */
 import {
   type ArrivalColumns,
@@ -29,22 +29,22 @@ import {
 } from "./arrival-columns.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 
-/** The probabilities that have a margin, an offset and a tracker of their own. */
+/** The probability levels that each have their own margin, offset and tracker. */
 export const LEVELS: readonly [number, number, number] = [0.9, 0.95, 0.99];
-/** A step of the offset of .99 is worth more: misses are rare there. */
+/** Multiplier on each level's offset. Larger for .99, where misses are rare. */
 export const OFFSET_REACH: readonly [number, number, number] = [0.6, 1, 2];
 
-/** Believed before anything is measured: margins in mean deviations, of a first message and of later ones. */
+/** Prior margins in mean deviations, for a first message and for later ones. */
 const FIRST_MARGIN = [1.6, 2.2, 3.5] as const;
 const MARGIN_BELIEVED = [2.2, 3.2, 6] as const;
 const SPREAD_BELIEVED = 0.5;
 const FIRST_SCALE_BELIEVED = 0.15;
-/** A sample of few knows too little of the tail. */
+/** Prior offset by stage, because a small sample underestimates the tail. */
 const STAGE_BELIEVED = [0, 0.6, 0.6, 0.5, 0.5, 0.4, 0.2, 0] as const;
 const LAST_STAGE = STAGES - 1;
 const STAGE_OF = Uint8Array.of(0, 1, 2, 3, 4, 4, 5, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 6);
 
-/** Few messages ever tell of an early stage: each says the more. */
+/** Step size by stage. Early stages get few observations, so each counts for more. */
 const OFFSET_STEP = [0.1, 0.1, 0.1, 0.1, 0.08, 0.06, 0.04, 0.05] as const;
 const MARGIN_STEP = 0.05;
 const OFFSET_LIMIT = 6;
@@ -52,21 +52,21 @@ const LOSS_STEP = 1 / 500;
 const JUMPS_STEP = 1 / 50;
 const LN_MEMORY = 512;
 const CLUSTER_MEMORY = 64;
-/** A cluster says more than its class once this much has been seen of it. */
+/** After this many observations, a cluster's statistics are used instead of its class's. */
 const CLUSTER_SPEAKS = 4;
 
 /**
- * All agents of a class may be sent to before the first of them answers, and then they all say the same of one
- * and the same offset. Together they move it no further than so many that answer one after the other.
+ * All agents of a class may be sent a message before the first answers, so they all report on the same stale offset.
+ * Their steps are scaled so that together they move it no further than this many sequential answers would.
  */
 const PACE = 50;
 
-/** How much of a step a member of a class may make, 0 to 1, by how many they are: see {@link PACE}. */
+/** The share of a full step, 0 to 1, that each of a class's `members` may take: see {@link PACE}. */
 export function classPace(members: number): number {
   return Math.min(1, PACE / Math.max(1, members));
 }
 
-/** How many times the usual distance of a second measurement from the first a member draws the first one. */
+/** Range within which a member attracts a first measurement, in typical distances between first and second ones. */
 const MEMBER_REACH = 3;
 const LEAST_APART_MS = 0.1;
 
@@ -74,17 +74,17 @@ const LN_BELIEVED = IMPEDANCE_CLASSES.map(({ priorLatencyMs, priorProcessingMs }
   Math.log(priorLatencyMs + priorProcessingMs),
 );
 
-/** Stage of an agent's life by how often it has been measured: 0 to 7. */
+/** An agent's stage, 0 to 7, by its number of observations. */
 export function stageOf(count: number): number {
   return count < STAGE_OF.length ? STAGE_OF[count] : LAST_STAGE;
 }
 
-/** The delay that half of the first messages stay below, ms. */
+/** The median delay of a first message, ms. */
 export function firstCentre(columns: ArrivalColumns, classIndex: number, cluster: number): number {
   return Math.exp(lnMean(columns, classIndex, cluster));
 }
 
-/** How much longer a first message may take with the probability of a level, ms. */
+/** The margin above the median for a first message at a probability level, ms. */
 export function firstMargin(
   columns: ArrivalColumns,
   classIndex: number,
@@ -132,7 +132,7 @@ function track(rows: Float32Array, at: number, ln: number, memory: number): void
   if (count > 1) rows[at + LN_SPREAD] += (Math.abs(off) - rows[at + LN_SPREAD]) / (count - 1);
 }
 
-/** Margin of a level in scales, for agents of which too little is known. */
+/** The class's margin for a level, in scales. Used for agents with too few observations. */
 export function classMargin(classes: Float32Array, classIndex: number, level: number): number {
   return MARGIN_BELIEVED[level] + classes[classIndex * CLASS_FLOATS + CLASS_MARGIN + level];
 }
@@ -148,7 +148,7 @@ export function classOffset(
   return STAGE_BELIEVED[stage] + classes[at];
 }
 
-/** Moves the offset of a level at a stage, at its class's pace, after a message that came too late, or in time. */
+/** Updates the offset of a level at a stage after a hit or a miss. `surprise` already includes the class's pace. */
 export function moveClassOffset(
   classes: Float32Array,
   classIndex: number,
@@ -161,7 +161,7 @@ export function moveClassOffset(
   classes[at] = moved > OFFSET_LIMIT ? OFFSET_LIMIT : moved < -OFFSET_LIMIT ? -OFFSET_LIMIT : moved;
 }
 
-/** Moves the class's margin of a level after a message that exceeded it, or did not. */
+/** Updates the class's margin for a level, according to whether a message exceeded it. */
 export function moveClassMargin(
   classes: Float32Array,
   classIndex: number,
@@ -171,7 +171,7 @@ export function moveClassMargin(
   classes[classIndex * CLASS_FLOATS + CLASS_MARGIN + level] += MARGIN_STEP * surprise;
 }
 
-/** Mean loss of an expert among the class. */
+/** An expert's mean loss across the class. */
 export function classLoss(classes: Float32Array, classIndex: number, expert: number): number {
   return classes[classIndex * CLASS_FLOATS + CLASS_LOSS + expert];
 }
@@ -186,26 +186,26 @@ export function observeLoss(
   classes[at] += (loss - classes[at]) * LOSS_STEP;
 }
 
-/** Share of the class's last messages that took far longer than expected. */
+/** Share of the class's recent messages that took far longer than predicted. */
 export function classJumps(classes: Float32Array, classIndex: number): number {
   return classes[classIndex * CLASS_FLOATS + CLASS_JUMPS];
 }
 
-/** Learns whether one more did. */
+/** Updates that share with one more message. */
 export function observeJump(classes: Float32Array, classIndex: number, jump: boolean): void {
   const at = classIndex * CLASS_FLOATS + CLASS_JUMPS;
   const share = classes[at] + ((jump ? 1 : 0) - classes[at]) * JUMPS_STEP;
-  // What is nearly nothing is nothing, or it would take ages to fade.
+  // Round tiny values to 0, which exponential decay would never reach.
   classes[at] = share > 0.001 ? share : 0;
 }
 
-/** How far off a first measurement is believed to be, ms. */
+/** The expected error of a first measurement, ms. */
 export function firstScale(classes: Float32Array, classIndex: number, valueMs: number): number {
   const learned = classes[classIndex * CLASS_FLOATS + FIRST_SCALE];
   return learned > 0 ? learned : FIRST_SCALE_BELIEVED * valueMs;
 }
 
-/** Learns from an agent's second measurement: how far it was off what was expected, and how far from the first. */
+/** Learns from an agent's second measurement: its prediction error and its distance from the first. */
 export function observeSecond(
   classes: Float32Array,
   classIndex: number,
@@ -219,7 +219,7 @@ export function observeSecond(
   track(classes, own + LN_APART, Math.log(Math.max(apartMs, LEAST_APART_MS)), CLUSTER_MEMORY);
 }
 
-/** Learns what a young agent takes, as one of the kinds there are in its class. */
+/** Records a young agent's level as a sample of the kinds of agent in its class. */
 export function observeMember(
   classes: Float32Array,
   classIndex: number,
@@ -230,9 +230,9 @@ export function observeMember(
 }
 
 /**
- * What an agent is likely to take that has been measured once, ms. Its class has kinds of agents, and a measurement
- * strays from its kind about as far as second ones do from first ones: so it is drawn towards members close to it, and
- * one that is far from all of them stays where it is (a step of mean shift).
+ * The likely level of an agent that was measured once, ms. A class has several kinds of agent, and a measurement
+ * deviates from its kind about as much as second measurements do from first ones. So the measurement is pulled toward
+ * nearby members, and stays put if it is far from all of them (one step of mean shift).
  */
 export function likelyLevel(classes: Float32Array, classIndex: number, measuredMs: number): number {
   const own = classIndex * CLASS_FLOATS;
@@ -251,13 +251,13 @@ export function likelyLevel(classes: Float32Array, classIndex: number, measuredM
   return sum / weight;
 }
 
-/** Knots of a queue: whole numbers of messages; beyond the last, cost and spread grow as they do up to it. */
+/** Queue knots are whole numbers of messages. Beyond the last, cost grows in proportion and spread stays constant. */
 const LAST_KNOT = QUEUE_KNOTS - 1;
-/** One is half done when the next comes (renewal theory: its residual time), each further one costs itself. */
+/** Prior queue cost: the running message is about half done (its residual time), and each further one costs 1. */
 const COST_BELIEVED = Float64Array.from({ length: QUEUE_KNOTS }, (_, q) => (q < 1 ? 0 : q - 0.4));
 const SPREAD_AT = Float64Array.from({ length: QUEUE_KNOTS }, (_, q) => Math.sqrt(1 + q));
 
-/** What so much queued work costs, in levels of the agent. */
+/** The cost of `queued` work, in multiples of the agent's level. */
 export function queueCost(classes: Float32Array, classIndex: number, queued: number): number {
   const at = classIndex * CLASS_FLOATS + QUEUE_COST;
   if (queued >= LAST_KNOT)
@@ -267,15 +267,15 @@ export function queueCost(classes: Float32Array, classIndex: number, queued: num
   return low + (queued - knot) * (COST_BELIEVED[knot + 1] + classes[at + knot + 1] - low);
 }
 
-/** How much further delays spread behind so much queued work. */
+/** Factor by which `queued` work widens the spread of delays. */
 export function queueSpread(classes: Float32Array, classIndex: number, queued: number): number {
   const knot = queued >= LAST_KNOT ? LAST_KNOT : Math.round(queued);
   return SPREAD_AT[knot] * (1 + classes[classIndex * CLASS_FLOATS + QUEUE_SPREAD + knot]);
 }
 
 /**
- * Learns what a queue costs from a message that was off its centre by `off` spreads of the agent, in small
- * steps of `size` levels.
+ * Learns the queue cost from a message whose prediction error was `off` of the agent's spreads, in steps of `size`
+ * levels.
  */
 export function observeQueue(
   classes: Float32Array,
@@ -304,29 +304,29 @@ function moveQueueCost(
   knot: number,
   step: number,
 ): void {
-  // Without a queue there is no cost, and with one it is not below 0.
+  // An empty queue costs nothing, and no cost may be negative.
   if (knot === 0) return;
   const at = classIndex * CLASS_FLOATS + QUEUE_COST + knot;
   const moved = classes[at] + step;
   classes[at] = moved > -COST_BELIEVED[knot] ? moved : -COST_BELIEVED[knot];
 }
 
-/** Knots of a weight for each ln: coarse ones say what is alike, fine ones what differs from its neighbours. */
+/** Weight knots per unit of ln weight. Coarse knots capture the trend, fine ones local differences. */
 const KNOTS_A_LN = 4;
 const DETAILS_A_LN = 32;
 const WEIGHT_STEP = 1 / 16;
 const DETAIL_STEP = 1 / 10;
-/** Costs fade a little, for levels to take what all weights have in common: else the two could drift apart. */
+/** Costs decay slightly, so that the level absorbs what all weights share. Otherwise the two could drift apart. */
 const WEIGHT_FADE = 1 / 2048;
 const MOST_WEIGHT_COST = 32;
 
-/** Where a weight of this ln lies among so many knots, the middle one being that of weight 1. */
+/** Position of this ln weight among `knots` knots, of which the middle one is weight 1. */
 function weightKnot(ln: number, knots: number, apart: number): number {
   const at = (knots - 1) / 2 + apart * ln;
   return at < 0 ? 0 : at > knots - 1.001 ? knots - 1.001 : at;
 }
 
-/** What a weight of this ln costs, in levels, above or below 0. */
+/** The cost of this ln weight, in levels; may be negative. */
 export function weightCost(classes: Float32Array, classIndex: number, ln: number): number {
   const own = classIndex * CLASS_FLOATS;
   return (
@@ -341,7 +341,7 @@ function knotted(column: Float32Array, from: number, knot: number): number {
   return low + (knot - below) * (column[from + below + 1] - low);
 }
 
-/** Learns what a weight costs from a message that took `off` levels more than is known. */
+/** Learns a weight's cost from a message that took `off` levels longer than predicted. */
 export function observeWeight(
   classes: Float32Array,
   classIndex: number,

@@ -1,18 +1,18 @@
 /**
- * Which class each agent of a mesh is of. Counts are exact for any total (largest remainder), and classes
- * are dealt cluster by cluster, so that a cluster is of one class as far as the counts allow (spec 2.2:
- * agents are clustered by similar impedance) while every sector gets its mix: the sectors are visited in
- * rounds, in a golden-ratio stride that spreads what does not fill a round over the whole mesh.
+ * Assigns an impedance class to each agent. Counts are exact for any total (largest remainder method). Classes are
+ * assigned cluster by cluster, so that each cluster has agents of similar impedance as far as the counts allow, while
+ * every sector gets the full mix. Sectors are visited in rounds with a golden-ratio stride, which spreads a partial
+ * round over the whole mesh.
  */
 import { IMPEDANCE_CLASSES, type ImpedanceClass } from "./impedance-class.ts";
 
-/** Shares of the classes, in any unit; a class that is left out has none. */
+/** Relative shares of the classes, in any unit. An omitted class gets no agents. */
 export type ClassShares = Readonly<Partial<Record<ImpedanceClass, number>>>;
 
 /**
- * Agents of each class, by class index, with sum `total`: each share rounded down, what is left over to
- * the largest remainders (the lower class on a tie). RangeError for a share that is negative or not
- * finite, for an unknown class, and when all are 0.
+ * Agent counts by class index, summing to `total`. Each share is rounded down, and the rest goes to the largest
+ * remainders (the lower class on a tie). Throws RangeError for a negative or non-finite share, an unknown class, or
+ * shares that are all 0.
  */
 export function classCounts(total: number, shares?: ClassShares): number[] {
   const weights = IMPEDANCE_CLASSES.map((entry) =>
@@ -25,7 +25,7 @@ export function classCounts(total: number, shares?: ClassShares): number[] {
       `classes: expected shares with a positive finite sum, got a sum of ${sum}`,
     );
   }
-  // Multiplied before it is divided: whole shares then have exact remainders, and ties are ties.
+  // Multiply before dividing, so that integer shares have exact remainders and exact ties.
   const remainders = weights.map((weight) => (weight * total) % sum);
   const counts = weights.map((weight, index) =>
     Math.round((weight * total - remainders[index]) / sum),
@@ -64,7 +64,7 @@ export function dealClasses(
   return classOf;
 }
 
-/** The stride nearest to `count` / φ that visits every one of `count` places before the first again. */
+/** The stride nearest to `count` / φ that visits all `count` positions before repeating. */
 function goldenStride(count: number): number {
   const ideal = Math.max(1, Math.round(count * 0.618_033_988_749_895));
   for (let away = 0; ; away++) {

@@ -1,7 +1,6 @@
 /**
- * The predictors that the arrival predictor is measured against, each as its textbook has it: the
- * specification's formula (3.1), a moving average with its deviation, TCP's retransmission timer (RFC 6298),
- * and the quantile of a window.
+ * Textbook baselines for the arrival predictor: a fixed formula (`seed`), a moving average with its deviation, TCP's
+ * retransmission timer (RFC 6298), and the quantile of a window.
  */
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { MAX_DELAY_MS, MAX_LOAD } from "./observation-bounds.ts";
@@ -18,12 +17,12 @@ const WORDS: Readonly<Record<PlainPredictorKind, number>> = {
 };
 const COUNT = 0;
 
-/** Bytes of the whole state: that many words an agent, of four bytes each. */
+/** Bytes of a baseline predictor's whole state. */
 export function plainPredictorBytes(kind: PlainPredictorKind, agents: number): number {
   return agents * WORDS[kind] * 4;
 }
 
-/** What all of them share: words of floats for each agent, the first counting, and a belief to start from. */
+/** The baselines' base class: a row of floats per agent, starting with its count, and class priors until then. */
 abstract class PlainPredictor implements Predictor {
   readonly kind: PredictorKind;
   readonly bytesPerAgent: number;
@@ -77,9 +76,8 @@ abstract class PlainPredictor implements Predictor {
 }
 
 /**
- * Latency + base time of the class × (1 + weight / 2) × (1 + queue / 10) + buffer (spec 3.1). The
- * specification leaves the buffer open: here it is two standard deviations of about the last hundred errors,
- * for any q above 0.5.
+ * Latency + the class's base time × (1 + weight / 2) × (1 + queue / 10) + buffer. For any q above 0.5, the buffer is
+ * two standard deviations of about the last hundred errors.
  */
 export class SeedPredictor extends PlainPredictor {
   constructor(buffer: ArrayBufferLike, classOf: Uint8Array) {

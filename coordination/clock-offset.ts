@@ -1,43 +1,43 @@
 /**
- * How far the clock of an agent elsewhere is from the mesh's, from the times of its heartbeats (NTP's clock
- * filter, RFC 5905 section 10). Of the last exchanges the one with the shortest round trip is believed: its
- * ways there and back had the least room to differ, and they are what an offset cannot be told from.
+ * Estimates the offset of a remote agent's clock from the mesh clock, using heartbeat timestamps (NTP's clock filter,
+ * RFC 5905 section 10). It uses the recent exchange with the shortest round trip. That exchange has the least possible
+ * path asymmetry, which is indistinguishable from an offset.
  *
  *   mesh   t0 ──▶            ◀── t3
  *   agent        t1 ··· t2
  */
 import { wholeNumber } from "./check.ts";
 
-/** Exchanges remembered unless told otherwise: 40 s of heartbeats. */
+/** Default number of exchanges kept: 40 s of heartbeats. */
 const DEFAULT_EXCHANGES = 8;
 
-/** What is believed of a clock. */
+/** An estimate of a clock's offset. */
 export interface ClockReading {
-  /** The agent's clock less the mesh's, ms. */
+  /** The agent's clock minus the mesh clock, ms. */
   readonly offsetMs: number;
-  /** The offset is no further off than this, ms: half of the shortest round trip. */
+  /** Maximum error of the offset, ms: half the shortest round trip. */
   readonly boundMs: number;
 }
 
-/** Follows one agent's clock over its last exchanges. */
+/** Tracks one agent's clock over its recent exchanges. */
 export class ClockOffset {
   readonly #exchanges: number;
-  /** Plain lists: thousands of clocks are followed, and a typed array is five times as large as eight numbers. */
+  /** Plain arrays, because thousands of clocks are tracked and a typed array of eight is five times as large. */
   readonly #offsets: number[] = [];
   readonly #rtts: number[] = [];
   #count = 0;
   #reading: ClockReading | undefined;
 
-  /** `exchanges` are remembered, 1 to 64. */
+  /** `exchanges` is the number kept, 1 to 64. */
   constructor(exchanges: number = DEFAULT_EXCHANGES) {
     wholeNumber("exchanges", exchanges, 1, 64);
     this.#exchanges = exchanges;
   }
 
   /**
-   * Takes in an exchange: sent at `t0Ms` and answered at `t3Ms` by the mesh's clock, received at `t1Ms` and
-   * answered at `t2Ms` by the agent's. False, and passed over, when the times cannot be: not finite, or more
-   * time gone there than here.
+   * Records an exchange: sent at `t0Ms` and completed at `t3Ms` by the mesh clock, received at `t1Ms` and answered at
+   * `t2Ms` by the agent's. Ignores it and returns false if the times are impossible: not finite, or more time passed at
+   * the agent than here.
    */
   observe(t0Ms: number, t1Ms: number, t2Ms: number, t3Ms: number): boolean {
     const rttMs = t3Ms - t0Ms - (t2Ms - t1Ms);
@@ -49,7 +49,7 @@ export class ClockOffset {
     return true;
   }
 
-  /** What is believed now; undefined before the first exchange. */
+  /** The current estimate; undefined before the first exchange. */
   get reading(): ClockReading | undefined {
     return this.#reading;
   }

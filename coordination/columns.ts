@@ -1,17 +1,17 @@
 /**
- * Tables in shared memory as a structure of arrays. A layout lists the columns in order; every thread lays
- * its own typed arrays over the same buffer. Each column begins on a cache line of its own, so that
- * threads writing different columns never share a line at a seam.
+ * Tables in shared memory, as a structure of arrays. A layout lists the columns in order, and every thread creates its
+ * own typed arrays over the same buffer. Each column starts on a new cache line, so threads that write different
+ * columns never share a line.
  */
 import { wholeNumber } from "./check.ts";
 
-/** What one column holds. */
+/** A column's element type. */
 export type ColumnType = "f64" | "f32" | "i32" | "u32" | "u8";
 
 /** Name and type of one column. */
 export type Column<Name extends string = string> = readonly [name: Name, type: ColumnType];
 
-/** Hands out the typed array of a column by its name; RangeError when name and type are not in the layout. */
+/** Returns a column's typed array by name. Throws RangeError if the name and type are not in the layout. */
 export interface ColumnViews<Name extends string> {
   f64(name: Name): Float64Array;
   f32(name: Name): Float32Array;

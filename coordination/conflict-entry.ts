@@ -1,6 +1,6 @@
 /**
- * What the log of conflicts consists of. Entries are only ever added; how a conflict, its quarantined data or a
- * question to people stands now is the last word that was said about it.
+ * The entry types of the conflict log. The log is append-only: the current state of a conflict, its quarantined data or
+ * an inbox item is given by the latest entry about it.
  */
 import type {
   ConflictPriority,
@@ -10,7 +10,7 @@ import type {
   StampedEvent,
 } from "./conflict.ts";
 
-/** The immutable record of a conflict (spec 5.1). */
+/** The immutable record of a conflict. */
 export interface ConflictRecord {
   readonly conflictId: string;
   /** ms since the epoch by the mesh's clock: when the turn ended in conflict. */
@@ -19,15 +19,15 @@ export interface ConflictRecord {
   readonly agent: string;
   /** Id of the message that was being handled. */
   readonly messageId: string;
-  /** Who sent that message; absent when it came from outside the mesh. */
+  /** The message's sender; absent if it came from outside the mesh. */
   readonly source?: string;
-  /** How the message had come. */
+  /** How the message arrived. */
   readonly via: "tell" | "ask" | "operation" | "signal";
   readonly type: ConflictType;
   readonly priority: ConflictPriority;
-  /** By when it should be dealt with, ms since the epoch; absent when whenever it is convenient. */
+  /** Deadline for resolving it, ms since the epoch; absent if there is none. */
   readonly dueMs?: number;
-  /** What the values are of, in the agent's words. */
+  /** What the values describe, in the agent's words. */
   readonly about?: string;
   readonly expected?: unknown;
   readonly received?: unknown;
@@ -37,22 +37,22 @@ export interface ConflictRecord {
   readonly expectedFrom?: readonly string[];
   readonly receivedFrom?: readonly string[];
   readonly events?: readonly StampedEvent[];
-  /** Id of the message that brought it about. */
+  /** Id of the message that caused it. */
   readonly causationId: string;
   /** The mesh's Lamport stamp of the turn, or the one that the agent gave. */
   readonly lamport: number;
-  /** Id of the operation that the message was of. */
+  /** Id of the operation that the message belonged to. */
   readonly operationId?: string;
   readonly strategy: ResolutionStrategy;
-  /** SHA-256 of the quarantined data as it is written; absent when there is none. */
+  /** SHA-256 of the serialized quarantined data; absent if there is none. */
   readonly dataHash?: string;
-  /** Why details or data are missing, where they are. */
+  /** Why details or data are missing, if they are. */
   readonly missing?: string;
-  /** Conflicts that this record stands for beside its own: they came faster than their details could be told. */
+  /** Further conflicts that this record counts: they occurred faster than their details could be reported. */
   readonly alsoUnnamed?: number;
 }
 
-/** How a conflict stands. */
+/** A conflict's current state. */
 export type ConflictState = "open" | "review" | "resolved";
 
 export const CONFLICT_STATES: readonly ConflictState[] = Object.freeze([
@@ -61,7 +61,7 @@ export const CONFLICT_STATES: readonly ConflictState[] = Object.freeze([
   "resolved",
 ]);
 
-/** What was done about a conflict, or that a person has to look at it. */
+/** What was done about a conflict, or that it needs human review. */
 export interface Resolution {
   readonly conflictId: string;
   readonly atMs: number;
@@ -71,7 +71,7 @@ export interface Resolution {
   readonly by: string;
   /** One sentence. */
   readonly outcome: string;
-  /** The value that holds from now on, where one was chosen. */
+  /** The value that was chosen, if any. */
   readonly value?: unknown;
   /** What the strategy did and found, step by step. */
   readonly steps: readonly ResolutionStep[];
@@ -92,7 +92,7 @@ export interface QuarantineNote {
   readonly outcome: string;
 }
 
-/** A question to people, or a word about one. */
+/** An event in the human inbox: a new question, or an update to one. */
 export interface InboxNote {
   readonly itemId: string;
   readonly atMs: number;
@@ -100,24 +100,24 @@ export interface InboxNote {
   readonly by: string;
   /** What is asked, why, or the comment. */
   readonly text: string;
-  /** Of an opening: what kind of question, what it is about, and the answer's deadline, ms since the epoch. */
+  /** For `opened`: the kind of question, its subject, and the answer's deadline in ms since the epoch. */
   readonly kind?: string;
   readonly about?: unknown;
   readonly deadlineMs?: number;
 }
 
-/** How an operation went, when it had ended. Times are ms of the mesh clock. */
+/** The outcome of a finished operation. Times are ms of the mesh clock. */
 export interface OperationEntry {
   readonly operationId: string;
   readonly verb: string;
   readonly strategy: string;
   readonly createdMs: number;
-  /** T; absent when it was to be as soon as possible. */
+  /** T; absent if the operation was to run as soon as possible. */
   readonly arrivalMs?: number;
   readonly endedMs: number;
-  /** `reported` when all sectors had told their last. */
+  /** `reported` if all sectors sent their final report. */
   readonly end: string;
-  /** Agents that were selected; those of them that were READY, acted at T, were in CONFLICT, failed, were skipped. */
+  /** Agents selected, then how many of them were READY, acted at T, were in CONFLICT, failed, or were skipped. */
   readonly selected: number;
   readonly ready: number;
   readonly acted: number;
@@ -135,10 +135,10 @@ export type LogEntry =
   | { readonly kind: "inbox"; readonly note: InboxNote }
   /** Only in a store that several nodes share. */
   | { readonly kind: "operation"; readonly operation: OperationEntry }
-  /** The same: what somebody has done to the mesh, as its console has written it down. */
+  /** Also only in a shared store: an operator's action, as recorded by the console. */
   | { readonly kind: "audit"; readonly entry: unknown }
-  /** All `entries` before it were written when logs were not signed yet, and taken over as they were. */
+  /** The preceding `entries` entries were written unsigned, and were adopted as they were. */
   | { readonly kind: "taken-over"; readonly atMs: number; readonly entries: number }
-  /** Conflicts of which only the number is known: the log could not be written, and its buffer was full. */
+  /** Conflicts of which only the count is known, because the log was unwritable and its buffer full. */
   | { readonly kind: "gap"; readonly atMs: number; readonly lost: number; readonly reason: string };
 export type EntryKind = LogEntry["kind"];

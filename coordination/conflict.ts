@@ -1,9 +1,9 @@
 /**
- * Conflicts (spec 5.1): what an agent says of one, how urgent it is, by when it should be dealt with, and how.
- * A conflict is information to be kept and resolved, never an exception. Nothing here knows where it is kept.
+ * Conflicts: what an agent reports, and the priority, deadline and resolution strategy that follow from it. A conflict
+ * is data to store and resolve, never an exception. This module knows nothing about storage.
  */
 
-/** The five kinds of conflict of spec 5.1. */
+/** The five kinds of conflict. */
 export type ConflictType =
   | "CONTEXT_DIVERGENCE"
   | "DATA_CONTRADICTION"
@@ -19,7 +19,7 @@ export const CONFLICT_TYPES: readonly ConflictType[] = Object.freeze([
   "HASH_MISMATCH",
 ]);
 
-/** An event as somebody has stamped it, for a TEMPORAL_PARADOX. */
+/** A timestamped event, for a TEMPORAL_PARADOX. */
 export interface StampedEvent {
   /** Address of the agent whose clock gave `atMs`. */
   readonly agent: string;
@@ -28,52 +28,52 @@ export interface StampedEvent {
   readonly lamport: number;
 }
 
-/** What an agent says of a conflict: information to be kept and resolved, never an exception. */
+/** An agent's report of a conflict: data to store and resolve, never an exception. */
 export interface ConflictDetail {
   readonly type: ConflictType;
   /**
-   * DATA_CONTRADICTION: what the values are of, such as `account 7, balance`. Agents that hold a value of the same fact
-   * count as sources for it; without it nobody else does.
+   * DATA_CONTRADICTION: the fact that the values describe, such as `account 7, balance`. Other agents that hold a value
+   * for the same fact count as sources. Without it, no other agent does.
    */
   readonly about?: string;
   /** The value that the agent held. CAPABILITY_MISMATCH: the capability, or capabilities, that were needed. */
   readonly expected?: unknown;
-  /** The value that came. */
+  /** The value that the agent received. */
   readonly received?: unknown;
   /** Hash of the agent's context at that moment, in whatever form the agent keeps it. */
   readonly contextHash?: string;
-  /** CONTEXT_DIVERGENCE: how many steps ago the two contexts were one; more than 10 is urgent. */
+  /** CONTEXT_DIVERGENCE: how many steps ago the two contexts diverged; more than 10 is urgent. */
   readonly divergenceDepth?: number;
   /** DATA_CONTRADICTION: how many agents hold one of the values; more than 100 is urgent. */
   readonly affectsAgentCount?: number;
-  /** What goes into quarantine; by default the message itself. */
+  /** The data to quarantine. Default: the message itself. */
   readonly conflictingData?: unknown;
-  /** Lamport stamp of what came, where its own system gives one; by default the mesh's of this turn. */
+  /** Lamport timestamp of the received data, if its own system has one. Default: the mesh's for this turn. */
   readonly lamport?: number;
-  /** Id of the message that brought this about; by default the one that was being handled. */
+  /** Id of the message that caused the conflict. Default: the message being handled. */
   readonly causationId?: string;
-  /** Ids of the messages (`ctx.envelope.messageId`) from which the agent has the expected value. */
+  /** Ids of the messages (`ctx.envelope.messageId`) that the expected value came from. */
   readonly expectedFrom?: readonly string[];
-  /** Ids of the messages from which the received value is; by default the one that was being handled. */
+  /** Ids of the messages that the received value came from. Default: the message being handled. */
   readonly receivedFrom?: readonly string[];
-  /** TEMPORAL_PARADOX: the events whose order makes no sense, each with its stamps. */
+  /** TEMPORAL_PARADOX: the events whose order is inconsistent, each with its timestamps. */
   readonly events?: readonly StampedEvent[];
 }
 
-/** 0 background, 1 low, 2 medium, 3 high, 4 critical (spec 5.1). */
+/** 0 background, 1 low, 2 medium, 3 high, 4 critical. */
 export type ConflictPriority = 0 | 1 | 2 | 3 | 4;
 
-/** From this priority on the sector's coordinator is told. */
+/** The sector's coordinator is notified at this priority and above. */
 export const SECTOR_PRIORITY = 3;
-/** From this priority on the orchestrator is told too. */
+/** The orchestrator is also notified at this priority and above. */
 export const MESH_PRIORITY = 4;
 
-/** Contexts that parted longer ago than this are urgent. */
+/** Contexts that diverged more steps ago than this are urgent. */
 const DEEP = 10;
 /** A contradiction that touches more agents than this is urgent. */
 const MANY_AGENTS = 100;
 
-/** How urgent a conflict is; what no agent should say, an unknown type, is medium (spec 5.1). */
+/** A conflict's priority. An unknown type is medium. */
 export function conflictPriority(detail: ConflictDetail): ConflictPriority {
   switch (detail.type) {
     case "CONTEXT_DIVERGENCE":
@@ -91,7 +91,7 @@ export function conflictPriority(detail: ConflictDetail): ConflictPriority {
   }
 }
 
-/** How long a conflict of each priority may wait, ms; background waits for as long as it likes. */
+/** How long a conflict of each priority may wait, ms. Background conflicts have no deadline. */
 export const DUE_WITHIN_MS: readonly number[] = Object.freeze([
   Number.POSITIVE_INFINITY,
   3_600_000,
@@ -100,12 +100,12 @@ export const DUE_WITHIN_MS: readonly number[] = Object.freeze([
   0,
 ]);
 
-/** By when a conflict of `atMs` should be dealt with, ms of the same clock. */
+/** The deadline of a conflict that occurred at `atMs`, in ms of the same clock. */
 export function dueMs(priority: ConflictPriority, atMs: number): number {
   return atMs + DUE_WITHIN_MS[priority];
 }
 
-/** The ways out of a conflict. */
+/** The methods of resolving a conflict. */
 export type ResolutionMethod =
   | "BRANCH_AND_RECONCILE"
   | "PROVENANCE_TRACE"
@@ -123,7 +123,7 @@ export const RESOLUTION_METHODS: readonly ResolutionMethod[] = Object.freeze([
   "HUMAN_REVIEW",
 ]);
 
-/** How a conflict can be resolved (spec 5.1). */
+/** A resolution method and its steps. */
 export interface ResolutionStrategy {
   readonly method: ResolutionMethod;
   readonly steps: readonly string[];
@@ -161,10 +161,10 @@ const STRATEGIES: Readonly<Record<ResolutionMethod, ResolutionStrategy>> = Objec
   HUMAN_REVIEW: strategy("HUMAN_REVIEW", ["Put it before a person"]),
 });
 
-/** For what no strategy can look into. */
+/** The strategy for conflicts that no automatic strategy can examine. */
 export const REVIEW_ONLY: ResolutionStrategy = STRATEGIES.HUMAN_REVIEW;
 
-/** How to resolve this conflict (spec 5.1). */
+/** The resolution strategy for this conflict's type. */
 export function suggestStrategy(detail: ConflictDetail): ResolutionStrategy {
   switch (detail.type) {
     case "CONTEXT_DIVERGENCE":

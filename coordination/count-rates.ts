@@ -1,11 +1,11 @@
-/** A rate over less says little, ms. */
+/** Shortest interval that gives a meaningful rate, ms. */
 export const SHORTEST_RATE_MS = 200;
-/** One over more does not tell how it is now, ms. */
+/** Longest interval that still gives a current rate, ms. */
 const LONGEST_RATE_MS = 10_000;
 
 /**
- * How fast counts grow, from one look to the next: nothing is followed while nobody looks. Several may look at once:
- * who comes soon after another gets what that one got. Reads no clock.
+ * Rates of counters, computed on demand between two reads, with no work in between. A read soon after another returns
+ * the same rates, so several readers can share it. Reads no clock.
  */
 export class CountRates {
   readonly #counts: Uint32Array;
@@ -17,7 +17,7 @@ export class CountRates {
     this.#perS = new Float64Array(counts).fill(Number.NaN);
   }
 
-  /** Growth a second of each count, which may wrap at 2³²; NaN when there was no look in the last ten seconds. */
+  /** Each counter's increase per second; counters may wrap at 2³². NaN if the last read was over ten seconds ago. */
   look(counts: Uint32Array, nowMs: number): Readonly<Float64Array> {
     const sinceMs = nowMs - this.#lookedMs;
     if (sinceMs < SHORTEST_RATE_MS) return this.#perS;

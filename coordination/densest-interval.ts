@@ -1,16 +1,16 @@
-/** Where sorted values lie densest: the interval of a given width that holds most of them. */
+/** Finds the interval of a fixed width that contains the most values of a sorted sample. */
 import { decodeShort } from "./short-float.ts";
 
-/** An interval reaches this far to both sides of its centre, ms: the KPI's window of arrival (spec 11). */
+/** Half-width of the interval, ms. Equal to the arrival window of the accuracy KPI. */
 export const REACH_MS = 50;
 
-/** The most values that are looked at. */
+/** Most values examined. */
 const MOST = 64;
 const values = new Float64Array(MOST);
 
 /**
- * Centre of the interval of 2 × {@link REACH_MS} that holds most of the `held` values of a sorted column
- * from `from` on, ms, 1 to {@link MOST}; of several the one nearest to the median.
+ * Centre, in ms, of the interval of width 2 × {@link REACH_MS} that contains the most of the `held` sorted values
+ * starting at `from`. `held` is 1 to {@link MOST}. A tie goes to the interval nearest the median.
  */
 export function densestInterval(column: Int16Array, from: number, held: number): number {
   for (let at = 0; at < held; at++) values[at] = decodeShort(column[from + at]);

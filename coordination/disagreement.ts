@@ -1,16 +1,16 @@
 /**
- * Who contradicts the others (spec 6.1 BYZANTINE_BEHAVIOR): of agents that were asked a question with one right
- * answer, those whose answer differs from that of a clear majority. Where there is none, nobody can be blamed.
+ * Detects BYZANTINE_BEHAVIOR: among agents asked a question with one right answer, finds those that differ from a clear
+ * majority. Without a clear majority, no agent is blamed.
  */
 
-/** So many peers at least must say the same before anyone contradicts them (spec 6.1: "multiple other agents"). */
+/** Fewest peers that must agree before another agent counts as contradicting them. */
 const LEAST_PEERS = 3;
-/** And so large a share of all who answered. */
+/** The share of all answers that must also agree. */
 const MAJORITY = 2 / 3;
 
 /**
- * Everyone whose answer differs from the majority's, in the order given. Answers that mean the same are equal; one that
- * is undefined cannot be compared: it is nobody's fault, and no part of a majority.
+ * The agents whose answer differs from the majority's, in input order. Answers are canonical text, so equal meanings
+ * compare equal. An undefined answer is not comparable: it is neither blamed nor part of a majority.
  */
 export function contradicting<Agent>(
   answers: Iterable<readonly [agent: Agent, answer: string | undefined]>,

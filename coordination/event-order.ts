@@ -1,11 +1,11 @@
 /**
- * Puts events back into the order of their causes (spec 5.1, CLOCK_RECONCILIATION). Lamport stamps say what may have
- * led to what; clocks say when. Where both disagree a clock is off, and how far at least is known from the events
- * themselves: as much as the effect seems to be before its cause.
+ * Restores the causal order of events, for the CLOCK_RECONCILIATION strategy. Lamport timestamps give the causal order
+ * and clocks give the time. If they disagree, a clock is off by at least the amount by which an effect appears to
+ * precede its cause.
  */
 import type { StampedEvent } from "./conflict.ts";
 
-/** Two events whose clocks contradict their stamps. */
+/** Two events whose clock times contradict their Lamport timestamps. */
 export interface Inversion {
   readonly cause: StampedEvent;
   readonly effect: StampedEvent;
@@ -15,26 +15,26 @@ export interface Inversion {
 
 /** A clock that is off. */
 export interface ClockDrift {
-  /** Whose clock it is. */
+  /** The agent that owns the clock. */
   readonly agent: string;
-  /** That clock less the mesh's, ms; of an inferred one the least it must be. */
+  /** That clock minus the mesh clock, ms. If inferred, a lower bound on the magnitude. */
   readonly driftMs: number;
-  /** Measured by the agent's probes, or inferred from what is impossible otherwise. */
+  /** Measured by the agent's probes, or inferred from the inversions. */
   readonly known: "measured" | "inferred";
 }
 
-/** What the stamps and clocks of some events come to. */
+/** The result of ordering events. */
 export interface EventOrder {
-  /** By Lamport stamp; of equal ones, which are concurrent, by corrected time. */
+  /** Sorted by Lamport timestamp. Equal timestamps are concurrent, and sorted by corrected time. */
   readonly ordered: readonly (StampedEvent & { readonly correctedMs: number })[];
   readonly inversions: readonly Inversion[];
-  /** Those that are left when the clocks are set right. */
+  /** The inversions that remain after correcting the clocks. */
   readonly remaining: readonly Inversion[];
-  /** The clock that is to blame; undefined when nothing is wrong, or nothing tells. */
+  /** The clock at fault; undefined if nothing is wrong or the evidence is inconclusive. */
   readonly drift: ClockDrift | undefined;
 }
 
-/** Offsets that are smaller than their own uncertainty are none. `boundMs` is that uncertainty. */
+/** A measured offset and its uncertainty, `boundMs`. An offset within its uncertainty is not blamed. */
 export interface KnownOffset {
   readonly offsetMs: number;
   readonly boundMs: number;
@@ -58,7 +58,7 @@ export function orderEvents(
   return { ordered, inversions, remaining, drift };
 }
 
-/** Neighbours by stamp suffice: a later pair can only be inverted if one between them is. */
+/** Checking adjacent events is enough: any inverted pair implies an inverted adjacent pair between them. */
 function inversionsOf(events: readonly StampedEvent[]): readonly Inversion[] {
   const sorted = [...events].sort((a, b) => a.lamport - b.lamport || a.atMs - b.atMs);
   const inversions: Inversion[] = [];
@@ -71,7 +71,7 @@ function inversionsOf(events: readonly StampedEvent[]): readonly Inversion[] {
   return inversions;
 }
 
-/** Of the agents concerned, the one whose clock is known to be furthest off. */
+/** Among the agents involved, the one with the largest measured offset. */
 function measured(
   inversions: readonly Inversion[],
   offsets: ReadonlyMap<string, KnownOffset>,
@@ -86,7 +86,7 @@ function measured(
   return worst;
 }
 
-/** The agent that is part of most inversions; of one inversion alone nobody can tell which of the two it is. */
+/** The agent involved in the most inversions. A single inversion cannot show which of its two clocks is off. */
 function inferred(inversions: readonly Inversion[]): ClockDrift | undefined {
   const blamed = new Map<string, { count: number; driftMs: number }>();
   for (const { cause, effect, byMs } of inversions) {

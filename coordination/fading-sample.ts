@@ -1,15 +1,15 @@
 /**
- * A sorted sample whose members fade: each new one takes the place of another, and ranks take turns in being
- * left out. So the share of any past time falls off exponentially, as in a moving average, and the sample
- * knows as much as a sliding window of twice its size without remembering who came when.
+ * A sorted sample with exponential forgetting. Each new value evicts an old one, and the evicted rank rotates. The
+ * share of older values therefore decays exponentially, as in a moving average. The sample is as informative as a
+ * sliding window of twice its size, without storing arrival order.
  */
 import { decodeShort } from "./short-float.ts";
 
-/** Ranks spread by the golden section never cluster, whatever the size of the sample. */
+/** Ranks chosen by the golden ratio are evenly spread for any sample size. */
 const GOLDEN = 0.6180339887498949;
 
 /**
- * Puts `code` into the sorted `column[from … from + size)`, of which `held` are taken; `turn` counts the
+ * Inserts `code` into the sorted `column[from … from + size)`, which holds `held` values. `turn` is the number of
  * insertions so far.
  */
 export function insertFading(
@@ -31,7 +31,7 @@ export function insertFading(
   column[at] = code;
 }
 
-/** Value below which the share `q` of the `held` members lies, between two of them in proportion; `held` ≥ 1. */
+/** The `q` quantile of the `held` values, linearly interpolated; `held` ≥ 1. */
 export function fadingQuantile(column: Int16Array, from: number, held: number, q: number): number {
   const rank = q * held - 0.5;
   if (rank <= 0) return decodeShort(column[from]);

@@ -15,7 +15,7 @@ export function isMostlyFailing(failing: number, used: number, all: number): boo
   return failing >= FAILING_OF_USED * used && failing > FAILING_OF_ALL * all;
 }
 
-/** Follows the agents of a topology in constant memory. Reads no clock: times are ms of the caller's. */
+/** Tracks a topology's agents in constant memory. Reads no clock: the caller passes times in ms. */
 export class FailingAgents {
   readonly #registry: Pick<Registry, "handled" | "state">;
   readonly #seenHandled: Uint32Array;
@@ -42,7 +42,7 @@ export class FailingAgents {
     }
   }
 
-  /** The agent failed when it had ended `handled` turns. It is failing until it ends another. */
+  /** Records a failure at `handled` finished turns. The agent counts as failing until it finishes another turn. */
   failed(agent: number, nowMs: number, handled: number = this.#registry.handled[agent]): void {
     if (agent >= this.#failedMs.length) return;
     this.#failedMs[agent] = nowMs;

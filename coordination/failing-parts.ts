@@ -1,16 +1,16 @@
 /**
- * Which parts of a mesh fail by themselves, as its summaries have it: the same for whoever isolates them, and for
- * whoever watches that nobody isolates what works.
+ * Decides from the summaries which clusters and sectors are failing. The code that isolates them and the check that no
+ * healthy part gets isolated share this definition.
  */
 import type { ClusterSummary } from "./summary.ts";
 
 type Reported = Pick<ClusterSummary, "activeCount" | "agentCount" | "lastUpdatedMs">;
 
-/** A coordinator or a lead that has said nothing for so long is silent, ms. */
+/** A coordinator or lead that has not reported for this long is silent, ms. */
 export const SILENT_MS = 30_000;
-/** A cluster with a smaller share of active agents fails. */
+/** A cluster with a smaller share of active agents is failing. */
 const CLUSTER_FAILS = 0.8;
-/** A sector of which more than this share of clusters fails, fails as a whole. */
+/** A sector is failing as a whole if more than this share of its clusters are. */
 const WIDESPREAD = 0.5;
 
 /** Whether a cluster is silent, or too few of its agents are active. */
@@ -21,7 +21,7 @@ export function clusterFails(
   return nowMs - lastUpdatedMs > SILENT_MS || activeCount < CLUSTER_FAILS * agentCount;
 }
 
-/** Whether a sector is to be isolated as a whole, and not cluster by cluster, when so many of its clusters fail. */
+/** Whether so many of a sector's clusters are failing that the whole sector should be isolated. */
 export function isWidespread(failing: number, clusters: number): boolean {
   return failing > WIDESPREAD * clusters;
 }

@@ -1,14 +1,13 @@
 /**
- * Whether failures spread (spec 6.1 CASCADE_FAILURE, "failure rate increasing exponentially"): in each of three
- * windows on end there were at least twice as many as in the one before, and in the last more than chance brings.
- * A thousand agents that fail at once and not again are a blow, and not a spreading one.
+ * Detects CASCADE_FAILURE: the failure count at least doubled in each of three consecutive windows, and the last count
+ * is too high for chance. A thousand agents that fail once at the same time are not a cascade.
  */
 
 /** Length of a window, ms. */
 export const GROWTH_WINDOW_MS = 5_000;
 /** Windows that must each double the one before. */
 const DOUBLINGS = 3;
-/** Fewer failures than this in the last window are no cascade. */
+/** Fewest failures in the last window for a cascade. */
 const LEAST_FAILURES = 24;
 
 /** Counts failures in windows; reads no clock. */
@@ -18,7 +17,7 @@ export class FailureGrowth {
   #windowMs = Number.NEGATIVE_INFINITY;
   #told = false;
 
-  /** Notes a failure; true when with it failures have begun to spread, once until they cease to. */
+  /** Records a failure. Returns true when failures start to spread, once per episode. */
   fail(nowMs: number): boolean {
     this.#slide(nowMs);
     this.#counts[0]++;
@@ -27,7 +26,7 @@ export class FailureGrowth {
     return true;
   }
 
-  /** Failures of the windows, the open one last. */
+  /** The failure count of each window, the current one last. */
   get counts(): readonly number[] {
     return this.#counts.toReversed();
   }
@@ -51,7 +50,7 @@ export class FailureGrowth {
       counts.unshift(0);
     }
     this.#windowMs = windowMs;
-    // What has halved since is over; should it rise again, that is news again.
+    // The episode ends when failures fall below half the minimum; a new rise is then reported again.
     if (counts[1] < LEAST_FAILURES / 2) this.#told = false;
   }
 }

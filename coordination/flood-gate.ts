@@ -1,26 +1,25 @@
 /**
- * What a thread sends while it is overloaded (spec 9.2 denial_of_service). Overloaded means that sends wait for room:
- * as long as hardly any do, everything is let through at any rate, and only its rate is learned. Once they do,
+ * Load shedding for a thread's sends, against the `denial_of_service` threat. A thread is overloaded when its sends are
+ * waiting for capacity. Until then, everything is admitted at any rate and the usual rate is learned. Under overload:
  *
- *   1. the fuller the thread's backlog, the higher the priority that is still taken: the low ones go first;
- *   2. more than ten times what was usual is not taken, nor more than a share of that from one sender or for one
- *      cluster. Each is a bucket that is filled anew every tenth of a second.
+ * - The fuller the thread's backlog, the higher the priority needed, so low priorities are shed first.
+ * - At most ten times the usual rate is admitted, and only a share of that per sender or target cluster. Each limit is
+ *   a bucket that is refilled every tenth of a second.
  *
- * Priority 3 does not pass by here: control works whatever else does not. How much of it is an agent's is told in
- * `urgent-share.ts`.
+ * Priority 3 bypasses this gate, so that control messages always get through. `urgent-share.ts` limits it per agent.
  */
 
-/** Documented figures; all may be set for tests. */
+/** Thresholds of the flood gate; tests may override them. */
 export interface FloodSettings {
-  /** From this share of the backlog on a thread counts as overloaded, and below half of it no more. */
+  /** Backlog share at which a thread becomes overloaded. Overload ends below half of this. */
   readonly pressed: number;
-  /** Share of the backlog at which messages of priority 0, 1 and 2 are no longer taken. */
+  /** Backlog shares at which messages of priority 0, 1 and 2 are rejected. */
   readonly fullAt: readonly [number, number, number];
-  /** So many times the usual rate are a flood (spec 9.2). */
+  /** Multiple of the usual rate that counts as a flood. */
   readonly factor: number;
-  /** The usual rate is never taken to be less than this, messages a slice. */
+  /** Floor of the usual rate, in messages per slice. */
   readonly leastUsual: number;
-  /** Share of a flood's bucket that one sender, or one target cluster, may take. */
+  /** Share of the bucket that one sender or one target cluster may use. */
   readonly share: number;
 }
 
@@ -34,12 +33,12 @@ export const FLOOD_SETTINGS: FloodSettings = {
 
 /** Length of a slice, ms. */
 const SLICE_MS = 100;
-/** Share of a slice in the usual rate: it follows within about a minute. */
+/** Weight of one slice in the usual rate, which adapts within about a minute. */
 const LEARNED = 1 / 600;
 
-/** Counts and compares; allocates nothing once made. */
+/** The load shedder of one thread. Allocates nothing after construction. */
 export class FloodGate {
-  /** More than its share came from this sender; said once a slice. */
+  /** Called when a sender exceeds its share, at most once per slice. */
   onCutOff: (sender: number) => void = () => {};
   readonly #settings: FloodSettings;
   readonly #senders: Int32Array;
@@ -59,13 +58,13 @@ export class FloodGate {
   ) {
     this.#settings = settings;
     this.#senders = new Int32Array(rows);
-    // Spawned children, as targets, are of one cluster more.
+    // Spawned children, as targets, count as one extra cluster.
     this.#clusters = new Int32Array(clusters + 1);
     this.#agentsPerCluster = agentsPerCluster;
     this.#usual = settings.leastUsual;
   }
 
-  /** Messages a slice that are usual. */
+  /** The usual rate, in messages per slice. */
   get usual(): number {
     return this.#usual;
   }
@@ -74,7 +73,7 @@ export class FloodGate {
     return this.#pressed;
   }
 
-  /** Whether a message of priority 0 to 2 is taken; `fill` is how full the backlog is, 0 to 1. */
+  /** Whether to admit a message of priority 0 to 2. `fill` is how full the backlog is, 0 to 1. */
   admits(sender: number, target: number, priority: number, nowMs: number, fill: number): boolean {
     if (nowMs >= this.#nextMs) this.#turn(nowMs);
     this.#count++;
@@ -89,7 +88,7 @@ export class FloodGate {
       return true;
     }
     if (fill >= fullAt[priority]) return false;
-    // What is background gets half of the bucket.
+    // Background messages get half of the bucket.
     const bucket = this.#usual * factor * (priority === 0 ? 0.5 : 1);
     const cluster = Math.min(
       Math.floor(target / this.#agentsPerCluster),
@@ -97,7 +96,7 @@ export class FloodGate {
     );
     if (this.#count > bucket) return false;
     const most = Math.floor(bucket * share);
-    // From outside all come as one, and that is no sender who could be told from others.
+    // External senders cannot be told apart, so they have no per-sender limit.
     if (sender >= 0 && ++this.#senders[sender] > most) {
       if (this.#senders[sender] === most + 1) this.onCutOff(sender);
       return false;
@@ -107,7 +106,7 @@ export class FloodGate {
 
   #turn(nowMs: number): void {
     if (!this.#pressed && this.#nextMs > 0) {
-      // A thread that slept sent nothing all the while.
+      // Count the slices that the thread slept through as having no sends.
       const slices = Math.min(600, 1 + Math.floor((nowMs - this.#nextMs) / SLICE_MS));
       const mean = this.#count / slices;
       const learned = 1 - (1 - LEARNED) ** slices;

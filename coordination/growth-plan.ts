@@ -1,8 +1,8 @@
 /**
- * Where new agents go, and who goes when a mesh shrinks (spec 10.2): pure choices over the places of a topology.
+ * Pure functions that choose the slots to fill when a mesh grows and the agents to remove when it shrinks.
  *
- *     add:     room in clusters in use, least loaded sectors first ──▶ new clusters, where the fewest agents are
- *     remove:  who came last ──▶ whole clusters, the last of each sector first
+ *     add:     free slots in used clusters, least loaded sectors first ──▶ new clusters in the smallest sectors
+ *     remove:  the newest agents ──▶ whole clusters, each sector's last first
  */
 import type { Topology } from "./topology.ts";
 
@@ -10,16 +10,16 @@ import type { Topology } from "./topology.ts";
 export interface PlacesView {
   readonly topology: Topology;
   isVacant(agent: number): boolean;
-  /** Any measure of a sector's load, compared only with that of another; higher is more. */
+  /** Any measure of a sector's load, used only for comparison; higher means more loaded. */
   loadOf(sector: number): number;
 }
 
-/** Agents of one cluster, rising. */
+/** Agents of one cluster, in ascending order. */
 export interface ClusterPlaces {
-  /** Counted over the whole mesh. */
+  /** Mesh-wide index. */
   readonly cluster: number;
   readonly agents: readonly number[];
-  /** Nobody is in this cluster before, or after. */
+  /** True if the cluster is empty before growing, or after shrinking. */
   readonly whole: boolean;
 }
 
@@ -27,14 +27,14 @@ interface SectorRoom {
   readonly sector: number;
   readonly load: number;
   agents: number;
-  /** Clusters nobody is in, the last first. */
+  /** Empty clusters, the last first. */
   readonly empty: number[];
 }
 
 /**
- * Places for `count` agents, fewer when there is not so much room. Of a cluster that is in use the free places are
- * filled from the first; a new cluster is opened where the fewest agents are, of equals where the load is lowest.
- * `only` restricts it to the agents of a range.
+ * Chooses slots for `count` agents, or fewer if there is not enough capacity. Free slots of used clusters are filled
+ * first, in order. A new cluster is opened in the sector with the fewest agents, with ties going to the lowest load.
+ * `only` restricts the plan to a range of agents.
  */
 export function planGrowth(
   view: PlacesView,
@@ -70,7 +70,7 @@ export function planGrowth(
   return plan;
 }
 
-/** The `count` agents that go, fewer when there are not so many; `latest` are those that came last, the last first. */
+/** Chooses `count` agents to remove, or fewer if there are not enough. `latest` lists added agents, newest first. */
 export function planShrink(
   view: PlacesView,
   count: number,
@@ -104,7 +104,7 @@ export function planShrink(
   });
 }
 
-/** Runs of places that follow each other, `to` not included: what one order can name. */
+/** Groups agents into contiguous ranges (`to` exclusive), each of which one command can name. */
 export function runsOf(
   agents: readonly number[],
 ): readonly { readonly from: number; readonly to: number }[] {
@@ -126,7 +126,7 @@ interface Survey {
   }[];
 }
 
-/** Agents and empty clusters by sector, and the clusters in use that have room. */
+/** Finds each sector's agent count and empty clusters, and the used clusters that have free slots. */
 function survey(view: PlacesView, only: { readonly from: number; readonly to: number }): Survey {
   const { topology } = view;
   const { agentsPerCluster, clustersPerSector } = topology;
@@ -170,7 +170,7 @@ function lessLoaded(a: SectorRoom, b: SectorRoom): number {
   return a.agents - b.agents || a.load - b.load || a.sector - b.sector;
 }
 
-/** Where a sector belongs among others that are in their order. */
+/** The position at which to insert a sector into a sorted list. */
 function placeOf(rooms: readonly SectorRoom[], room: SectorRoom): number {
   let low = 0;
   let high = rooms.length;

@@ -1,31 +1,31 @@
 /**
- * A heartbeat refreshes what follows from a row's measurements: score, drift, flags (spec 4.1, 4.2). It
- * runs for every agent of the mesh every few seconds, so it is plain arithmetic on the columns.
+ * A heartbeat recomputes a row's derived values from its measurements: score, drift and flags. It runs for every agent
+ * every few seconds, so it is plain arithmetic on the columns.
  */
 import { ACTIVE, DEGRADED } from "./agent-state.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { FLAG_DEGRADED, FLAG_SPIKING, FLAG_UNSTABLE, type Registry } from "./registry.ts";
 import { timingClass } from "./timing-class.ts";
 
-/** Top of the impedance score (spec 2.3). */
+/** The highest impedance score. */
 const MAX_SCORE = 1_000;
-/** Above this score an agent is flagged slow (spec 4.2). */
+/** Above this score an agent is flagged slow. */
 const DEGRADED_SCORE = 800;
-/** Above this drift an agent is flagged unstable (spec 4.2). */
+/** Above this drift an agent is flagged unstable. */
 const UNSTABLE_DRIFT = 0.5;
-/** Above this multiple of its baseline a score is a spike (spec 6.1). */
+/** A score above this multiple of its baseline is a spike. */
 const SPIKE_FACTOR = 2;
-/** A rise of fewer points is no spike: from 2 to 5 ms is nothing that anyone need route around. */
+/** Smallest rise, in points, that is a spike. A rise from 2 to 5 ms is not worth routing around. */
 const SPIKE_POINTS = 50;
-/** Before it has handled so many messages an agent has no normal from which it could have risen. */
+/** Messages that an agent must handle before it has a baseline. */
 const KNOWN_AFTER = 32;
 
-/** Share of one heartbeat in the baseline: an hour of heartbeats 5 s apart. */
+/** Weight of one heartbeat in the baseline: an hour of heartbeats 5 s apart. */
 const BASELINE_SHARE = 1 / 720;
-/** Drift is measured against at least this latency, ms: below a point of the score nothing is unstable. */
+/** Floor of the latency that drift is divided by, ms. Variation below one score point is not instability. */
 const DRIFT_FLOOR_MS = 1;
-// Imported constants under names of this module: V8 builds a module's own constants into the code, and
-// reads those of others from memory each time, which took a fifth of the heartbeat.
+// Local aliases of imported constants. V8 inlines a module's own constants but loads imported ones from memory each
+// time, which took a fifth of the heartbeat.
 const LEAST_UP = ACTIVE;
 const MOST_UP = DEGRADED;
 const SLOW = FLAG_DEGRADED;
@@ -39,11 +39,10 @@ const POINTS_PER_MS: Float64Array = Float64Array.from(
 );
 
 /**
- * Impedance score of a row as it stands now, 0–1000, written nowhere. It is the time until a message sent
- * now would be ready (one-way latency, work that waits, processing) in points of the agent's class, where
- * a failed message counts as never ready: the share that fails counts 1000. So failures always raise the
- * score; were time alone counted, an agent that fails at once would look like the best of all. A row that
- * was never seeded scores 1000.
+ * Computes a row's current impedance score, 0–1000, without storing it. The score is the time until a message sent now
+ * would be ready (one-way latency, queued work and processing), in points of the agent's class. The share of messages
+ * that fail counts as 1000, so failures always raise the score. Otherwise an agent that fails instantly would look
+ * best. A row that was never seeded scores 1000.
  */
 export function computeScore(registry: Registry, row: number): number {
   return scoreOf(registry, row, pointsOf(registry, row, registry.queueDepth[row]));
@@ -63,8 +62,8 @@ function scoreOf(registry: Registry, row: number, points: number): number {
 }
 
 /**
- * The score that is normal for a row when nothing waits for it: its average of about an hour or, before it has one,
- * what its present latency and processing time give.
+ * A row's normal score with an empty mailbox: its average over about an hour or, until it has one, the score from its
+ * current latency and processing time.
  */
 export function usualScore(registry: Registry, row: number): number {
   const baseline = registry.baselineScore[row];
@@ -79,16 +78,15 @@ export function isBeating(state: number): boolean {
 }
 
 /**
- * Refreshes one row at `nowMs` (mesh clock) and returns its score. For the thread that owns the row, and
- * for agents that are up ({@link isBeating}): the time of the heartbeat is what silence is measured from.
+ * Refreshes one row at `nowMs` (mesh clock) and returns its score. Call on the row's own thread, and only for running
+ * agents ({@link isBeating}), because silence is measured from the last heartbeat.
  *
- * Drift is the latency's spread in proportion to the latency. The specification takes the standard
- * deviation in ms, but then its threshold of 0.5 would call every agent farther than a millisecond away
- * unstable; as a proportion it means the same for an edge function and for a human.
+ * Drift is the latency's spread divided by the latency. As a ratio, its threshold of 0.5 means the same for an edge
+ * function and a human. In ms, it would flag every agent more than a millisecond away.
  *
- * The score includes the mailbox, so that delegation prefers idle agents. The flags accuse the agent, so they leave out
- * what is not its doing: a mailbox counts as slowness only behind an open turn, since otherwise it waits for the worker,
- * and a spike is a rise of the agent's own time alone.
+ * The score includes the mailbox, so that delegation prefers idle agents. The flags blame the agent, so they exclude
+ * what it does not cause. A mailbox counts as slowness only behind an open turn, since otherwise it is waiting for the
+ * worker. A spike is a rise in the agent's own time only.
  */
 export function heartbeat(registry: Registry, row: number, nowMs: number): number {
   const queued = registry.queueDepth[row];
@@ -113,8 +111,8 @@ export function heartbeat(registry: Registry, row: number, nowMs: number): numbe
 }
 
 /**
- * Writes what an agent elsewhere says of itself into its row: its own estimates, as they come (spec 4.2).
- * `health` is the last word of a row on the wire: depth | reliability (0–255) << 16 | state << 24.
+ * Stores a remote agent's self-reported estimates in its row, unchanged. `health` is the last word of a row on the
+ * wire: depth | reliability (0–255) << 16 | state << 24.
  */
 export function storeHeartbeat(
   registry: Registry,
@@ -132,7 +130,7 @@ export function storeHeartbeat(
   registry.state[row] = health >>> 24;
 }
 
-/** Heartbeat of every row in [from, to) that is up, without a summary. */
+/** Runs the heartbeat of every running agent in rows [from, to), without updating a summary. */
 export function heartbeatRange(registry: Registry, from: number, to: number, nowMs: number): void {
   const { state } = registry;
   for (let row = from; row < to; row++) {
@@ -141,8 +139,8 @@ export function heartbeatRange(registry: Registry, from: number, to: number, now
 }
 
 /**
- * 1 for a value in (0, 1], 0 for one in (−1, 0]. Rounding up instead of comparing, because which agents are
- * slow or unstable looks random to the processor, and each wrong guess at a branch costs as much as the rest.
+ * 1 for a value in (0, 1], 0 for one in (−1, 0]. Rounds up instead of comparing, because the CPU cannot predict which
+ * agents are slow or unstable, and each branch miss costs as much as the rest of the heartbeat.
  */
 function isPositive(value: number): number {
   return Math.ceil(value) | 0;
