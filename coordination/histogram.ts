@@ -1,13 +1,12 @@
 /**
- * How a duration is distributed, in fixed memory: counts in buckets that grow with the value, 32 to every
- * power of two (as HdrHistogram has them), so that a bucket is at most 3.2 % wide. Histograms of threads,
- * hours and machines add up to the histogram of them all, which quantiles do not.
+ * A fixed-memory histogram of durations. Buckets are log-linear, 32 per power of two as in HdrHistogram, so each is at
+ * most 3.2 % wide. Unlike quantiles, histograms from different threads, hours and machines can be summed.
  *
  *   bucket 0          1 … 32           33 … 64                      1217 … 1248
  *   [0, 2⁻⁷ ms)       [2⁻⁷, 2⁻⁶ ms)    [2⁻⁶, 2⁻⁵ ms)     …         [2³¹, 2³² ms = 49.7 days) and all above
  */
 
-/** Buckets to a power of two, as bits of the mantissa. */
+/** Buckets per power of two, as a number of mantissa bits. */
 const MANTISSA_BITS = 5;
 const MIN_EXPONENT = -7;
 const MAX_EXPONENT = 32;
@@ -17,24 +16,24 @@ const BUCKETS = 1 + ((MAX_EXPONENT - MIN_EXPONENT) << MANTISSA_BITS);
 
 const VALUE = new Float64Array(1);
 const WORDS = new Uint32Array(VALUE.buffer);
-/** Which of the two words has sign, exponent and the mantissa's first bits. */
+/** Index of the word that holds the sign, the exponent and the top mantissa bits. */
 const HIGH = new Uint8Array(new Uint32Array([1]).buffer)[0] === 1 ? 1 : 0;
 const SHIFT = 20 - MANTISSA_BITS;
-/** What the shifted word is for the smallest value that has a bucket of its own, less its bucket's number. */
+/** Subtracted from the shifted high word to get the bucket number. */
 const ORIGIN = ((MIN_EXPONENT + 1023) << MANTISSA_BITS) - 1;
 
-/** A histogram as JSON: only the buckets that hold something. */
+/** A histogram as JSON, with only the non-empty buckets. */
 export interface HistogramJson {
   readonly version: 1;
   readonly count: number;
   readonly sum: number;
   readonly min: number;
   readonly max: number;
-  /** Pairs, flat: how many buckets further than the pair before (the first from 0), and the count. */
+  /** Flattened pairs: the bucket's distance from the previous one (the first from 0), and its count. */
   readonly buckets: readonly number[];
 }
 
-/** A histogram of non-negative durations, ms; about 10 kB. Count, mean, least and greatest are exact. */
+/** A histogram of non-negative durations in ms; about 10 kB. Count, mean, minimum and maximum are exact. */
 export class Histogram {
   readonly #counts = new Float64Array(BUCKETS);
   #count = 0;
@@ -42,7 +41,7 @@ export class Histogram {
   #min = Number.POSITIVE_INFINITY;
   #max = 0;
 
-  /** Reads what {@link Histogram.toJSON} wrote. RangeError when it is not that. */
+  /** Reads the output of {@link Histogram.toJSON}. Throws RangeError if it is malformed. */
   static fromJSON(json: HistogramJson): Histogram {
     if (json?.version !== 1)
       throw new RangeError(`histogram.version: expected 1, got ${String(json?.version)}`);
@@ -77,22 +76,22 @@ export class Histogram {
     return this.#count;
   }
 
-  /** Arithmetic mean, ms; NaN over none. */
+  /** Arithmetic mean, ms; NaN if empty. */
   get mean(): number {
     return this.#sum / this.#count;
   }
 
-  /** The least value, ms; NaN over none. */
+  /** The minimum, ms; NaN if empty. */
   get min(): number {
     return this.#count === 0 ? Number.NaN : this.#min;
   }
 
-  /** The greatest value, ms; NaN over none. */
+  /** The maximum, ms; NaN if empty. */
   get max(): number {
     return this.#count === 0 ? Number.NaN : this.#max;
   }
 
-  /** Adds `ms`, `count` times over. RangeError when it is no duration or the count not above 0. */
+  /** Adds `ms`, `count` times. Throws RangeError if `ms` is not a duration or `count` is not above 0. */
   add(ms: number, count = 1): void {
     duration("ms", ms);
     positive("count", count);
@@ -104,8 +103,8 @@ export class Histogram {
   }
 
   /**
-   * The value that a share `q` of all values does not exceed, ms, within 1.6 % (0.01 ms below that); 0 is the
-   * least and 1 the greatest. NaN over none; RangeError unless `q` is 0 to 1.
+   * The `q` quantile in ms, accurate to 1.6 % or 0.01 ms, whichever is larger. 0 gives the minimum and 1 the maximum.
+   * NaN if empty. Throws RangeError unless `q` is 0 to 1.
    */
   quantile(q: number): number {
     if (!(q >= 0 && q <= 1)) throw new RangeError(`q: expected a share from 0 to 1, got ${q}`);
@@ -126,9 +125,9 @@ export class Histogram {
   }
 
   /**
-   * How many values are below each of the rising `bounds`, ms. Exact for bounds where a bucket ends, which are the
-   * multiples of a 32nd of the power of two below them (1, 2.5, 5, 10, 25, 50, 100, 200, …); others are taken for the
-   * next such bound below. Never falls as values are added.
+   * The number of values below each of the ascending `bounds` (ms). Exact for bounds on a bucket edge, that is,
+   * multiples of 1/32 of the power of two below them (1, 2.5, 5, 10, 25, 50, 100, 200, …). Other bounds are rounded
+   * down to an edge. The counts never decrease as values are added.
    */
   countsBelow(bounds: readonly number[]): number[] {
     let bucket = 0;
@@ -141,8 +140,8 @@ export class Histogram {
   }
 
   /**
-   * Share of the values up to `ms`, 0 to 1. Values in the bucket that `ms` falls into are taken to lie
-   * evenly in it; NaN over none.
+   * Share of the values up to `ms`, 0 to 1, assuming a uniform distribution within the bucket that contains `ms`. NaN
+   * if empty.
    */
   shareWithin(ms: number): number {
     if (this.#count === 0) return Number.NaN;
@@ -157,7 +156,7 @@ export class Histogram {
     return (below + this.#counts[own] * part) / this.#count;
   }
 
-  /** Adds all values of another. */
+  /** Adds all values of another histogram. */
   merge(other: Histogram): void {
     const counts = other.#counts;
     for (let bucket = 0; bucket < BUCKETS; bucket++) this.#counts[bucket] += counts[bucket];
@@ -167,7 +166,7 @@ export class Histogram {
     this.#max = Math.max(this.#max, other.#max);
   }
 
-  /** Forgets everything. */
+  /** Removes all values. */
   clear(): void {
     this.#counts.fill(0);
     this.#count = 0;
@@ -189,7 +188,7 @@ export class Histogram {
   }
 
   #middleOf(bucket: number): number {
-    // Whoever is below or above everything a bucket could tell is told by the extremes.
+    // The first and last buckets are unbounded, so clamp to the exact minimum and maximum.
     const middle =
       bucket === BUCKETS - 1
         ? this.#max

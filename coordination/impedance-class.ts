@@ -1,9 +1,9 @@
 /**
- * The six classes of agents (spec 2.2), with what is believed of an agent before its first message.
- * Nothing here is consulted once an agent has been measured, except how its time becomes a score.
+ * The six impedance classes, with the priors used for an agent before its first message. Once an agent has been
+ * measured, only the conversion from time to score still applies.
  */
 
-/** Class of an agent by where it runs (spec 2.2). */
+/** An agent's class, by where it runs. */
 export type ImpedanceClass =
   | "CLASS_A_EDGE"
   | "CLASS_B_SERVERLESS"
@@ -16,19 +16,19 @@ export type ImpedanceClass =
 export interface ImpedanceClassProfile {
   readonly name: ImpedanceClass;
   readonly description: string;
-  /** Agents of this class in a mesh of 30,000 (spec 2.2); a share in a mesh of another size. */
+  /** Agents of this class in a default mesh of 30,000; a relative share for other sizes. */
   readonly allocation: number;
-  /** One-way latency believed before the first sample, ms. */
+  /** Prior one-way latency, used until the first sample, ms. */
   readonly priorLatencyMs: number;
-  /** Processing time believed before the first sample, ms (spec 3.1's base times). */
+  /** Prior processing time, used until the first sample, ms. */
   readonly priorProcessingMs: number;
-  /** Milliseconds that make one point of the 0–1000 impedance score. */
+  /** Milliseconds per point of the 0–1000 impedance score. */
   readonly msPerPoint: number;
 }
 
 /**
- * The classes by index 0–5, the number stored in the registry's class column. A human is as slow above
- * an hour as a machine above 800 ms, hence 4,500 ms a point: one scale, one threshold for both.
+ * The classes by index 0–5, as stored in the registry's class column. A human counts as slow above an hour and a
+ * machine above 800 ms. At 4,500 ms per point for humans, both share one scale and one threshold.
  */
 export const IMPEDANCE_CLASSES: readonly ImpedanceClassProfile[] = Object.freeze([
   profile("CLASS_A_EDGE", "Cloudflare Workers, edge functions", 10_000, 12, 10, 1),
@@ -39,10 +39,10 @@ export const IMPEDANCE_CLASSES: readonly ImpedanceClassProfile[] = Object.freeze
   profile("CLASS_F_HUMAN", "Human-in-loop checkpoints", 2_000, 5_000, 60_000, 4_500),
 ]);
 
-/** Index of the people's class: they have their own deadlines, and no machine waits for them to be READY. */
+/** Index of the human class. Humans have separate deadlines, and no machine waits for them to be READY. */
 export const PEOPLE: number = IMPEDANCE_CLASSES.findIndex(({ name }) => name === "CLASS_F_HUMAN");
 
-/** Index 0–5 of a class; RangeError for a name that is none. */
+/** Index 0–5 of a class. Throws RangeError for an unknown name. */
 export function impedanceClassIndex(name: ImpedanceClass): number {
   const index = IMPEDANCE_CLASSES.findIndex((entry) => entry.name === name);
   if (index >= 0) return index;

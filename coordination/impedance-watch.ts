@@ -1,22 +1,22 @@
 /**
- * Whether agents change what they say of their timing together (spec 9.2 timing_attack). Each moves now and then by
- * itself, and a thing that really happens to many is seen by the mesh too, and does not count (`self-reports.ts`).
- * What is left is suspicious when many do it at once: in several clusters, the same way, and by so many more than
- * usually that it is no accident. What is usual differs: of systems with long tails one report in twenty is far off.
+ * Detects agents that change their self-reported timing in concert (the `timing_attack` threat). Single reports shift
+ * now and then, and a real change that the mesh also measures does not count (`self-reports.ts`). The remaining shifts
+ * are suspicious when many happen at once: in several clusters, in the same direction, and far more often than usual.
+ * The usual rate is learned, since a long-tailed system has one outlier in twenty reports.
  */
 import type { ReportCounts } from "./report-counts.ts";
 
-/** Figures of the watch; all may be set for tests. */
+/** Thresholds of the detector; tests may override them. */
 export interface ImpedanceWatchSettings {
-  /** How long what has moved counts, ms. */
+  /** How long a shifted report counts, ms. */
   readonly windowMs: number;
-  /** Share of the reports within the window that has to have moved one way beyond what is usual. */
+  /** Share of the window's reports that must have shifted in one direction, in excess of the usual share. */
   readonly share: number;
-  /** And so many standard deviations of how many that usually are. */
+  /** The excess must also be this many standard deviations of the usual count. */
   readonly deviations: number;
-  /** Reports before anything is found: what is usual has to be known. */
+  /** Reports needed to learn the usual share before anything is detected. */
   readonly learning: number;
-  /** Clusters with at least one of them, and how many they are in all. */
+  /** Fewest clusters with a shifted report, and fewest shifted reports in total. */
   readonly clusters: number;
   readonly moves: number;
 }
@@ -30,38 +30,38 @@ export const IMPEDANCE_WATCH: ImpedanceWatchSettings = Object.freeze({
   moves: 6,
 });
 
-/** Looks that a window is divided into, so that it moves on with each of them. */
+/** Slots per window; the window slides one slot at a time. */
 const SLOTS = 10;
-/** Windows that what is usual is learned from: it follows within about an hour. */
+/** Windows over which the usual share is learned, so that it adapts within about an hour. */
 const LEARNED_WINDOWS = 360;
-/** A share that is usual is never taken to be less: where none has ever moved, one is no surprise. */
+/** Floor of the usual share, so that a first shifted report is not a surprise. */
 const LEAST_USUAL = 0.01;
 
 /** Agents that change their reports together. */
 export interface CoordinatedMove {
   readonly way: "faster" | "slower";
-  /** Reports within the window that have moved that way, and all. */
+  /** Reports in the window that shifted in this direction, and all reports in it. */
   readonly moved: number;
   readonly reports: number;
-  /** Clusters with such reports. */
+  /** Number of clusters with such reports. */
   readonly clusters: number;
 }
 
 type Column = keyof ReportCounts;
 const COLUMNS: readonly Column[] = ["reports", "faster", "slower"];
 
-/** Follows the counts of all clusters; reads no clock. */
+/** Tracks the report counts of all clusters. Reads no clock. */
 export class ImpedanceWatch {
   readonly #settings: ImpedanceWatchSettings;
   readonly #clusters: number;
-  /** Of each column: what was counted when, by slot, and what lies in the whole window, by cluster. */
+  /** For each column and cluster: the last count read, the increase per slot, and the sum over the window. */
   readonly #last: Record<Column, Uint32Array>;
   readonly #slots: Record<Column, Uint32Array>;
   readonly #window: Record<Column, Uint32Array>;
   readonly #usual = { faster: 0, slower: 0 };
-  /** Reports that what is usual was learned from. */
+  /** Number of reports that the usual shares were learned from. */
   #learned = 0;
-  /** Something was found at the last look. */
+  /** Whether the last check detected something. */
   #isFound = false;
   #slot = 0;
   #slotMs = Number.NaN;
@@ -79,7 +79,7 @@ export class ImpedanceWatch {
     this.#window = of(clusters);
   }
 
-  /** Takes the counts of this moment. */
+  /** Reads the current counts and returns a coordinated shift, if there is one. */
   look(counts: ReportCounts, nowMs: number): CoordinatedMove | undefined {
     const slotMs = this.#settings.windowMs / SLOTS;
     if (Number.isNaN(this.#slotMs)) {
@@ -87,7 +87,7 @@ export class ImpedanceWatch {
       for (const column of COLUMNS) this.#last[column].set(counts[column]);
       return undefined;
     }
-    // After a long pause every slot is old once.
+    // After a long pause, expire each slot only once.
     const due = Math.min(SLOTS, Math.floor((nowMs - this.#slotMs) / slotMs));
     for (let turned = 0; turned < due; turned++) this.#turn();
     if (due > 0) this.#slotMs = due === SLOTS ? nowMs : this.#slotMs + due * slotMs;
@@ -128,14 +128,14 @@ export class ImpedanceWatch {
       return undefined;
     let clusters = 0;
     for (const count of column) if (count > 0) clusters++;
-    // A mesh of two clusters has no third.
+    // A small mesh may have fewer clusters than the threshold.
     if (clusters < Math.min(least, this.#clusters)) return undefined;
     return { way, moved, reports, clusters };
   }
 
   #turn(): void {
     this.#slot = (this.#slot + 1) % SLOTS;
-    // Only what leaves the window: what is about to be found must not become what is usual.
+    // Learn only from the slot that leaves the window, so that a starting attack does not raise the usual share.
     if (!this.#isFound) this.#learn(this.#slot);
     const from = this.#slot * this.#clusters;
     for (const column of COLUMNS) {

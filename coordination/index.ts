@@ -1,6 +1,6 @@
 /**
- * `mesh-30k/coordination`: the arithmetic of the mesh, without a thread or a clock. Topology, the registry
- * of impedance, profiles and heartbeats, summaries, routing, and the graph of who waits for whom.
+ * `mesh-30k/coordination`: the mesh's pure logic, without threads or clocks. Topology, the impedance registry, profiles
+ * and heartbeats, summaries, routing, and the wait-for graph.
  */
 export { addressOf, clusterAddress, indexOfAddress, sectorAddress } from "./address.ts";
 export { type AgentImpedance, readRow } from "./agent-impedance.ts";

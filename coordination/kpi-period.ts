@@ -1,4 +1,4 @@
-/** The tallies of one span of time, from which its indicators are told when somebody asks. */
+/** The counters of one period, from which its key performance indicators are computed on demand. */
 import { Histogram, type HistogramJson } from "./histogram.ts";
 import {
   type Kpi,
@@ -12,21 +12,21 @@ import {
 } from "./kpi.ts";
 import type { OperationRecord } from "./operation-record.ts";
 
-/** The indicators of spec 11.1 over a span of time. */
+/** The key performance indicators of a period. */
 export interface KpiSet {
-  /** Operations with a quorum (scatter-gathers and cascades) that achieved it. */
+  /** Share of operations with a quorum (scatter-gathers and cascades) that achieved it. */
   readonly coordinationSuccessRate: Kpi;
-  /** Agents with a T that were READY by T or within the window after it. */
+  /** Share of agents with a T that were READY by T or within the window after it. */
   readonly arrivalWindowHitRate: Kpi;
-  /** Agents with a T that were READY within 50 ms of it, before or after. */
+  /** Share of agents with a T that were READY within 50 ms of it, before or after. */
   readonly impedancePredictionAccuracy: Kpi;
-  /** Answers (READY or CONFLICT) that were CONFLICT. */
+  /** Share of answers (READY or CONFLICT) that were CONFLICT. */
   readonly conflictRate: Kpi;
-  /** Measured time in which 95 % of the agents were active; its count is that time, ms. */
+  /** Share of the measured time in which 95 % of the agents were active. Its `count` is the measured time, ms. */
   readonly meshAvailability: Kpi;
   /** 95th percentile of the time to a cascade's quorum, or to the end of one that had none. */
   readonly cascadeLatencyP95: Kpi;
-  /** The recovery that took most of what its scope allows: its time, against that scope's target. */
+  /** The recovery that used the largest share of its scope's target: its duration, with that target. */
   readonly recoveryTime: Kpi;
   readonly arrivalErrorMs: ArrivalErrors;
 }
@@ -74,7 +74,7 @@ const COUNTS = [
 
 type Counts = Record<(typeof COUNTS)[number], number>;
 
-/** |READY − T| over agents, ms; undefined over none. */
+/** Statistics of |READY − T| over agents, ms; undefined if there are none. */
 export interface ArrivalErrors {
   readonly count: number;
   readonly mean: number | undefined;
@@ -93,23 +93,23 @@ export interface RecoveryTimes {
   readonly met: boolean | undefined;
 }
 
-/** The tallies of a span as JSON. */
+/** A period's counters as JSON. */
 export interface KpiPeriodJson {
   /** In the order of `COUNTS`; an older node sends fewer. */
   readonly counts: readonly number[];
   readonly availability: readonly [measuredMs: number, availableMs: number];
   readonly errors: HistogramJson | null;
   readonly cascades: HistogramJson | null;
-  /** By scope, as {@link RECOVERY_SCOPES} has them. */
+  /** By scope, in the order of {@link RECOVERY_SCOPES}. */
   readonly recoveries: readonly (readonly [count: number, sumMs: number, longestMs: number])[];
 }
 
-/** Counts what happened in a span of time. */
+/** Counts the events of one period. */
 export class KpiPeriod {
   readonly #counts = Object.fromEntries(COUNTS.map((name) => [name, 0])) as Counts;
   #measuredMs = 0;
   #availableMs = 0;
-  /** Of the last change, in the book that it belongs to. */
+  /** The owning `KpiBook`'s version at this period's last change. */
   version = 0;
   // A histogram is large, and most hours have no cascade.
   #errors: Histogram | undefined;
@@ -179,8 +179,8 @@ export class KpiPeriod {
   }
 
   /**
-   * Adds what was counted elsewhere in the same span. Of the availability, which everybody measures of the same mesh,
-   * it takes that of whoever has measured longest.
+   * Adds another node's counters for the same period. All nodes measure the same mesh's availability, so that is not
+   * summed: the longest measurement wins.
    */
   merge({ counts, availability, errors, cascades, recoveries }: KpiPeriodJson): void {
     for (const [i, name] of COUNTS.entries()) this.#counts[name] += counts[i] ?? 0;
@@ -191,7 +191,7 @@ export class KpiPeriod {
       this.#addRecoveries(RECOVERY_SCOPES[i], count, sumMs, longestMs);
   }
 
-  /** The tallies of several spans that do not overlap, as one. */
+  /** Combines the counters of several non-overlapping periods. */
   static sum(periods: Iterable<KpiPeriod>): KpiPeriod {
     const sum = new KpiPeriod();
     for (const period of periods) {

@@ -1,31 +1,31 @@
-/** What several nodes have measured of one mesh, added up to its indicators. */
+/** Combines several nodes' measurements into the indicators of the whole mesh. */
 import { KpiPeriod, type KpiPeriodJson } from "./kpi-period.ts";
 import { DAYS, HOURS, type Kpis, MINUTES, type OperationKpis, type PeriodKpis } from "./kpis.ts";
 
-/** Spans of time that a book keeps: all its life, minutes, hours, days. */
+/** The period lengths that a `KpiBook` keeps: its whole lifetime, minutes, hours and days. */
 export type KpiSpan = "all" | "minute" | "hour" | "day";
 
-/** One span as it stands in a book. */
+/** The counters of one period in a `KpiBook`. */
 export interface SpanTally {
   readonly span: KpiSpan;
-  /** Its beginning, ms of the mesh clock; 0 of all its life. */
+  /** The period's start, ms of the mesh clock; 0 for `all`. */
   readonly fromMs: number;
   readonly tally: KpiPeriodJson;
 }
 
-/** What has changed in a book since a version of it. */
+/** The changes in a `KpiBook` since a given version. */
 export interface KpiChanges {
   readonly spans: readonly SpanTally[];
-  /** That ended since, oldest first. */
+  /** Operations that ended since then, oldest first. */
   readonly operations: readonly OperationKpis[];
-  /** From here on is what follows. */
+  /** The version to ask for the next changes from. */
   readonly version: number;
 }
 
-/** Operations that are kept of all together, as many as a book lists. */
+/** Most operations listed for all nodes together; the same as for one node. */
 const MAX_OPERATIONS = 100;
 
-/** For how long spans are kept, ms. */
+/** Retention of each period length, ms. */
 const KEPT_MS: Readonly<Record<KpiSpan, number>> = {
   all: Number.POSITIVE_INFINITY,
   minute: MINUTES * 60_000,
@@ -33,12 +33,12 @@ const KEPT_MS: Readonly<Record<KpiSpan, number>> = {
   day: DAYS * 86_400_000,
 };
 
-/** The books of others as they tell them, change by change. */
+/** Other nodes' KPI counters, maintained from the changes that they report. */
 export class KpiShares {
-  /** By whose it is, then by span. */
+  /** By node, then by period. */
   readonly #books = new Map<string, Book>();
 
-  /** Takes changes of a book, in order; `first` when they are those since its beginning. */
+  /** Applies a node's changes, in order. `first` means that they are its complete state. */
   take(whose: string, { spans, operations }: KpiChanges, first: boolean): void {
     const before = first ? undefined : this.#books.get(whose);
     const known = before?.spans ?? new Map<string, SpanTally>();
@@ -53,7 +53,7 @@ export class KpiShares {
     this.#books.delete(whose);
   }
 
-  /** The indicators of all books together; `own` is one more, with all that it has. */
+  /** The indicators of all nodes together. `own` is this node's complete state. */
   sum(own: KpiChanges): Kpis {
     const sums = new Map<string, Sum>();
     const others = [...this.#books.values()];

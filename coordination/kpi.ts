@@ -1,8 +1,8 @@
-/** What the mesh is measured by (spec 11.1): names, targets, and whether they are met. */
+/** Key performance indicators: their names, their targets, and whether they are met. */
 
-/** One key performance indicator of a span of time, or of one operation. */
+/** One key performance indicator of a period or of one operation. */
 export interface Kpi {
-  /** As in spec 11.1. */
+  /** In snake case, such as `conflict_rate`. */
   readonly name: string;
   /** A share from 0 to 1, or ms; undefined while nothing has been measured. */
   readonly value: number | undefined;
@@ -10,18 +10,18 @@ export interface Kpi {
   /** Whether the target is a floor ("at-least") or a ceiling. */
   readonly sense: "at-least" | "at-most";
   readonly unit: "share" | "ms";
-  /** How many operations, agents, answers or incidents it is of; ms for the availability. */
+  /** Number of operations, agents, answers or incidents measured; for availability, the measured time in ms. */
   readonly count: number;
   /** Undefined while nothing has been measured. */
   readonly met: boolean | undefined;
   /**
-   * Of a rate over operations or agents: the share, 0 to 1, of the selected agents that those operations skipped. The
+   * For a rate over operations or agents: the share, 0 to 1, of the selected agents that those operations skipped. The
    * rate says nothing about them. Absent while nothing has been measured.
    */
   readonly skippedShare?: number;
 }
 
-/** Where something recovered. */
+/** The scope of a recovery. */
 export type RecoveryScope = "agent" | "cluster" | "sector" | "worker";
 
 export const RECOVERY_SCOPES: readonly RecoveryScope[] = Object.freeze([
@@ -32,8 +32,8 @@ export const RECOVERY_SCOPES: readonly RecoveryScope[] = Object.freeze([
 ]);
 
 /**
- * How long a recovery may take, ms (spec 11.1). The specification names clusters and sectors: an agent may not
- * take longer than its cluster, nor a worker than the sectors it carries.
+ * Target recovery time by scope, ms. An agent has the same target as its cluster, and a worker the same as the sectors
+ * it runs.
  */
 export const RECOVERY_TARGETS_MS: Readonly<Record<RecoveryScope, number>> = Object.freeze({
   agent: 300_000,
@@ -42,17 +42,17 @@ export const RECOVERY_TARGETS_MS: Readonly<Record<RecoveryScope, number>> = Obje
   worker: 900_000,
 });
 
-/** Active agents that make the mesh available (spec 11.1). */
+/** Share of the agents that must be active for the mesh to count as available. */
 export const AVAILABLE_SHARE = 0.95;
 
-/** An indicator of which more is better; `part` of `whole` is its value. */
+/** An indicator for which higher is better, with the value `part` / `whole`. */
 export function shareAtLeast(name: string, target: number, part: number, whole: number): Kpi {
   const value = whole > 0 ? part / whole : undefined;
   const met = value === undefined ? undefined : value >= target;
   return { name, value, target, sense: "at-least", unit: "share", count: whole, met };
 }
 
-/** An indicator of which less is better; `part` of `whole` is its value. */
+/** An indicator for which lower is better, with the value `part` / `whole`. */
 export function shareAtMost(name: string, target: number, part: number, whole: number): Kpi {
   const value = whole > 0 ? part / whole : undefined;
   const met = value === undefined ? undefined : value <= target;
@@ -64,7 +64,7 @@ export function withSkipped(rate: Kpi, skipped: number, selected: number): Kpi {
   return selected > 0 ? { ...rate, skippedShare: skipped / selected } : rate;
 }
 
-/** An indicator of a time that shall be short, ms; of nothing when `count` is 0. */
+/** An indicator for a time in ms, for which lower is better. It has no value if `count` is 0. */
 export function timeAtMost(name: string, target: number, valueMs: number, count: number): Kpi {
   const value = count > 0 ? valueMs : undefined;
   const met = value === undefined ? undefined : value <= target;

@@ -1,6 +1,6 @@
 /**
- * How well the mesh does what it is for (spec 11): operations, arrivals, conflicts, availability, recoveries,
- * over all its life, by operation, by hour and by day. Time comes with what is told; nothing here has a clock.
+ * Statistics on operations, arrivals, conflicts, availability and recoveries: over the mesh's lifetime, per operation,
+ * per hour and per day. The caller supplies all times; this module reads no clock.
  */
 import { instant, share, wholeNumber } from "./check.ts";
 import { Histogram } from "./histogram.ts";
@@ -20,7 +20,7 @@ export const DAYS = 90;
 
 /** The indicators of an hour or a day (UTC). */
 export interface PeriodKpis extends KpiSet {
-  /** Its beginning, ms of the mesh clock. */
+  /** The period's start, ms of the mesh clock. */
   readonly fromMs: number;
 }
 
@@ -35,7 +35,7 @@ export interface OperationKpis extends KpiSet {
 /** The indicators since the mesh began, and their history. */
 export interface Kpis extends KpiSet {
   readonly recoveries: Readonly<Record<RecoveryScope, RecoveryTimes>>;
-  /** The last 60 minutes, the running one included. */
+  /** The last 60 minutes, including the current one. */
   readonly lastHour: LastHourKpis;
   /** The last operations, newest first; bounded. */
   readonly operations: readonly OperationKpis[];
@@ -49,22 +49,22 @@ export interface Kpis extends KpiSet {
 export interface ArrivalErrorCounts {
   readonly count: number;
   readonly sumMs: number;
-  /** By bound. */
+  /** The number of errors below each bound. */
   readonly below: readonly number[];
 }
 
-/** Bounds of a book. */
+/** Limits of a {@link KpiBook}. */
 export interface KpiBookOptions {
-  /** Operations that are listed one by one, 0–10,000. Default 100. */
+  /** Recent operations listed individually, 0–10,000. Default 100. */
   readonly operations?: number;
   /**
-   * How long an availability sample speaks for the time after it, ms; what is longer has not been measured (the
-   * process slept). Default 60,000.
+   * How long an availability sample stays valid, ms. Any further gap counts as unmeasured, for example while the
+   * process slept. Default 60,000.
    */
   readonly sampleHoldsMs?: number;
 }
 
-/** Keeps the indicators. Its memory is bounded: about 20 kB a minute, hour and day with cascades. */
+/** Stores the indicators in bounded memory: about 20 kB for each minute, hour and day that has cascades. */
 export class KpiBook {
   readonly #overall = new KpiPeriod();
   readonly #minutes = new TimeSlots(MINUTE_MS, MINUTES, () => new KpiPeriod());
@@ -76,7 +76,7 @@ export class KpiBook {
   readonly #scratch = new Histogram();
   #sampledMs = Number.NaN;
   #wasAvailable = false;
-  /** Rises with each change. */
+  /** Increases with each change. */
   #version = 0;
 
   constructor(options: KpiBookOptions = {}) {
@@ -85,8 +85,8 @@ export class KpiBook {
   }
 
   /**
-   * Counts an operation that has ended. `arrivalErrors` are READY − T of its agents, ms, early ones negative or
-   * not; NaN for agents that never were READY. RangeError, and nothing counted, when anything cannot be.
+   * Counts a finished operation. `arrivalErrors` holds READY − T of each agent in ms (the sign is ignored), or NaN for
+   * an agent that was never READY. Throws RangeError, and counts nothing, if any value is invalid.
    */
   addOperation(record: OperationRecord, arrivalErrors: ArrayLike<number> = []): void {
     checkRecord(record);
@@ -106,14 +106,14 @@ export class KpiBook {
   }
 
   /**
-   * Notes the share of agents, 0 to 1, that are active at `nowMs`. It speaks for the time until the next sample; a
-   * sample from before the last is passed over.
+   * Records the share of agents, 0 to 1, that are active at `nowMs`. The sample applies until the next one. A sample
+   * older than the previous one is ignored.
    */
   sampleAvailability(nowMs: number, activeShare: number): void {
     share("activeShare", activeShare);
     if (instant("nowMs", nowMs) < this.#sampledMs) return;
     const untilMs = Math.min(nowMs, this.#sampledMs + this.#sampleHoldsMs);
-    // By whole minutes, none of which spans two hours or days.
+    // Split at minute boundaries, so that no piece spans two hours or days.
     for (let fromMs = this.#sampledMs; fromMs < untilMs; ) {
       const toMs = Math.min(untilMs, (Math.floor(fromMs / MINUTE_MS) + 1) * MINUTE_MS);
       for (const period of this.#periodsAt(fromMs))
@@ -137,13 +137,13 @@ export class KpiBook {
     for (const period of this.#periodsAt(endedMs)) period.addRecovery(scope, ms);
   }
 
-  /** How many arrivals were less than each of the rising `boundsMs` from T, since the mesh began. */
+  /** The number of arrivals since the mesh started that were closer to T than each of the ascending `boundsMs`. */
   arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts {
     const errors = this.#overall.arrivalErrors ?? new Histogram();
     return { count: errors.count, sumMs: errors.sum, below: errors.countsBelow(boundsMs) };
   }
 
-  /** Everything as it stands at `nowMs`. */
+  /** All indicators as of `nowMs`. */
   kpis(nowMs: number): Kpis {
     return {
       ...this.#overall.kpis(),
@@ -155,7 +155,7 @@ export class KpiBook {
     };
   }
 
-  /** What has changed since a version, 0 for all that there is, at most `most` spans of it; the oldest change first. */
+  /** The changes since version `since` (0 for everything), oldest first, limited to `most` periods. */
   changes(since: number, nowMs: number, most: number = Number.POSITIVE_INFINITY): KpiChanges {
     const changed = [
       { span: "all" as const, fromMs: 0, value: this.#overall },
@@ -176,7 +176,7 @@ export class KpiBook {
     };
   }
 
-  /** Those that a change at this time belongs to. */
+  /** The periods that contain this time. Marks them as changed. */
   #periodsAt(timeMs: number): KpiPeriod[] {
     const periods = [
       this.#overall,

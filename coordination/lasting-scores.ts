@@ -1,14 +1,14 @@
-/** Looks in a window: five minutes of one a second. */
+/** Samples per window: five minutes at one per second. */
 const WINDOW_LOOKS = 300;
 
 /**
- * The lowest impedance score of each agent in the last five to ten minutes. One that is far away once is slow at some
- * looks; one that is consistently slow (spec 10.1) has a low score at none.
+ * Each agent's lowest impedance score over the last five to ten minutes. This separates a consistently slow agent,
+ * which has no low score in any sample, from one that was slow briefly.
  */
 export class LastingScores {
   readonly #windowLooks: number;
   readonly #now: Float32Array;
-  /** Of the window before; 0 for who has not been followed for one. */
+  /** The previous window's minimums; 0 until one window has passed. */
   readonly #before: Float32Array;
   #looks = 0;
 
@@ -18,7 +18,7 @@ export class LastingScores {
     this.#before = new Float32Array(agents);
   }
 
-  /** Takes the scores as they are now, by agent; to be called at even intervals. */
+  /** Samples the current scores, indexed by agent. Call at regular intervals. */
   look(scores: Float32Array): void {
     if (this.#looks === this.#windowLooks) {
       this.#before.set(this.#now);
@@ -31,7 +31,7 @@ export class LastingScores {
       if (scores[agent] < lowest[agent]) lowest[agent] = scores[agent];
   }
 
-  /** 0 for whoever has not been followed for five minutes, and for who is no agent of the topology. */
+  /** An agent's lowest score; 0 if it has been tracked for less than five minutes or is not a topology agent. */
   of(agent: number): number {
     return Math.min(this.#before[agent] ?? 0, this.#now[agent] ?? 0);
   }

@@ -1,17 +1,17 @@
 /**
- * The chain that makes a log tell when it was changed: each entry's hash covers the hash before it and its own text.
+ * The hash chain that makes a log tamper-evident: each entry's hash covers the previous hash and its own text.
  *
  *   hash(n) = SHA-256( hash(n − 1) ‖ number ‖ text )        hash(0) = 64 zeros
  *
- * Whoever changes, drops, inserts or swaps entries changes every hash behind them. Cutting the end off leaves a
- * shorter chain that is whole: that is found by an anchor kept elsewhere, the count and hash as they once were.
+ * Changing, dropping, inserting or swapping entries changes every later hash. Truncation leaves a shorter valid chain,
+ * so it is detected with an anchor: an earlier count and hash that are stored elsewhere.
  */
 import { createHash } from "node:crypto";
 
 /** Hash before the first entry. */
 export const CHAIN_START: string = "0".repeat(64);
 
-/** A place in a chain: how many entries lie up to it, and the hash of the last of them. */
+/** A position in a chain: the number of entries up to it, and the hash of the last one. */
 export interface ChainHead {
   readonly count: number;
   /** Hexadecimal, 64 digits. */
@@ -20,7 +20,7 @@ export interface ChainHead {
 
 export const EMPTY_CHAIN: ChainHead = Object.freeze({ count: 0, hash: CHAIN_START });
 
-/** The hash of entry `number` (from 1) with this text, behind `previous`. */
+/** The hash of entry `number` (from 1) with this text, following the hash `previous`. */
 export function chainHash(previous: string, number: number, text: string): string {
   return createHash("sha256").update(`${previous}${number}\n${text}`).digest("hex");
 }
@@ -31,19 +31,19 @@ export function extendChain(head: ChainHead, text: string): ChainHead {
   return { count, hash: chainHash(head.hash, count, text) };
 }
 
-/** Follows a log from its beginning and says where it first is not what it was. */
+/** Verifies a log from its beginning and reports the first entry that was altered. */
 export class ChainCheck {
   readonly #anchor: ChainHead;
   #head: ChainHead;
   #fault: string | undefined;
 
-  /** `anchor`: what the log must contain at least. `from`: where it begins, when its beginning was let go. */
+  /** `anchor` is a position that the log must contain. `from` is where the log starts if its beginning was pruned. */
   constructor(anchor: ChainHead = EMPTY_CHAIN, from: ChainHead = EMPTY_CHAIN) {
     this.#anchor = anchor;
     this.#head = from;
   }
 
-  /** Takes the next entry in; false when the chain is broken here or was before. */
+  /** Checks the next entry; false if the chain is broken here or earlier. */
   add(number: number, text: string, hash: string): boolean {
     if (this.#fault !== undefined) return false;
     const expected = this.#head.count + 1;
@@ -64,7 +64,7 @@ export class ChainCheck {
     return true;
   }
 
-  /** What is wrong, or undefined when all entries up to the end are what they were. */
+  /** Finishes the check. Returns the fault, or undefined if the whole log is intact. */
   end(): string | undefined {
     const { count } = this.#head;
     if (this.#fault === undefined && count < this.#anchor.count)
@@ -74,7 +74,7 @@ export class ChainCheck {
     return this.#fault;
   }
 
-  /** The last entry that was found right. */
+  /** The last entry that verified. */
   get head(): ChainHead {
     return this.#head;
   }

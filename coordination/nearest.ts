@@ -1,6 +1,6 @@
-/** The word that was probably meant, for unknown commands, flags and keys. */
+/** Spelling suggestions for unknown commands, flags and keys. */
 
-/** The nearest of `known` to `word`, or undefined when none is near enough to be a slip. */
+/** The entry of `known` nearest to `word`, or undefined if none is near enough to be a typo. */
 export function nearest(word: string, known: Iterable<string>): string | undefined {
   let best: string | undefined;
   // A third of the letters may be wrong: `--cluster` finds `--clusters`, `--xyz` finds nothing.
@@ -27,9 +27,9 @@ function normal(word: string): string {
   return word.toLowerCase().replaceAll(/[-_]/g, "");
 }
 
-/** Letters to insert, leave out, replace, or swap with their neighbor; one row at a time. */
+/** Edit distance with insertions, deletions, substitutions and adjacent swaps, computed row by row. */
 export function editDistance(from: string, to: string): number {
-  // Long words are not slips of short ones, and their cost is quadratic.
+  // Very long words are not typos, and the cost is quadratic.
   if (from.length > 64 || to.length > 64) return Number.POSITIVE_INFINITY;
   let before: number[] = [];
   let row = Array.from({ length: to.length + 1 }, (_, column) => column);

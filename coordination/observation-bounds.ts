@@ -1,7 +1,7 @@
-/** What predictors take for a time and a load: what is beyond is an error of who measured it. */
+/** Limits on the delays and loads that predictors accept. Larger values are measurement errors. */
 
-/** A delay of this and above, 18 hours, is none, ms. */
+/** Delays of this many ms (18 hours) or more are ignored. */
 export const MAX_DELAY_MS: number = 2 ** 26;
 
-/** A weight above this, or so much queued work, counts as this. */
+/** Weights and queued work are capped at this value. */
 export const MAX_LOAD = 1e6;

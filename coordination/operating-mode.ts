@@ -1,9 +1,10 @@
 /**
- * How much a mesh still dares to do (spec 6.3): by the share of its agents that are active, one of five modes, each
- * with all restrictions of those before it.
+ * The five modes of graceful degradation, chosen by the share of active agents. Each mode includes the restrictions of
+ * those before it.
  *
- * Against flapping, a worse mode is taken when it has been due for five seconds, a heartbeat's time (a worker that is
- * replaced is back sooner), and a better one when the share has been two points above its bound for as long.
+ * To prevent flapping, a worse mode takes effect only after it has been indicated for five seconds. That is one
+ * heartbeat period, and longer than replacing a worker takes. A better mode takes effect after the share has been two
+ * percentage points above its threshold for five seconds.
  */
 
 export type OperatingMode =
@@ -15,29 +16,29 @@ export type OperatingMode =
 
 /** What a mode forbids and changes. */
 export interface ModeLimits {
-  /** Background work (priority 0, probes for the sake of estimates) goes on. */
+  /** Whether background work continues: priority 0, and probes that only refresh estimates. */
   readonly background: boolean;
-  /** Waits for a retry, and timeouts that nobody asked for, are this many times as long. */
+  /** Multiplier on retry delays and default timeouts. */
   readonly patience: number;
   /** Operations go to healthy sectors only. */
   readonly healthyOnly: boolean;
-  /** Agents that one scatter operation may reach. */
+  /** Most agents that one scatter operation may reach. */
   readonly maxScatter: number;
   /** Operations below this priority wait until the mode improves. */
   readonly leastPriority: number;
-  /** Operations on more than half of the mesh need a person's consent. */
+  /** Operations on more than half of the mesh need human approval. */
   readonly approval: boolean;
-  /** Nothing begins by itself: what is not critical is refused. */
+  /** Automatic activity stops, and non-critical work is rejected. */
   readonly halted: boolean;
 }
 
-/** A mode as the specification states it. */
+/** The definition of a mode. */
 export interface ModeEntry {
   readonly mode: OperatingMode;
-  /** The mode begins at this share of active agents. */
+  /** Lowest share of active agents for this mode. */
   readonly leastRate: number;
   readonly description: string;
-  /** What comes on top of the modes before it. */
+  /** The restrictions added to those of the better modes. */
   readonly restrictions: readonly string[];
   readonly limits: ModeLimits;
 }
@@ -113,17 +114,17 @@ export const MODES: readonly ModeEntry[] = Object.freeze([
   },
 ]);
 
-/** Number of a mode in {@link MODES}: the higher, the worse; −1 when there is no such mode. */
+/** A mode's index in {@link MODES}, where higher is worse; −1 for an unknown mode. */
 export function rankOf(mode: OperatingMode): number {
   return MODES.findIndex((entry) => entry.mode === mode);
 }
 
-/** The mode that a share of active agents means (spec 6.3). A mesh of nobody is an emergency. */
+/** The mode for a share of active agents. A mesh without agents is in EMERGENCY. */
 export function modeOf(active: number, total: number): OperatingMode {
   return MODES[rankAt(total > 0 ? active / total : 0, 0)].mode;
 }
 
-/** Less than one agent of the largest mesh: 0.8 + 0.02 is a little more than 0.82. */
+/** Floating-point tolerance (0.8 + 0.02 > 0.82), smaller than one agent of the largest mesh. */
 const ROUNDING = 1e-9;
 
 function rankAt(rate: number, margin: number): number {
@@ -132,11 +133,11 @@ function rankAt(rate: number, margin: number): number {
   );
 }
 
-/** How long a mode must have been due, and by how much, before it is taken. */
+/** For how long, and by how much, a mode must be indicated before it takes effect. */
 export interface ModeHysteresis {
   readonly worseAfterMs: number;
   readonly betterAfterMs: number;
-  /** Share of the agents above a better mode's bound. */
+  /** Share of the agents by which a better mode's threshold must be exceeded. */
   readonly margin: number;
 }
 
@@ -146,7 +147,7 @@ export const MODE_HYSTERESIS: ModeHysteresis = Object.freeze({
   margin: 0.02,
 });
 
-/** Follows the mode of a mesh. Reads no clock. */
+/** Tracks a mesh's operating mode. Reads no clock. */
 export class ModeWatch {
   readonly #hysteresis: ModeHysteresis;
   #rank = 0;
@@ -157,7 +158,7 @@ export class ModeWatch {
     this.#hysteresis = hysteresis;
   }
 
-  /** Begins in FULL. */
+  /** The current mode; initially FULL. */
   get mode(): OperatingMode {
     return MODES[this.#rank].mode;
   }
@@ -181,7 +182,7 @@ export class ModeWatch {
     return false;
   }
 
-  /** Takes a mode by decision; what the counts say begins to count anew. */
+  /** Sets the mode explicitly and restarts the hysteresis timers. True if the mode changed. */
   force(mode: OperatingMode): boolean {
     return this.#take(rankOf(mode));
   }

@@ -1,17 +1,17 @@
 /**
- * How an agent stands in the operation that last concerned it, as a byte of the registry: for pictures of
- * operations that are under way. Counts come from reports; these bytes are what a report would say now.
+ * An agent's status in its most recent operation, as a registry byte, for visualizing operations in progress. Counts
+ * come from sector reports; these bytes show what a report would say now.
  *
  *   bit 7            3            0
- *       ├ operation ─┼ mark ──────┤   `operation`: the low bits of its number, so that what an earlier one
- *                                     has left is not taken for this one's
+ *       ├ operation ─┼ mark ──────┤   `operation`: the low bits of its number, so that an earlier
+ *                                     operation's mark is not mistaken for this one's
  */
 
-/** No operation has concerned it yet. */
+/** The agent has not been part of any operation yet. */
 export const MARK_NONE = 0;
-/** The operation waits in its mailbox or runs: TRANSIT. */
+/** The operation is in the agent's mailbox or running: TRANSIT. */
 export const MARK_SENT = 1;
-/** READY; of an operation with a T it may be holding. */
+/** READY. If the operation has a T, the agent may be waiting for it. */
 export const MARK_READY = 2;
 /** It has acted at T. */
 export const MARK_ACTED = 3;
@@ -19,9 +19,9 @@ export const MARK_ACTED = 3;
 export const MARK_CONFLICT = 4;
 /** Its handler failed. */
 export const MARK_FAILED = 5;
-/** Not sent to: it could not have been READY by T. */
+/** Skipped, because it could not have been READY by T. */
 export const MARK_SKIPPED = 6;
-/** Addressed, and its time to be sent to has not come. */
+/** Addressed, but its send time has not come yet. */
 export const MARK_PLANNED = 7;
 
 /** Code of a mark, 0–7. */
@@ -47,15 +47,15 @@ export const OPERATION_MARKS: readonly string[] = Object.freeze([
   "planned",
 ]);
 
-/** Of the lowest bits of the byte. */
+/** The mark occupies this many low bits of the byte. */
 const MARK_BITS = 3;
 
-/** The byte of a mark. */
+/** Encodes a mark of an operation as a byte. */
 export function markByte(operation: number, mark: OperationMark): number {
   return ((operation << MARK_BITS) | mark) & 0xff;
 }
 
-/** The mark in a byte, or 0 when it is of another operation. */
+/** The mark in a byte, or 0 if the byte belongs to another operation. */
 export function markIn(byte: number, operation: number): number {
   const mark = byte & ((1 << MARK_BITS) - 1);
   return ((operation << MARK_BITS) & 0xff) === (byte ^ mark) ? mark : 0;

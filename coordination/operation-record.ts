@@ -1,16 +1,16 @@
-/** What is kept of an operation when it has ended, to tell afterwards how well the mesh does. */
+/** The record of a finished operation, from which the KPIs are computed. */
 
 const KINDS = ["scatter-gather", "cascade", "broadcast", "ask", "delegate"] as const;
 
-/** What somebody asked of many agents, or of one that will do. */
+/** The kinds of operation, addressed to many agents or to any suitable one. */
 export type OperationKind = (typeof KINDS)[number];
 
-/** How one operation went. Numbers of agents, unless they end in Ms. */
+/** The outcome of one operation. Numbers are agent counts unless their name ends in Ms. */
 export interface OperationRecord {
   /** When it ended, ms of the mesh clock. */
   readonly endedMs: number;
   readonly kind: OperationKind;
-  /** Whether it had its quorum; of kinds without one it is not counted. */
+  /** Whether it reached its quorum; ignored for kinds without a quorum. */
   readonly achieved: boolean;
   /** READY, CONFLICT and TRANSIT together. */
   readonly addressed: number;
@@ -19,11 +19,11 @@ export interface OperationRecord {
   readonly transit: number;
   /** Selected and not addressed. Default 0. */
   readonly skipped?: number;
-  /** Those addressed that had a T to be READY at. */
+  /** Addressed agents that had a T to be READY by. */
   readonly timed: number;
-  /** Of these: READY by T or within the window after it. */
+  /** Timed agents that were READY by T or within the window after it. */
   readonly hits: number;
-  /** Of these: READY within 50 ms of T, before or after. */
+  /** Timed agents that were READY within 50 ms of T, before or after. */
   readonly within50: number;
   readonly elapsedMs: number;
   /** From the start until the quorum was READY; undefined when it never was. */
@@ -34,7 +34,7 @@ export interface OperationRecord {
   readonly isWarmUp?: boolean;
 }
 
-/** Returns the record; RangeError naming the field that cannot be. */
+/** Validates and returns the record. Throws a RangeError that names any invalid field. */
 export function checkRecord(record: OperationRecord): OperationRecord {
   if (!KINDS.includes(record.kind))
     throw new RangeError(`kind: expected one of ${KINDS.join(", ")}, got ${record.kind}`);

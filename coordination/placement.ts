@@ -1,18 +1,18 @@
 /**
- * Which thread owns what. Sectors are placed whole, so that traffic between a lead and its agents never
- * crosses threads; neighbours stay together, so that a thread's rows are one run of every column.
- * Threads are numbered from 0, the main thread; shards are 1 to N.
+ * Assigns actors to threads. Each sector is placed whole, so traffic between a lead and its agents never crosses
+ * threads. Neighboring sectors stay together, so a thread's rows are contiguous in every column. The main thread is 0,
+ * and shards are 1 to N.
  */
 import { wholeNumber } from "./check.ts";
 import type { Topology } from "./topology.ts";
 
-/** A run of indices, `to` not included. */
+/** A range of indices; `to` is exclusive. */
 export interface IndexRange {
   readonly from: number;
   readonly to: number;
 }
 
-/** A spawned child that the mesh begins with, and who has spawned it. */
+/** A spawned child that the mesh starts with, and its parent. */
 export interface PlacedChild {
   readonly child: number;
   readonly parent: number;
@@ -42,8 +42,8 @@ export function sectorsOfShard(sectors: number, shards: number, shard: number): 
 }
 
 /**
- * The indices that one shard gives to children its agents spawn: an even share of the spawn range, fixed,
- * so that whoever meets such an index knows its thread without asking.
+ * The indices that a shard assigns to its agents' spawned children. Each shard has a fixed, equal part of the spawn
+ * range, so the index alone determines the thread.
  */
 export function spawnRangeOfShard(topology: Topology, shards: number, shard: number): IndexRange {
   wholeNumber("shard", shard, 1, shards);
@@ -55,8 +55,8 @@ export function spawnRangeOfShard(topology: Topology, shards: number, shard: num
 }
 
 /**
- * Thread of every index of the mesh: 0 for the orchestrator, 1 to `shards` for all others. `children`, each behind its
- * parent, live where that does, whichever shard gives out their places.
+ * The thread of every index: 0 for the orchestrator, and 1 to `shards` for all others. Each of `children` must be
+ * listed after its parent. It runs on its parent's thread, whichever shard owns its index.
  */
 export function placeIndices(
   topology: Topology,

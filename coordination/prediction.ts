@@ -1,9 +1,8 @@
 /**
- * When an agent will be READY: lead times with a chosen probability, learned from when it was (spec 3.1,
- * design: coordination). The specification's formula is one of the predictors; the others learn.
+ * Predicts when an agent will be READY: a lead time for a chosen probability, learned from past delays.
  *
- * A predictor is a structure of arrays over one buffer, so that any thread may lay a view over it and
- * predict, while the one that owns the agents observes; and so that a successor goes on where it stopped.
+ * A predictor's state is a structure of arrays in one buffer. Any thread can create a view of it and predict, while the
+ * thread that owns the agents records observations. A successor thread continues from the same state.
  */
 import { AgentArrivals } from "./agent-arrivals.ts";
 import { arrivalBytes } from "./arrival-columns.ts";
@@ -17,17 +16,17 @@ import {
 } from "./classic-predictors.ts";
 import { IMPEDANCE_CLASSES, type ImpedanceClass, impedanceClassIndex } from "./impedance-class.ts";
 
-/** What is known of a message before it is sent. Callers may use one object for all their calls. */
+/** What is known about a message before it is sent. Callers may reuse one object for all calls. */
 export interface Load {
   /** Now, ms. */
   tMs: number;
-  /** Complexity of the payload against a usual one, which weighs 1. */
+  /** Complexity of the payload, where a typical one weighs 1. */
   weight: number;
   /** Work sent to the agent and not finished, in messages of usual weight. */
   queuedWork: number;
 }
 
-/** What became of it. */
+/** A message's load and its measured outcome. */
 export interface Observation extends Load {
   /** From sending to READY, ms. */
   delayMs: number;
@@ -35,21 +34,21 @@ export interface Observation extends Load {
   processingMs?: number;
 }
 
-/** The predictors by name: the default, and those it is measured against. */
+/** The predictors by name: the default, then the baselines that it is compared with. */
 export const PREDICTOR_KINDS = ["arrival", "seed", "ewma", "jacobson", "window"] as const;
 export type PredictorKind = (typeof PREDICTOR_KINDS)[number];
 
 /** Predicts when agents are READY. Agents are counted from 0. */
 export interface Predictor {
   readonly kind: PredictorKind;
-  /** Persistent state of one agent, bytes; classes and clusters share what they have. */
+  /** Bytes of persistent state per agent, excluding the state shared by classes and clusters. */
   readonly bytesPerAgent: number;
   /**
    * Lead time, ms: how long before T to send. q = 0.5 aims *at* T; any other q (above 0.5, below 1) is READY
    * by T with probability q. Changes nothing and allocates nothing.
    */
   predict(agent: number, q: number, load: Load): number;
-  /** Learns from one message. Times that are no times are passed over. Allocates some numbers, no object. */
+  /** Learns from one message; invalid times are ignored. May allocate heap numbers, but no objects. */
   observe(agent: number, observation: Observation): void;
   /** Probability, 0 to 1, that a message sent now is READY within `availableMs`: the inverse of `predict`. */
   probabilityReady(agent: number, availableMs: number, load: Load): number;
@@ -57,17 +56,17 @@ export interface Predictor {
   samples(agent: number): number;
 }
 
-/** Whom a predictor is for. */
+/** Options of {@link createPredictor}. */
 export interface PredictorOptions {
   /** How many agents. */
   readonly agents: number;
-  /** Impedance class of each agent, by index 0–5 or by name; of all, when it is one. */
+  /** Each agent's impedance class, by index 0–5 or by name; or a single class for all. */
   readonly classes: ArrayLike<number | string> | number | string;
   /** Cluster of each agent, any whole numbers from 0; by default one cluster for all. */
   readonly clusterOf?: ((agent: number) => number) | ArrayLike<number>;
   /** Default "arrival". */
   readonly kind?: PredictorKind;
-  /** Where the state lies, {@link predictorBytes} long; zeros are a fresh predictor. Default: memory of its own. */
+  /** The state, {@link predictorBytes} long; zeroed for a fresh predictor. Default: a new private buffer. */
   readonly buffer?: ArrayBufferLike;
 }
 
@@ -78,7 +77,7 @@ export function predictorBytes(options: Pick<PredictorOptions, "agents" | "kind"
   return kind === "arrival" ? arrivalBytes(agents) : plainPredictorBytes(kind, agents);
 }
 
-/** Makes a predictor, or a view over the state of one. RangeError names the field that is wrong. */
+/** Creates a predictor, or a view of an existing one's state. A RangeError names any invalid field. */
 export function createPredictor(options: PredictorOptions): Predictor {
   const agents = wholeNumber("agents", options.agents, 0, 0x7fff_ffff);
   const kind = knownKind(options.kind ?? "arrival");
@@ -131,7 +130,7 @@ function readClusters(clusterOf: PredictorOptions["clusterOf"], agents: number):
 
 function classIndex(value: number | string): number {
   if (typeof value === "string") {
-    // A letter, as traces have it, or the whole name.
+    // A single letter, as in traces, or the full name.
     const letter = IMPEDANCE_CLASSES.findIndex(({ name }) => name.startsWith(`CLASS_${value}_`));
     return value.length === 1 && letter >= 0
       ? letter

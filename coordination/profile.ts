@@ -1,14 +1,13 @@
 /**
- * What is known of an agent's timing, kept in its row in constant memory (spec 4.1). The specification
- * keeps the last 100 samples of each kind and takes their median at every heartbeat; here a median and a
- * spread follow the samples, which costs 8 bytes instead of 800 and no sorting.
+ * An agent's timing profile, kept in its row in constant memory. A streaming median and spread track the samples, which
+ * takes 8 bytes and no sorting. A window of 100 samples would take 800 bytes.
  *
- * - Centre: moves towards the sample, but by no more than an eighth of the spread. Far samples therefore
- *   count by their side only, as in a median, and near ones settle it without jitter.
- * - Spread: mean absolute deviation over about 16 samples, each clipped, so that one outlier of an hour
- *   cannot spoil it while a real shift is followed within some tens of samples.
+ * - Centre: moves toward each sample by at most an eighth of the spread. Distant samples therefore count only by their
+ *   side, as in a median, and close ones settle it without jitter.
+ * - Spread: the mean absolute deviation over about 16 samples, each clipped. A one-hour outlier cannot spoil it, while
+ *   a real shift is followed within a few dozen samples.
  *
- * All functions here are for the thread that owns the row.
+ * Call these functions only on the thread that owns the row.
  */
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import {
@@ -19,27 +18,27 @@ import {
 } from "./registry.ts";
 import { timingClass } from "./timing-class.ts";
 
-/** Step of the centre at most, as a share of the spread. */
+/** Largest step of the centre, as a share of the spread. */
 const CENTRE_STEP = 1 / 8;
-/** Share of a sample in the spread. */
+/** Weight of one sample in the spread. */
 const SPREAD_SHARE = 1 / 16;
 /** A deviation counts up to this many spreads, plus a millisecond so that a spread of 0 can grow. */
 const CLIP_SPREADS = 4;
-/** Spread after one sample, as a share of it. */
+/** Initial spread, as a share of the first sample. */
 const FIRST_SPREAD = 0.15;
-/** Eleven days. Nothing that a mesh waits for is longer, and 32-bit floats hold it well. */
+/** Cap on a sample: eleven days. No wait in a mesh is longer, and it fits a 32-bit float. */
 const LONGEST_MS = 1e9;
-/** Outcomes that weigh as much as the belief that a new agent is reliable. */
+/** Weight, in outcomes, of the prior that a new agent is reliable. */
 const RELIABILITY_PRIOR = 8;
-/** Outcomes that reliability remembers: about an hour of an agent that is asked twice a minute. */
+/** Outcomes that reliability averages over: about an hour at two requests a minute. */
 const RELIABILITY_MEMORY = 128;
 
 /** A hop between threads takes less than this, ms. A message that took longer waited for a busy thread. */
 const LONGEST_HOP_MS = 1;
 
 /**
- * Gives a row what its class is believed to be (spec 2.2): for a new agent, and for one whose measurements
- * are to be forgotten. Waiting work, counts and state are left alone. `classIndex` is 0–5.
+ * Resets a row to the priors of class `classIndex` (0–5), for a new agent or to discard an agent's measurements. Queued
+ * work, counters and state are unchanged.
  */
 export function seedProfile(registry: Registry, row: number, classIndex: number): void {
   if (!IMPEDANCE_CLASSES[classIndex])
@@ -66,8 +65,8 @@ export function applyPriors(registry: Registry, row: number): void {
 }
 
 /**
- * Counts in the one-way latency of one message within the process, ms. The first sample replaces the prior. A negative
- * time or NaN is a clock's error, not a fast agent, and is passed over.
+ * Records the one-way latency of one in-process message, ms. The first sample replaces the prior. A negative time or
+ * NaN is a clock error and is ignored.
  */
 export function observeLatency(registry: Registry, row: number, ms: number): void {
   if (!(ms >= 0)) return;
@@ -79,8 +78,8 @@ export function observeLatency(registry: Registry, row: number, ms: number): voi
 }
 
 /**
- * Counts in the one-way latency to what an agent stands for elsewhere, ms, as it has measured it. The first one
- * replaces what was measured within the process, which counts no more from then on.
+ * Records the one-way latency, in ms, that an agent measured to the remote system it represents. The first report
+ * replaces the in-process measurements, which are ignored from then on.
  */
 export function reportLatency(registry: Registry, row: number, ms: number): void {
   if (!(ms >= 0)) return;
@@ -90,7 +89,7 @@ export function reportLatency(registry: Registry, row: number, ms: number): void
   observe(registry.latencyMs, registry.latencySpreadMs, row, ms, first);
 }
 
-/** Counts in the time one message took to handle, ms; otherwise as {@link observeLatency}. */
+/** Records the time taken to handle one message, ms; otherwise like {@link observeLatency}. */
 export function observeProcessing(registry: Registry, row: number, ms: number): void {
   if (!(ms >= 0)) return;
   const flags = registry.flags[row];
@@ -99,14 +98,14 @@ export function observeProcessing(registry: Registry, row: number, ms: number): 
   observe(registry.processingMs, registry.processingSpreadMs, row, ms, first);
 }
 
-/** Counts in how long a message took from its sender to the agent's thread, ms, less its wait for a busy thread. */
+/** Records a message's time from its sender to the agent's thread, ms, excluding any wait for a busy thread. */
 export function observeHop(registry: Registry, row: number, ms: number): void {
   observeLatency(registry, row, Math.min(Math.max(0, ms), LONGEST_HOP_MS));
 }
 
 /**
- * Counts in a turn that took the agent between `leastMs` and `mostMs`. The estimate moves only if it lies outside those
- * bounds. Without an estimate, wide bounds give a provisional one that the first close measurement replaces.
+ * Records a turn that took the agent between `leastMs` and `mostMs`. The estimate moves only if it is outside those
+ * bounds. Without an estimate, wide bounds give a provisional one that the first precise measurement replaces.
  */
 export function observeProcessingWithin(
   registry: Registry,
@@ -129,8 +128,8 @@ export function observeProcessingWithin(
 }
 
 /**
- * Counts the end of one turn, well (`ok`) or by failure: `handled`, `failed`, and the share of successes
- * among the last 128 or so. Time does not enter: an agent that nobody asks has not become reliable.
+ * Records a turn's success (`ok`) or failure in `handled`, `failed` and the success rate of about the last 128 turns.
+ * The rate does not decay with time, so an idle agent does not become reliable.
  */
 export function observeOutcome(registry: Registry, row: number, ok: boolean): void {
   const handled = (registry.handled[row] + 1) >>> 0;
@@ -159,11 +158,11 @@ function observe(
   const distance = Math.abs(deviation);
   const step = spread * CENTRE_STEP;
   const clip = CLIP_SPREADS * spread + 1;
-  // deviation within ± step, and the lesser of distance and clip, by absolute values instead of Math.min:
-  // samples fall on either side at random, and half of all branches would be guessed wrong.
+  // Clamp deviation to ± step, and distance to clip, with absolute values instead of Math.min. Samples fall on either
+  // side at random, so half of the branches would be mispredicted.
   const move = (Math.abs(deviation + step) - Math.abs(deviation - step)) / 2;
   const clipped = (distance + clip - Math.abs(distance - clip)) / 2;
-  // Rounding may take the move a hair past a sample of 0; no time is negative.
+  // Rounding can overshoot a sample of 0 slightly, and a time must not be negative.
   centres[row] = Math.abs(centres[row] + move);
   spreads[row] = spread + (clipped - spread) * SPREAD_SHARE;
 }

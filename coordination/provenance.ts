@@ -1,20 +1,20 @@
 /**
- * Which of two values for the same fact stands on firmer ground (spec 5.1, PROVENANCE_TRACE). The rule, in this order;
- * the first that tells them apart decides:
+ * Chooses the better-supported of two values for the same fact, for the PROVENANCE_TRACE strategy. The first of these
+ * criteria that differs decides:
  *
- *   1. more independent sources: distinct origins that the value was traced to, and agents that hold it of their own
+ *   1. more independent sources: distinct traced origins, and agents that hold the value independently
  *   2. more reliable sources, by more than 0.05 of the registry's reliability
  *   3. nearer: fewer messages between the origin and the conflict
  *   4. fresher: the later origin
  *
- * Beyond the first, both values must have been traced to an origin: nothing is preferred for want of knowledge.
+ * Criteria 2 to 4 apply only if both values were traced to an origin, so missing data never decides.
  */
 
-/** What is known of where a value is from. */
+/** What is known about a value's origin. */
 export interface Provenance {
   /** Origins and holders, each once. */
   readonly sources: readonly string[];
-  /** Whether an origin was found; false when the trace was forgotten on the way or there was none. */
+  /** Whether an origin was found; false if the trace was missing or partly overwritten. */
   readonly traced: boolean;
   /** Mean reliability of the sources that are agents, 0 to 1. */
   readonly reliability: number;
@@ -24,16 +24,16 @@ export interface Provenance {
   readonly originMs: number;
 }
 
-/** Difference of reliability that tells two values apart. */
+/** A difference in reliability must exceed this to decide. */
 const RELIABLE_BY = 0.05;
 
-/** Which is preferred and why; undefined when the rule does not tell them apart. */
+/** The preferred value and the reason. */
 export interface Preference {
   readonly preferred: "expected" | "received";
   readonly because: string;
 }
 
-/** Applies the rule. */
+/** Applies the criteria; undefined if none of them decides. */
 export function preferStronger(expected: Provenance, received: Provenance): Preference | undefined {
   const sources = expected.sources.length - received.sources.length;
   if (sources !== 0)

@@ -1,7 +1,6 @@
 /**
- * The 95th percentile as Python's `statistics.quantiles(values, n=20)[18]` computes it (exclusive method),
- * which is what spec 4.2 and 4.3 ask for. It lies between two neighbours near the top of the sorted values,
- * so a scan that keeps the few largest is enough and nothing need be sorted.
+ * The 95th percentile, as Python's `statistics.quantiles(values, n=20)[18]` computes it (exclusive method). It lies
+ * between two adjacent values near the top, so a scan that keeps the few largest needs no sorting.
  */
 
 /** How many of the largest of `count` values the percentile depends on; never more for a smaller count. */
@@ -10,8 +9,8 @@ export function p95Needs(count: number): number {
 }
 
 /**
- * 95th percentile of `count` values of which `top` holds the {@link p95Needs} largest, largest first.
- * One value is its own percentile, and that of none is 0 (Python refuses both).
+ * The 95th percentile of `count` values, given their {@link p95Needs} largest in `top`, largest first. A single value
+ * is its own percentile, and no values give 0 (Python rejects both cases).
  */
 export function p95OfTop(top: Float64Array, count: number): number {
   if (count < 2) return count === 1 ? top[0] : 0;
@@ -34,8 +33,8 @@ function lowerRank(count: number): number {
 }
 
 function between(lower: number, upper: number, rank: number, count: number): number {
-  // Twentieths of the way from lower to upper. Among fewer than 19 values they exceed 20: the exclusive
-  // method extrapolates above the largest, and so does this.
+  // Twentieths of the way from lower to upper. With fewer than 19 values this exceeds 20, because the exclusive method
+  // extrapolates above the largest value.
   const above = 19 * (count + 1) - 20 * rank;
   return (lower * (20 - above) + upper * above) / 20;
 }

@@ -1,11 +1,10 @@
 /**
- * Whether enough agents are READY to go on (spec 5.2): enough +1, few −1, few 0. Rates are shares of the
- * agents *addressed*, not of those that answered, so that whoever is silent counts as TRANSIT instead of
- * dropping out of the sum.
+ * Decides whether enough agents are READY to proceed: enough +1, few −1 and few 0. Rates are shares of the agents
+ * *addressed*, not of those that answered, so a silent agent counts as TRANSIT instead of being left out.
  */
 import { share } from "./check.ts";
 
-/** What became of the agents addressed; the rest of them is in TRANSIT. */
+/** Outcomes of the addressed agents. Those neither READY nor in CONFLICT are in TRANSIT. */
 export interface QuorumCounts {
   readonly addressed: number;
   readonly ready: number;
@@ -14,11 +13,11 @@ export interface QuorumCounts {
 
 /** Shares from 0 to 1. */
 export interface QuorumThresholds {
-  /** At least so many READY. Default 0.95. */
+  /** Minimum share READY. Default 0.95. */
   readonly requiredReadyRate?: number;
-  /** At most so many in CONFLICT. Default 0.05. */
+  /** Maximum share in CONFLICT. Default 0.05. */
   readonly maxConflictRate?: number;
-  /** With more in TRANSIT it pays to wait. Default 0.1. */
+  /** Share in TRANSIT above which the decision is to wait. Default 0.1. */
   readonly maxTransitRate?: number;
 }
 
@@ -26,11 +25,11 @@ interface Counted {
   readonly readyCount: number;
   readonly conflictCount: number;
   readonly transitCount: number;
-  /** 0 to 1: the READY share less half of the CONFLICT share. */
+  /** 0 to 1: the READY share minus half the CONFLICT share. */
   readonly confidence: number;
 }
 
-/** The decision, with its reason where it is not to proceed. */
+/** The decision, with a reason unless it is to proceed. */
 export type QuorumDecision =
   | (Counted & { readonly achieved: true; readonly decision: "PROCEED" })
   | (Counted & {
@@ -41,8 +40,8 @@ export type QuorumDecision =
     });
 
 /**
- * Decides on the quorum of an operation. RangeError when nobody was addressed, when there are more outcomes
- * than agents, or when a threshold is no share.
+ * Decides an operation's quorum. Throws RangeError if no agent was addressed, there are more outcomes than agents, or a
+ * threshold is outside 0 to 1.
  */
 export function decideQuorum(
   counts: QuorumCounts,

@@ -1,17 +1,17 @@
 /**
- * Whether so many messages are a flood (spec 9.2 denial_of_service): more than ten times what is usual, and more than
- * there is room for. A mesh that wakes up sends a thousand times what was usual and nobody need be told, as long as it
- * all finds room: then it is only learned, over some minutes. Refusing is the senders' own business (`flood-gate.ts`)
- * and the mailboxes'; this finds what is to be told to people, from counts that only grow.
+ * Detects a message flood (the `denial_of_service` threat): more than ten times the usual rate, and more than there is
+ * capacity for. A mesh that wakes up may send a thousand times its usual rate. If all of it fits, there is no alert and
+ * the new rate is learned over a few minutes. This module only raises alerts, from monotonic counters. Messages are
+ * rejected by the senders (`flood-gate.ts`) and the mailboxes.
  */
 
-/** Figures of the watch; all may be set for tests. */
+/** Thresholds of the detector; tests may override them. */
 export interface RateSettings {
-  /** So many times the usual rate are a flood (spec 9.2). */
+  /** Multiple of the usual rate that counts as a flood. */
   readonly factor: number;
-  /** The usual rate is never taken to be less than this, messages a second. */
+  /** Floor of the usual rate, in messages per second. */
   readonly leastUsual: number;
-  /** A flood is over when the rate has been below half of its limit for so long, ms. */
+  /** A flood ends when the rate has been below half of its limit for this long, ms. */
   readonly overMs: number;
 }
 
@@ -21,18 +21,18 @@ export const RATE_SETTINGS: RateSettings = Object.freeze({
   overMs: 10_000,
 });
 
-/** Share of a second in what is usual: it follows within some five minutes. */
+/** Weight of one second in the usual rate, which adapts within about five minutes. */
 const LEARNED_A_S = 1 / 300;
 
-/** What a look has found. */
+/** The state of a flood at one check. */
 export interface RateNews {
   readonly state: "begins" | "goes-on" | "ends";
-  /** Messages a second now, and usually. */
+  /** The current and the usual rate, in messages per second. */
   readonly rate: number;
   readonly usual: number;
 }
 
-/** Follows one count; reads no clock. */
+/** Tracks one counter. Reads no clock. */
 export class RateWatch {
   readonly #settings: RateSettings;
   #count = 0;
@@ -40,7 +40,7 @@ export class RateWatch {
   #lastRate = 0;
   #atMs = Number.NaN;
   #usual: number;
-  /** Since when it is quiet again, ms; NaN while there is no flood. */
+  /** During a flood, when the rate was last high, ms; otherwise NaN. */
   #quietSinceMs = Number.NaN;
 
   constructor(settings: RateSettings = RATE_SETTINGS) {
@@ -48,7 +48,7 @@ export class RateWatch {
     this.#usual = settings.leastUsual;
   }
 
-  /** Messages a second that are usual. */
+  /** The usual rate, in messages per second. */
   get usual(): number {
     return this.#usual;
   }
@@ -58,11 +58,11 @@ export class RateWatch {
   }
 
   /**
-   * Takes the counts of this moment: all messages, and those of them for which there was no room. Nothing while all is
-   * usual.
+   * Reads the current counters: all messages, and those that found no capacity. Returns undefined unless there is a
+   * flood.
    */
   look(count: number, refused: number, nowMs: number): RateNews | undefined {
-    // Looked at about once a second, and first when a mesh has run for one: its counts begin at nothing.
+    // Called about once a second, first after the mesh has run for one second with counters starting at 0.
     const seconds = Number.isNaN(this.#atMs) ? 1 : (nowMs - this.#atMs) / 1000;
     const before = this.#count;
     const isPressed = refused > this.#refused;
@@ -72,11 +72,11 @@ export class RateWatch {
       this.#atMs = nowMs;
     }
     if (!(seconds > 0)) return undefined;
-    // A count that has fallen is that of a mesh that began anew.
+    // A counter that fell belongs to a restarted mesh.
     const rate = Math.max(0, count - before) / seconds;
     const { factor, leastUsual, overMs } = this.#settings;
     const limit = factor * this.#usual;
-    // What found no room may be known a look later than that it was sent.
+    // A rejection may be counted one check later than its send.
     const peak = Math.max(rate, this.#lastRate);
     this.#lastRate = rate;
     const news = { rate: peak, usual: this.#usual };

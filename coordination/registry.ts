@@ -1,7 +1,7 @@
 /**
- * The impedance registry (spec 2.3): one row an actor, in columns of one shared buffer. The thread that
- * owns an actor is the only writer of its row; every thread may read it, at any time and without a lock.
- * A reader may see a row halfway through an update, so columns of one row agree only roughly.
+ * The impedance registry: one row per actor, stored as columns in one shared buffer. Only an actor's own thread writes
+ * its row. Any thread may read it at any time without a lock. A reader may see a row in mid-update, so the columns of
+ * one row are only roughly consistent.
  */
 import { type Column, type ColumnViews, columnViews, tableBytes } from "./columns.ts";
 
@@ -15,13 +15,13 @@ export interface Registry {
   readonly lastHeartbeatMs: Float64Array;
   /** When the message now being handled began, ms of the mesh clock; 0 when idle. */
   readonly currentSinceMs: Float64Array;
-  /** When the last turn began that gave up at its message's deadline, ms of the mesh clock; 0 when none has. */
+  /** Start of the last turn that was abandoned at its message's deadline, ms of the mesh clock; 0 if none was. */
   readonly abandonedSinceMs: Float64Array;
-  /** The longest of the recent delays that the predictor has learned, each less its wait for the worker, ms. */
+  /** The longest recent delay that the predictor has learned, excluding its wait for the worker, ms. */
   readonly ownDelayMs: Float32Array;
-  /** Of a spawned child: the tag in its ref. See `child-ref.ts`. */
+  /** For a spawned child: the tag in its ref. See `child-ref.ts`. */
   readonly childTag: Float64Array;
-  /** Of a spawned child: the number of the last message that its thread sent before the spawn. */
+  /** For a spawned child: the sequence of the last message that its thread sent before the spawn. */
   readonly bornAfter: Float64Array;
   /** One-way latency, tracked median, ms. */
   readonly latencyMs: Float32Array;
@@ -33,21 +33,21 @@ export interface Registry {
   readonly processingSpreadMs: Float32Array;
   /** Work accepted and not yet finished, ms; 0 when the owner does not estimate it. */
   readonly queuedWorkMs: Float32Array;
-  /** Impedance score, 0 (none) to 1000, of the last heartbeat. */
+  /** Impedance score, 0 (none) to 1000, as of the last heartbeat. */
   readonly score: Float32Array;
   /** Score averaged over about an hour of heartbeats: what is normal for this agent. */
   readonly baselineScore: Float32Array;
   /** Share of recent messages that were handled without failure, 0 to 1. */
   readonly reliability: Float32Array;
-  /** Spread of the latency in proportion to itself, from 0; dimensionless. */
+  /** The latency's spread divided by the latency; dimensionless, from 0. */
   readonly drift: Float32Array;
   /** Messages waiting, the running one not counted. */
   readonly queueDepth: Int32Array;
   /** Bytes of the messages waiting. */
   readonly queueBytes: Int32Array;
-  /** Actor whose answer this one awaits, or −1. For people; the wait graph has all of them. */
+  /** The actor whose answer this one awaits, or −1. For display; the wait graph has all edges. */
   readonly waitsOn: Int32Array;
-  /** Messages whose turn has ended, well or not; wraps at 2³². */
+  /** Messages whose turn has ended, successfully or not; wraps at 2³². */
   readonly handled: Uint32Array;
   /** Messages whose handler failed; wraps at 2³². */
   readonly failed: Uint32Array;
@@ -71,17 +71,17 @@ export interface Registry {
   readonly isProgram: Uint8Array;
   /** 1 when its last incarnation ended by `ctx.stop()`, and not by a failure. */
   readonly stoppedItself: Uint8Array;
-  /** Bits of what was last found out: FLAG_…, below. */
+  /** The FLAG_… bits below. */
   readonly flags: Uint8Array;
-  /** How it stands in the operation that last concerned it: see `operation-mark.ts`. For pictures only. */
+  /** Its status in its most recent operation: see `operation-mark.ts`. For display only. */
   readonly mark: Uint8Array;
 }
 
-/** The score is above 800: slow (spec 4.2). */
+/** The score is above 800: slow. */
 export const FLAG_DEGRADED = 1;
-/** Drift is above 0.5: cannot be timed well (spec 4.2). */
+/** Drift is above 0.5, so the agent's timing is hard to predict. */
 export const FLAG_UNSTABLE = 2;
-/** The score is above twice its baseline: an impedance spike (spec 6.1). */
+/** The score is above twice its baseline: an impedance spike. */
 export const FLAG_SPIKING = 4;
 /** Latency has been measured; until then the row holds its class's prior. */
 export const FLAG_LATENCY_MEASURED = 8;
@@ -89,14 +89,14 @@ export const FLAG_LATENCY_MEASURED = 8;
 export const FLAG_PROCESSING_MEASURED = 16;
 /** A spawned child that died with its worker and does not come back. */
 export const FLAG_LOST = 32;
-/** An agent of the topology is stopped because its snapshot could not be restored. Shares the bit that only children use. */
+/** A topology agent is stopped because its snapshot could not be restored. Reuses a bit that only children use. */
 export const FLAG_UNRESTORED: number = FLAG_LOST;
-/** Its latency is that of what it stands for elsewhere: hops within the process say nothing of it. */
+/** Its latency is that of the remote system it represents, so in-process hops are ignored. */
 export const FLAG_LATENCY_REPORTED = 64;
 /** It has something to do at T: its behavior has an `act`. */
 export const FLAG_ACTS = 128;
 
-/** Where each column lies: in this order, each from the next cache line. */
+/** The column order. Each column starts on a new cache line. */
 export const REGISTRY_LAYOUT: readonly Column<keyof Columns>[] = [
   ["lastHeartbeatMs", "f64"],
   ["currentSinceMs", "f64"],
@@ -137,10 +137,10 @@ export function registryBytes(rows: number): number {
   return tableBytes(REGISTRY_LAYOUT, rows);
 }
 
-/** Lays a view over a registry's buffer; every thread makes its own. RangeError when it is too small. */
+/** Creates one thread's view of a registry buffer. Throws RangeError if the buffer is too small. */
 export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry {
   const views: ColumnViews<keyof Columns> = columnViews(REGISTRY_LAYOUT, buffer, rows);
-  // One literal, so that the object has one hidden class and its fields are found without a look-up.
+  // One object literal gives one hidden class, so field access needs no lookup.
   return Object.freeze({
     rows,
     lastHeartbeatMs: views.f64("lastHeartbeatMs"),

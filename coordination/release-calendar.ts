@@ -1,19 +1,19 @@
 /**
- * How many messages a thread is to send in each millisecond to come. Agents of one class have nearly one lead:
- * all their copies would be due at the same moment, and the last of them would go out as late as the thread
- * needs for all. So whoever finds a moment taken goes a little earlier instead, and is READY early, not late.
+ * Spreads a thread's scheduled sends over milliseconds. Agents of one class have nearly the same lead time, so their
+ * messages would all be due at once, and the last would be late by the time needed to send them all. A message whose
+ * millisecond is full is therefore sent a little earlier, making its agent READY early rather than late.
  */
 const SLOTS = 8192;
 const MASK = SLOTS - 1;
 
-/** Reservations of one thread; for moments within the next eight seconds, beyond which nothing is kept apart. */
+/** One thread's send reservations. Only times within about eight seconds of each other are tracked separately. */
 export class ReleaseCalendar {
   readonly #taken = new Uint16Array(SLOTS);
-  /** The millisecond that each slot is about. */
+  /** The millisecond that each slot currently represents. */
   readonly #of = new Float64Array(SLOTS);
   readonly #perMs: number;
 
-  /** `perMs` is how many messages the thread can send in a millisecond and have time left, 1–65,535. */
+  /** `perMs` is how many messages the thread can comfortably send per millisecond, 1–65,535. */
   constructor(perMs: number) {
     if (!(Number.isInteger(perMs) && perMs >= 1 && perMs <= 65_535))
       throw new RangeError(`perMs: expected a whole number from 1 to 65535, got ${perMs}`);
@@ -21,8 +21,8 @@ export class ReleaseCalendar {
   }
 
   /**
-   * Takes the latest moment up to `dueMs`, and from `nowMs` on, that has room, and returns it; `dueMs` itself
-   * where there is room at once, or none at all.
+   * Reserves and returns the latest time from `nowMs` to `dueMs` that has capacity. Returns `dueMs` itself if its own
+   * millisecond has capacity, or if none has.
    */
   reserve(dueMs: number, nowMs: number): number {
     const due = Math.floor(dueMs);
@@ -35,7 +35,7 @@ export class ReleaseCalendar {
       }
       if (this.#taken[slot] >= this.#perMs) continue;
       this.#taken[slot]++;
-      // Within its millisecond it goes in its turn, so that no two halves of it meet.
+      // Stagger the sends within their millisecond.
       return ms === due ? dueMs : ms + this.#taken[slot] / (this.#perMs + 1);
     }
     return dueMs;

@@ -1,12 +1,12 @@
 /**
- * How many reports of their own timing the agents of each cluster have made, and how many of them had moved, in shared
- * memory: written by the thread of the cluster, read by main (`impedance-watch.ts`). Counts wrap at 2³².
+ * Shared-memory counters per cluster: its agents' timing self-reports, and how many of them shifted. The cluster's
+ * thread writes them and main reads them (`impedance-watch.ts`). They wrap at 2³².
  */
 import type { Topology } from "./topology.ts";
 
 const COLUMNS = 3;
 
-/** Bytes of the counts of a mesh. */
+/** Bytes of a mesh's report counters. */
 export function reportCountsBytes({ clusters }: Topology): number {
   return clusters * COLUMNS * 4;
 }
@@ -18,7 +18,7 @@ export interface ReportCounts {
   readonly slower: Uint32Array;
 }
 
-/** Lays the columns over a buffer of at least {@link reportCountsBytes}. */
+/** Creates the column views over a buffer of at least {@link reportCountsBytes}. */
 export function createReportCounts(buffer: ArrayBufferLike, { clusters }: Topology): ReportCounts {
   const column = (place: number): Uint32Array =>
     new Uint32Array(buffer, place * clusters * 4, clusters);

@@ -1,10 +1,10 @@
 /**
- * Whom traffic goes around (design: coordination): marks of agents in shared memory, written by main only and read
- * by every thread before it sends. A reader may see a change a moment late, never half of a mark.
+ * The agents that traffic avoids, as marks in shared memory. Only main writes the marks, and every thread reads them
+ * before sending. A reader may see a change slightly late, but never a partial mark.
  *
  *   words:  ├ classes avoided ┼ capabilities avoided by class, low, high word each ┼ ever ┼ mode ┼ locked ┤
- *   then two bytes an agent, then a word for each place of a spawned child: the agent that it descends from, as
- *   index + 1, written by the thread that both live on
+ *   then two bytes per agent, then one word per spawned-child slot: the index + 1 of the topology agent that it
+ *   descends from, written by the thread that runs both
  */
 import { addressOf, indexOfAddress } from "./address.ts";
 import type { CircuitState } from "./breaker.ts";
@@ -12,14 +12,14 @@ import type { CircuitPlace } from "./breaker-tree.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { clusterOf, kindOf, sectorOf, type Topology } from "./topology.ts";
 
-/** Bits of an agent's mark: what keeps traffic from it. */
+/** The bits of an agent's mark: the reasons to keep traffic away from it. */
 export const RouteMark = {
   AGENT: 1,
   CLUSTER: 2,
   SECTOR: 4,
   /** Its turns are suspended: a part of the mesh is frozen. */
   FROZEN: 8,
-  /** Its sector is not healthy, in a mode in which operations go to healthy sectors only. */
+  /** Its sector is unhealthy, and the operating mode sends operations only to healthy sectors. */
   UNHEALTHY: 256,
   CLUSTER_CIRCUIT: 16,
   SECTOR_CIRCUIT: 32,
@@ -28,14 +28,16 @@ export const RouteMark = {
   SPIKE: 128,
   /** It is not in the routing pool: it is about to join or to leave the mesh. */
   OUTSIDE: 512,
-  /** Its keys are revoked: it is given no message, and what it says is not taken. */
+  /** Its keys are revoked: it receives no messages, and its own are rejected. */
   REVOKED: 1024,
-  /** Its cluster or sector is compromised: agents outside neither reach it nor are reached by it, at any priority. */
+  /**
+   * Its cluster or sector is compromised: no agent's message crosses that boundary, in either direction or priority.
+   */
   CLUSTER_SEALED: 2048,
   SECTOR_SEALED: 4096,
 } as const;
 
-/** The marks that keep out what is addressed to the agent itself, too. */
+/** The breaker marks, which also block messages addressed directly to the agent. */
 export const CIRCUIT_MARKS: number =
   RouteMark.CLUSTER_CIRCUIT | RouteMark.SECTOR_CIRCUIT | RouteMark.GLOBAL_CIRCUIT;
 
@@ -47,13 +49,13 @@ const SEALS = RouteMark.CLUSTER_SEALED | RouteMark.SECTOR_SEALED;
 const CLASSES = IMPEDANCE_CLASSES.length;
 /** Word that is 1 once anything was avoided. */
 const EVER = 1 + 2 * CLASSES;
-/** Word of the operating mode: its number in `MODES`. */
+/** Word that holds the operating mode, as an index in `MODES`. */
 const MODE = EVER + 1;
-/** Word that is 1 while what agents say of their own timing does not count. */
+/** Word that is 1 while agents' self-reported timing is ignored. */
 const LOCKED = MODE + 1;
 const MARKS_AT = (LOCKED + 1) * 4;
 
-/** Bytes of the shared memory of a mesh's routes. Zeros are a mesh in which nobody is avoided. */
+/** Bytes of shared memory for a mesh's routes. Zeroed memory means that no agent is avoided. */
 export function routesBytes(topology: Topology): number {
   return homesAt(topology) + topology.spawnCapacity * 4;
 }
@@ -63,9 +65,8 @@ function homesAt({ rows }: Topology): number {
 }
 
 /**
- * Whether a circuit keeps a message of `source` from `target`. It isolates: what comes from outside of its cluster or
- * sector, or of the mesh, is kept out; what is inside goes on among itself. Spawned children are
- * where their parents are.
+ * Whether an open breaker blocks a message from `source` to `target`. A breaker blocks traffic from outside its
+ * cluster, sector or mesh; traffic inside continues. A spawned child counts as being where its parent is.
  */
 export function isShut(
   routes: RouteMarks,
@@ -88,8 +89,8 @@ export function isShut(
 }
 
 /**
- * Whether a message of `source` to `target` would cross the border of what is compromised, in or out. Main is no agent:
- * what it sends is for {@link isShut}.
+ * Whether a message from `source` to `target` would enter or leave a compromised region. Main is not an agent, so only
+ * {@link isShut} applies to its messages.
  */
 export function isSealed(
   routes: RouteMarks,
@@ -111,7 +112,7 @@ export function isSealed(
   );
 }
 
-/** Whether two are of different sectors or clusters, where the border of such a one counts. */
+/** Whether two rows are in different sectors (if `bySector` is set) or clusters (if `byCluster` is set). */
 function isApart(
   topology: Topology,
   from: number,
@@ -123,7 +124,7 @@ function isApart(
   return byCluster !== 0 && clusterOf(topology, from) !== clusterOf(topology, to);
 }
 
-/** The routes as every thread reads them. `classes` is the registry's column. */
+/** A thread's view of the route marks. `classes` is the registry's class column. */
 export class RouteMarks {
   /** {@link RouteMark} by row. */
   readonly marks: Uint16Array;
@@ -145,24 +146,24 @@ export class RouteMarks {
     this.#spawnBase = topology.spawnBase;
   }
 
-  /** The agent of the topology that a spawned child descends from; everybody else is at home in their own row. */
+  /** The topology agent that a spawned child descends from; for any other actor, its own row. */
   homeOf(row: number): number {
     if (row < this.#spawnBase) return row;
     const home = this.#homes[row - this.#spawnBase];
     return home === 0 ? row : home - 1;
   }
 
-  /** Says whose child is spawned at this row. The call of the thread that both live on. */
+  /** Records the parent of the child spawned in this row. Call on the thread that runs both. */
   setParent(child: number, parent: number): void {
     this.#homes[child - this.#spawnBase] = this.homeOf(parent) + 1;
   }
 
-  /** Whether nobody has been avoided yet, so that no row need be looked at. */
+  /** True if no agent has ever been avoided, so that no row needs checking. */
   get isClear(): boolean {
     return this.words[EVER] === 0;
   }
 
-  /** Says that from now on somebody may be avoided. The one writer's call. */
+  /** Records that agents may be avoided from now on. Main only. */
   noteAvoiding(): void {
     Atomics.store(this.words, EVER, 1);
   }
@@ -172,24 +173,24 @@ export class RouteMarks {
     return (this.marks[row] & RouteMark.REVOKED) !== 0;
   }
 
-  /** Marks a row as revoked, or as one that was, whose words of before still do not count. The one writer's call. */
+  /** Marks a row as revoked or reinstated. Its earlier messages stay void after reinstatement. Main only. */
   setRevoked(row: number, on: boolean): void {
     this.noteAvoiding();
     if (on) Atomics.or(this.marks, row, RouteMark.REVOKED);
     else Atomics.and(this.marks, row, ~RouteMark.REVOKED);
   }
 
-  /** Number of the operating mode in `MODES`: 0 is FULL. */
+  /** Index of the operating mode in `MODES`; 0 is FULL. */
   get mode(): number {
     return this.words[MODE];
   }
 
-  /** Whether what agents say of their own timing does not count (spec 9.2 timing_attack). */
+  /** Whether agents' self-reported timing is ignored, in response to a timing attack. */
   get areWeightsLocked(): boolean {
     return this.words[LOCKED] !== 0;
   }
 
-  /** Whether traffic may go to this row; with a capability's bit, 0–63, traffic for that. O(1). */
+  /** Whether traffic may go to this row or, given a capability bit (0–63), traffic for that capability. O(1). */
   isRoutable(row: number, capabilityBit = -1): boolean {
     if (this.marks[row] !== 0) return false;
     if (row >= this.#spawnBase && (this.marks[this.homeOf(row)] & CIRCUIT_MARKS) !== 0)
@@ -211,15 +212,15 @@ const CIRCUIT_OF = {
 /** What is avoided, since when and why. */
 export interface AvoidedTarget {
   readonly target: string;
-  /** Only for this bit, 0–63; for everything when undefined. */
+  /** Avoided only for this capability bit, 0–63; for all traffic if undefined. */
   readonly capabilityBit: number | undefined;
   readonly reason: string | undefined;
   readonly sinceMs: number;
-  /** The conflict for which it is held; undefined when people avoid it. */
+  /** The conflict for which it is held; undefined if an operator asked to avoid it. */
   readonly conflictId?: string;
 }
 
-/** The one writer of the routes, on main. Lists at most one entry for a target, a capability and a conflict. */
+/** The single writer of the routes, on main. Keeps one entry per combination of target, capability and conflict. */
 export class RouteTable {
   readonly #marks: RouteMarks;
   readonly #topology: Topology;
@@ -231,8 +232,8 @@ export class RouteTable {
   }
 
   /**
-   * From now on no traffic for an agent, cluster, sector (by address) or class; with a capability's bit, which takes a
-   * class, only none for that. Again, it renews the reason. RangeError when the target is none of these.
+   * Routes traffic around an agent, cluster or sector (by address), or a class. For a class, `capabilityBit` limits
+   * this to one capability. Calling it again updates the reason. Throws RangeError for any other target.
    */
   avoid(
     target: string,
@@ -243,17 +244,17 @@ export class RouteTable {
     this.#add({ target, capabilityBit, reason, sinceMs: nowMs });
   }
 
-  /** The same for a conflict, until {@link release}, whatever else avoids the target or allows it. */
+  /** Avoids a target for a conflict until {@link release}, independently of {@link avoid} and {@link allow}. */
   hold(target: string, conflictId: string, nowMs: number, reason: string): void {
     this.#add({ target, capabilityBit: undefined, reason, sinceMs: nowMs, conflictId });
   }
 
-  /** Takes it back; true when it was avoided. Others that avoid the same agents stay. */
+  /** Undoes {@link avoid}; true if the target was avoided. Other entries that cover the same agents remain. */
   allow(target: string, capabilityBit?: number): boolean {
     return this.#remove({ target, capabilityBit });
   }
 
-  /** Takes back what a conflict held; true when it did. */
+  /** Undoes {@link hold}; true if the conflict held the target. */
   release(target: string, conflictId: string): boolean {
     return this.#remove({ target, capabilityBit: undefined, conflictId });
   }
@@ -270,7 +271,7 @@ export class RouteTable {
   #remove(entry: AvoidedKey): boolean {
     if (!this.#avoided.delete(keyOf(entry))) return false;
     const { target, capabilityBit } = entry;
-    // One mark stands for all who avoid the same.
+    // Entries for the same target share one mark, so keep it while another remains.
     for (const other of this.#avoided.values())
       if (other.target === target && other.capabilityBit === capabilityBit) return true;
     this.#set(target, capabilityBit, false);
@@ -278,8 +279,8 @@ export class RouteTable {
   }
 
   /**
-   * What a circuit lets through: everything, nothing or, HALF_OPEN, what is for one agent in `stride` of each
-   * cluster. `attempt` says which: should one agent be what is broken, the next trial is another's.
+   * Applies a breaker's state. CLOSED admits everything, OPEN nothing, and HALF_OPEN the traffic to one agent in
+   * `stride` of each cluster. `attempt` rotates that choice, so that one broken agent does not fail every trial.
    */
   setCircuit(place: CircuitPlace, state: CircuitState, attempt: number, stride: number): void {
     const { agentsPerCluster } = this.#topology;
@@ -295,7 +296,7 @@ export class RouteTable {
     }
   }
 
-  /** Closes the border of a cluster or sector that is compromised, for both ways and all priorities, or opens it. */
+  /** Seals or unseals the boundary of a compromised cluster or sector, in both directions and for all priorities. */
   seal(place: CircuitPlace, on: boolean): void {
     const { CLUSTER_SEALED, SECTOR_SEALED } = RouteMark;
     const size = this.#sizeOf(place);
@@ -308,23 +309,23 @@ export class RouteTable {
     return { cluster: agentsPerCluster, sector: agentsPerSector, global: agents }[level];
   }
 
-  /** Marks one agent, or an agent's sector, for what main has found out of it. */
+  /** Sets or clears a mark on `count` rows starting at `from`. */
   setMark(from: number, count: number, mark: number, on: boolean): void {
     this.#mark(from, count, mark, on);
     Atomics.store(this.#marks.words, EVER, 1);
   }
 
-  /** Tells every thread the number of the operating mode. */
+  /** Publishes the operating mode's index to every thread. */
   setMode(rank: number): void {
     Atomics.store(this.#marks.words, MODE, rank);
   }
 
-  /** Tells every thread whether what agents say of their own timing counts. */
+  /** Tells every thread whether to ignore agents' self-reported timing. */
   lockWeights(on: boolean): void {
     Atomics.store(this.#marks.words, LOCKED, on ? 1 : 0);
   }
 
-  /** In the order in which they were first avoided. */
+  /** The avoided targets, in the order in which they were first avoided. */
   list(): readonly AvoidedTarget[] {
     return [...this.#avoided.values()];
   }

@@ -1,8 +1,7 @@
 /**
- * Who should get a message that anyone able may handle (spec 4.2, 4.3): the agents with the lowest
- * impedance among those that are active and have the capability. Scores are computed as the rows stand
- * now: the score of the last heartbeat is seconds old, and by it every message of those seconds would go
- * to the same agent, however long its queue has grown since.
+ * Chooses the recipient of a message that any capable agent may handle: the active agents with the capability and the
+ * lowest impedance. Scores are computed from the current rows. The last heartbeat's score is seconds old, and would
+ * send all messages in that time to the same agent, however long its queue had grown.
  */
 
 import { clusterAddress } from "./address.ts";
@@ -13,17 +12,17 @@ import { computeScore } from "./heartbeat.ts";
 import type { Registry } from "./registry.ts";
 import type { Topology } from "./topology.ts";
 
-/** Above this score {@link findBestAgents} takes nobody unless told otherwise (spec 4.3). */
+/** The default highest score that {@link findBestAgents} accepts. */
 export const DEFAULT_MAX_IMPEDANCE = 500;
 
-/** How many have a capability, and why none of them is to be had. */
+/** How many agents have a capability, and why they are unavailable. */
 export interface CapableCounts {
   readonly capable: number;
   readonly inactive: number;
   readonly routedAround: number;
 }
 
-/** No active agent of the cluster, or of the mesh, can be given what needs the capability. */
+/** No active agent in the cluster or mesh is available for the required capability. */
 export class NoCapableAgentError extends Error {
   readonly code = "MESH_NO_CAPABLE_AGENT";
   readonly capability: string;
@@ -45,16 +44,16 @@ function because({ capable, inactive, routedAround }: CapableCounts): string {
   return `: ${capable} with the capability, of which ${inactive} not active, ${routedAround} routed around`;
 }
 
-/** Whom {@link earliestToFinish} may take, and when each would be done. */
+/** The routability check and the time prediction that {@link earliestToFinish} uses. */
 export interface FinishPorts {
   readonly isRoutable: (row: number) => boolean;
-  /** Predicted time until it has finished, ms; NaN, as of one that cannot be predicted, counts as never. */
+  /** Predicted time until the agent finishes, ms. NaN (unpredictable) counts as never. */
   readonly predictMs: (row: number) => number;
 }
 
 /**
- * The active and routable one of `capable` that is predicted to finish first, of equals the first; one that is
- * predicted never to finish rather than nobody. −1 when there is none. Allocates nothing.
+ * The active, routable agent in `capable` that is predicted to finish first; a tie goes to the first listed. An agent
+ * predicted never to finish is chosen if there is no other. Returns −1 if there is none. Allocates nothing.
  */
 export function earliestToFinish(
   registry: Registry,
@@ -74,7 +73,7 @@ export function earliestToFinish(
   return best;
 }
 
-/** Why {@link earliestToFinish} found none of `capable`: for the error. Who is both counts as not active. */
+/** Counts why {@link earliestToFinish} found no agent. One that is inactive and routed around counts as inactive. */
 export function countCapable(
   registry: Registry,
   capable: ArrayLike<number>,
@@ -90,10 +89,9 @@ export function countCapable(
 }
 
 /**
- * Indices of the `count` best agents of the whole mesh for a capability bit, best first, of equals the
- * lower index; fewer when there are fewer. Spawned children count, those who lead agents do not.
- * `maxImpedance` is the highest score that will do, `isRoutable` leaves out whom traffic goes around. One scan of the
- * registry; −1 as the bit finds nobody.
+ * Indices of up to `count` agents in the mesh with a capability bit, lowest score first, with ties going to the lower
+ * index. Includes spawned children, but not leads or coordinators. `maxImpedance` is the highest acceptable score, and
+ * `isRoutable` excludes avoided agents. Scans the registry once. A bit of −1 finds no agent.
  */
 export function findBestAgents(
   registry: Registry,
@@ -120,8 +118,8 @@ export function findBestAgents(
 }
 
 /**
- * Index of the best agent of one cluster (counted over the mesh) for a capability bit, of equals the
- * first; −1 when none is active and able. Allocates nothing.
+ * Index of the best agent for a capability bit in one cluster (a mesh-wide index); a tie goes to the first. Returns −1
+ * if no agent is both active and capable. Allocates nothing.
  */
 export function bestInCluster(
   registry: Registry,
@@ -157,7 +155,7 @@ export function routeWithinCluster(
   return best;
 }
 
-/** Keeps the best few of what it is offered: a heap with the worst of them on top, ready to be replaced. */
+/** Keeps the top k rows, in a heap with the worst at the root. */
 class BestOf {
   readonly #rows: Int32Array;
   readonly #scores: Float64Array;
@@ -168,7 +166,7 @@ class BestOf {
     this.#scores = new Float64Array(capacity);
   }
 
-  /** Rows must be offered in rising order: an equal score then never displaces a lower index. */
+  /** Offer rows in ascending order, so that an equal score never displaces a lower index. */
   offer(row: number, score: number): void {
     if (this.#size < this.#rows.length) this.#rise(this.#size++, row, score);
     else if (this.#size > 0 && score < this.#scores[0]) this.#sink(row, score);

@@ -1,25 +1,25 @@
 /**
- * When enough agents can be READY, and how probably (spec 3.2, design: coordination): the arithmetic of a plan,
- * from what is predicted of each agent. All of it is linear in the agents, because 30,000 are planned at once.
+ * Planning arithmetic: from per-agent predictions, when enough agents can be READY and with what probability.
+ * Everything is linear in the number of agents, because 30,000 are planned at once.
  */
 import { share, wholeNumber } from "./check.ts";
 
-/** Up to so many uncertain agents the probability of a quorum is exact, for some ten thousand multiplications. */
+/** Up to this many uncertain agents, the quorum probability is exact, for some ten thousand multiplications. */
 const EXACT_AGENTS = 200;
-/** Up to this variance too: the normal distribution is too smooth for so few agents that may surprise. */
+/** It is also exact up to this variance, where the normal approximation is too coarse. */
 const EXACT_VARIANCE = 16;
 /**
- * More surprises than these do not happen (less than e⁻⁸⁰) up to that variance: a surprise's probability is at most
- * twice its variance, so that 32 are expected at most.
+ * Up to that variance, more unexpected outcomes ("surprises") than this have a probability below e⁻⁸⁰. A surprise's
+ * probability is at most twice its variance, so at most 32 are expected.
  */
 const SURPRISES = 128;
-/** Shorter runs are sorted. */
+/** Selection sorts ranges up to this length instead of partitioning them. */
 const SORTED_RUN = 24;
 
 /**
- * The lead that suffices for a share of the agents, ms: the least that is not below the leads of
- * ⌈share · agents⌉ of them. Reorders `leadsMs`. NaN, as of an agent that cannot be predicted, counts as
- * never; Infinity when there are not enough others. 0 for a share of nobody; RangeError unless `share` is 0 to 1.
+ * The smallest lead time, in ms, that suffices for ⌈share · agents⌉ of the agents. Reorders `leadsMs`. NaN (an
+ * unpredictable agent) counts as never, so the result is Infinity if too few others remain. Returns 0 if no agent is
+ * needed. Throws RangeError unless `readyShare` is 0 to 1.
  */
 export function leadForShareMs(leadsMs: Float64Array, readyShare: number): number {
   share("readyShare", readyShare);
@@ -32,8 +32,8 @@ export function leadForShareMs(leadsMs: Float64Array, readyShare: number): numbe
 }
 
 /**
- * The earliest T by which a share of the agents can be READY, ms of the clock of `nowMs`: see
- * {@link leadForShareMs}, which says what becomes of `leadsMs`.
+ * The earliest T by which a share of the agents can be READY, in ms of the same clock as `nowMs`. Modifies `leadsMs` as
+ * {@link leadForShareMs} does.
  */
 export function earliestArrivalMs(
   nowMs: number,
@@ -51,7 +51,7 @@ export function agentsFor(readyShare: number, agents: number): number {
   return Math.abs(exact - nearest) <= 1e-9 * agents ? nearest : Math.ceil(exact);
 }
 
-/** Expected number READY of agents that are so with these probabilities. RangeError where one is no share. */
+/** The expected number of READY agents, given each one's probability. RangeError if one is outside 0 to 1. */
 export function expectedReady(probabilities: ArrayLike<number>): number {
   let sum = 0;
   for (let i = 0; i < probabilities.length; i++) sum += share("probability", probabilities[i]);
@@ -59,10 +59,10 @@ export function expectedReady(probabilities: ArrayLike<number>): number {
 }
 
 /**
- * Probability that at least `needed` agents are READY, when each is with its own probability and independently
- * (Poisson's binomial distribution). Exact where at most 200 agents are uncertain or the variance is at most 16;
- * otherwise the normal distribution with corrections for continuity and skewness (Volkova, 1996), within 0.002.
- * RangeError where a probability is no share.
+ * The probability that at least `needed` agents are READY, given their independent probabilities (the Poisson binomial
+ * distribution). Exact if at most 200 agents are uncertain or the variance is at most 16. Otherwise it uses the normal
+ * approximation with continuity and skewness corrections (Volkova, 1996), accurate to 0.002. Throws RangeError if a
+ * probability is outside 0 to 1.
  */
 export function quorumProbability(probabilities: ArrayLike<number>, needed: number): number {
   wholeNumber("needed", needed, 0, Number.MAX_SAFE_INTEGER);
@@ -87,15 +87,15 @@ export function quorumProbability(probabilities: ArrayLike<number>, needed: numb
 }
 
 /**
- * Probability of `gain` or more. Whoever is likely READY is taken to be so, the others are not; of surprises there
- * are few, and the gain is the good ones less the bad ones. More than `most` of either do not happen.
+ * The probability of a net gain of at least `gain` over the most likely outcome. The gain is the good surprises
+ * (unlikely agents that are READY) minus the bad ones. More than `most` of either is treated as impossible.
  */
 function exactAtLeast(probabilities: ArrayLike<number>, gain: number, most: number): number {
   const good = surprises(probabilities, most, false);
   const bad = surprises(probabilities, most, true);
   let probability = 0;
   let goodFrom = 0;
-  // From the most bad ones down, so that the good ones that suffice become more, and are summed once.
+  // Iterate from the most bad surprises down, so that the sufficient good counts only grow and are summed once.
   for (let badOnes = most, sufficing = most + 1; badOnes >= 0; badOnes--) {
     while (sufficing > 0 && sufficing - 1 >= gain + badOnes) goodFrom += good[--sufficing];
     probability += bad[badOnes] * goodFrom;
@@ -116,9 +116,9 @@ function surprises(
     const p = probabilities[i];
     if (p > 0.5 !== ofLikely || p === 0 || p === 1) continue;
     const surprise = ofLikely ? 1 - p : p;
-    // Below this it counts for nothing, and numbers near the least there is are slow to reckon with.
+    // Smaller probabilities are negligible, and arithmetic on denormal numbers is slow.
     if (reached < most && chance[reached] > 1e-200) reached++;
-    // Downwards, so that each place still has the value from before this agent when it is read.
+    // Iterate downward, so that each element is read before this agent updates it.
     for (let count = reached; count > 0; count--)
       chance[count] = chance[count] * (1 - surprise) + chance[count - 1] * surprise;
     chance[0] *= 1 - surprise;
@@ -152,11 +152,11 @@ function normalDistribution(x: number): number {
   return x >= 0 ? 1 - tail : tail;
 }
 
-/** The value that stands at `place` when they are sorted (Hoare's selection). Reorders them. */
+/** The value at index `place` in sorted order (Hoare's quickselect). Reorders `values`. */
 function select(values: Float64Array, place: number): number {
   let from = 0;
   let to = values.length - 1;
-  // Halving is expected; after so many rounds without success the values are against it, and sorting is not.
+  // Fall back to sorting if adversarial input keeps the range from shrinking.
   let rounds = 4 * Math.ceil(Math.log2(values.length + 1));
   while (to - from > SORTED_RUN) {
     if (rounds-- === 0) break;

@@ -1,24 +1,25 @@
 /**
- * What agents say of their own timing, held against what they said before and against what the mesh has measured of
- * them (spec 9.2 timing_attack). A report that is far from an agent's usual ones has *moved*, unless the mesh has seen
- * the agent itself become as much slower or faster. One such report is noise; that many move together is found by who
- * has the counts of all threads (`impedance-watch.ts`).
+ * Checks agents' self-reported timing against their earlier reports and the mesh's own measurements, for the
+ * `timing_attack` threat. A report far from an agent's usual ones has *moved*, unless the mesh measured a matching
+ * change. One such report is noise. `impedance-watch.ts`, which has the counts of all threads, detects many moving
+ * together.
  *
- * Reports and measurements are each compared with their like only: a probe may be a lighter question than a message.
+ * Reports are compared only with reports and measurements with measurements, because a probe may be lighter than a
+ * message.
  */
 
-/** Reports, and measurements, before there is anything usual. */
+/** Samples needed to establish a usual value, for reports and for measurements. */
 const KNOWN = 8;
-/** A report has moved that is so many spreads off (design: 3 MAD), by this factor, and by so many ms. */
+/** A report has moved if it is off by this many spreads (mean absolute deviations), this factor and this many ms. */
 const FAR_SPREADS = 3;
 const FAR_FACTOR = 2;
 const FAR_MS = 5;
-/** What the mesh has measured speaks for a move when it went the same way by this factor. */
+/** A measurement confirms a move if it changed in the same direction by this factor. */
 const SEEN_FACTOR = 1.5;
-/** From so many measurements on, the last not older than that, an agent's own word is not needed. */
+/** With this many measurements, the last within `MEASURED_MS`, the agent's own reports are not needed. */
 const MEASURED = 8;
 const MEASURED_MS = 120_000;
-/** Steps of a usual value: a share of the spread at most, as in `profile.ts`; and of the spread. */
+/** Step sizes of the centre and the spread, as in `profile.ts`. */
 const CENTRE_STEP = 1 / 8;
 const SPREAD_SHARE = 1 / 16;
 const CLIP_SPREADS = 4;
@@ -32,10 +33,10 @@ interface Tracked {
   readonly counts: Uint8Array;
 }
 
-/** Which way a report has moved: faster, not, slower. */
+/** The direction of a move: faster, none, slower. */
 export type Move = -1 | 0 | 1;
 
-/** Follows the reports of so many agents, counted from 0. Allocates nothing once made. */
+/** Tracks the reports of `agents` agents, indexed from 0. Allocates nothing after construction. */
 export class SelfReports {
   readonly #said: Tracked;
   readonly #seen: Tracked;
@@ -52,8 +53,8 @@ export class SelfReports {
   }
 
   /**
-   * Takes what an agent says that it takes, ms. Undefined as long as there is nothing usual that it could be held
-   * against; times that are no times are passed over.
+   * Records an agent's self-reported time in ms and returns whether it moved. Returns undefined until the agent has a
+   * usual value, and for an invalid time, which is ignored.
    */
   take(agent: number, ms: number, nowMs: number): Move | undefined {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return undefined;
@@ -65,7 +66,7 @@ export class SelfReports {
     return isSeen ? 0 : move;
   }
 
-  /** Takes what the mesh has measured by its own clock, ms: of an operation, or of an ask, which comes back. */
+  /** Records a time that the mesh measured with its own clock, ms: for an operation, or an ask's round trip. */
   see(agent: number, of: "operation" | "ask", ms: number, nowMs: number): void {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return;
     const seen = of === "operation" ? this.#seen : this.#asked;
@@ -74,7 +75,7 @@ export class SelfReports {
     track(seen, agent, ms, false);
   }
 
-  /** Whether the mesh knows of itself how long this agent takes until it is READY. */
+  /** Whether the mesh has enough recent measurements of its own for this agent. */
   isMeasured(agent: number, nowMs: number): boolean {
     const count = this.#seen.counts[agent] + this.#asked.counts[agent];
     return count >= MEASURED && nowMs - this.#seenAtMs[agent] < MEASURED_MS;
@@ -101,7 +102,7 @@ function wayOf({ centres }: Tracked, agent: number, ms: number, factor: number):
   return ms * factor < centre ? -1 : 0;
 }
 
-/** What has moved shifts the centre a little, and is no spread: lies repeated must not soon be what is usual. */
+/** A moved value shifts the centre slightly but not the spread, so that repeated lies do not soon become normal. */
 function track(
   { centres, spreads, counts }: Tracked,
   agent: number,

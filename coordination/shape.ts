@@ -19,7 +19,7 @@ export const MAX_SHAPE: Shape = {
   clustersPerSector: 65_536,
   agentsPerCluster: 1_000,
 };
-/** More places for agents than this have no use for one process; it also keeps every index a small integer. */
+/** Most agent slots. One process has no use for more, and the limit keeps every index a small integer. */
 export const MAX_AGENTS = 10_000_000;
 
 const FACTORS = ["sectors", "clustersPerSector", "agentsPerCluster"] as const;

@@ -1,16 +1,16 @@
 /**
- * Times in 16 bits: a sign, five bits of exponent, ten of fraction. Between 2⁻⁶ ms and 2²⁶ ms (18 hours) a
- * value keeps three digits, below it is 0, above it is the greatest. Codes order as their values do, so what
- * is sorted can stay encoded.
+ * A 16-bit float for times: a sign, five exponent bits and ten fraction bits. Values from 2⁻⁶ ms to 2²⁶ ms (18 hours)
+ * keep three digits. Smaller values become 0 and larger ones saturate. Codes sort like their values, so sorted data can
+ * stay encoded.
  */
 
 const FRACTION_BITS = 10;
 const DROPPED_BITS = 23 - FRACTION_BITS;
 const HALF = 1 << (DROPPED_BITS - 1);
-/** What a float at 2⁻⁶ has in its first bits, less one: code 0 is zero alone. */
+/** The leading bits of the float 2⁻⁶, minus one, so that code 0 means only zero. */
 const BASE = ((127 - 6) << FRACTION_BITS) - 1;
 const GREATEST = 0x7fff;
-// One word seen as a float and as its bits: the only way to the bits that allocates nothing.
+// Two views of one word: the only way to read a float's bits without allocating.
 const float = new Float32Array(1);
 const bits = new Int32Array(float.buffer);
 
@@ -23,9 +23,9 @@ export function encodeShort(value: number): number {
   return value < 0 ? -code : code;
 }
 
-/** Every value by its code: looked up where thousands are wanted in a millisecond. */
+/** Lookup table of every code's value, since thousands are decoded per millisecond. */
 const VALUES = new Float32Array(2 * GREATEST + 1);
-// Each thread does this when it starts: a plain loop is through in a tenth of the time that a callback takes.
+// Runs at each thread's start. A plain loop is ten times faster here than a callback.
 for (let code = 1; code <= GREATEST; code++) {
   bits[0] = (code + BASE) << DROPPED_BITS;
   VALUES[GREATEST + code] = float[0];

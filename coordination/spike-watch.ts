@@ -1,10 +1,10 @@
 /**
- * Who is routed around because its impedance has risen to more than twice what is normal for it (spec 6.1
- * IMPEDANCE_SPIKE), and when it is let in again. An agent that gets no work gives no measurements, so it is let in
- * after `aroundMs` on trial, and stays in if its next heartbeats find no spike.
+ * Handles IMPEDANCE_SPIKE: routes around agents whose impedance exceeds twice their baseline, and readmits them. An
+ * agent without work yields no measurements, so it is readmitted on trial after `aroundMs`. It stays if its next
+ * heartbeats show no spike.
  *
- * When more than `mostShare` of all agents spike at once, nobody is routed around: that is load, or somebody who
- * manipulates measurements, and to send everything to the few others would make it worse.
+ * If more than `MOST_SHARE` of all agents spike at once, none is routed around. The cause is then load or manipulated
+ * measurements, and sending everything to the remaining agents would make it worse.
  */
 
 /** How long an agent is routed around before it is tried again, and how long the trial lasts, ms. */
@@ -12,38 +12,38 @@ export const SPIKE_TIMES: { readonly aroundMs: number; readonly trialMs: number 
   aroundMs: 30_000,
   trialMs: 10_000,
 });
-/** Share of the agents beyond which it is not they who are slow. */
+/** If a larger share of the agents spikes, the cause is not the individual agents. */
 const MOST_SHARE = 0.2;
 
-/** What has changed with one look. */
+/** The changes from one check. */
 export interface SpikeNews {
-  /** Routed around from now on. */
+  /** Agents that are routed around from now on. */
   readonly around: readonly number[];
-  /** Let in again: recovered, on trial, or because all are slow. */
+  /** Readmitted agents: recovered, on trial, or because too many are slow. */
   readonly back: readonly number[];
-  /** Clusters in which several agents are affected, which were not before. */
+  /** Clusters that newly have several spiking agents. */
   readonly clusters: readonly number[];
 }
 
-/** Follows the flags of all agents; reads no clock. */
+/** Tracks the spike flags of all agents. Reads no clock. */
 export class SpikeWatch {
   readonly #agents: number;
   readonly #agentsPerCluster: number;
   readonly #many: number;
-  /** Who is around, and when it is tried. */
+  /** The agents routed around, each with the start of its trial. */
   readonly #around = new Map<number, number>();
-  /** Who is on trial, and until when. */
+  /** The agents on trial, each with the end of its trial. */
   readonly #trials = new Map<number, number>();
   #clusters = new Set<number>();
 
-  /** So `many` in a cluster are no matter of single agents (spec 6.1: "multiple agents in cluster affected"). */
+  /** `many` spiking agents in one cluster escalate the failure to that cluster. */
   constructor(agents: number, agentsPerCluster: number, many: number) {
     this.#many = many;
     this.#agents = agents;
     this.#agentsPerCluster = agentsPerCluster;
   }
 
-  /** Takes who spikes now. */
+  /** Processes the agents that are spiking now. */
   look(spiking: readonly number[], nowMs: number): SpikeNews {
     const clusters = this.#affected(spiking);
     const before = this.#clusters;

@@ -1,27 +1,27 @@
 /**
- * What a thread adds to every lead for being late itself: collections of garbage, other processes, bursts. Such
- * a stall makes all its agents late together, which none of them can learn of itself without being early for
- * ever after. So it is learned of the thread, from the share of an operation's agents that came too late, and
- * moved until that share is what was asked for in the mean (conformal control, as of each agent's margin).
+ * The time that a thread adds to every lead time for its own stalls: garbage collection, other processes, bursts. A
+ * stall makes all the thread's agents late together, and if each agent learned it, each would be early from then on. So
+ * it is learned per thread from the share of an operation's agents that were late, and adjusted until that share
+ * matches the target on average (conformal control, as for each agent's margin).
  */
 
-/** How far one operation in which everyone was late moves it, ms. */
+/** Increase after an operation in which every agent was late, ms. */
 const STEP_MS = 20;
-/** More than this is no stall but a thread with too much to do, which being earlier does not mend. */
+/** Cap, ms. A longer delay means that the thread is overloaded, which sending earlier does not fix. */
 const MOST_MS = 50;
 
 /** The allowance of one thread. */
 export class StallAllowance {
   #ms = 0;
 
-  /** To be added to leads, ms. */
+  /** The time to add to lead times, ms. */
   get ms(): number {
     return this.#ms;
   }
 
   /**
-   * Learns from agents of which `late` of `all` were not READY by T, when `quota` (a share) may be so. `part` is
-   * how much of the thread's agents they are, 0 to 1.
+   * Learns from an operation in which `late` of `all` agents were not READY by T. `quota` is the share allowed to be
+   * late. `part` is the share of the thread's agents that took part, 0 to 1.
    */
   observe(late: number, all: number, quota: number, part: number): void {
     if (!(all > 0)) return;

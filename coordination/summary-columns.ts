@@ -1,19 +1,19 @@
 /**
- * Summaries of clusters and sectors (spec 4.2, 4.3) in shared memory, one row each, like the registry: the
- * thread that owns the sector writes, everyone reads. aggregate.ts fills them, summary.ts reads them. A row
- * that was never filled has `lastUpdatedMs` 0.
+ * Cluster and sector summaries in shared memory, one row each. As in the registry, the sector's thread writes and any
+ * thread reads. `aggregate.ts` fills them and `summary.ts` reads them. A row that was never filled has `lastUpdatedMs`
+ * 0.
  */
 import { type Column, columnViews, tableBytes } from "./columns.ts";
 import type { Topology } from "./topology.ts";
 
-/** One row a cluster, by its number over the whole mesh. */
+/** One row per cluster, by mesh-wide index. */
 export interface ClusterSummaries {
   readonly rows: number;
   /** When the row was last filled, ms of the mesh clock; 0 if never. */
   readonly lastUpdatedMs: Float64Array;
   /** Mean impedance score of the scored agents. */
   readonly meanImpedance: Float64Array;
-  /** 95th percentile of their scores, after Python's exclusive method: may exceed 1000 for a few agents. */
+  /** 95th percentile of their scores, by Python's exclusive method. May exceed 1000 in a small cluster. */
   readonly p95Impedance: Float64Array;
   /** Agents that belong to the cluster. */
   readonly agentCount: Int32Array;
@@ -27,7 +27,7 @@ export interface ClusterSummaries {
   readonly degradedCount: Int32Array;
   /** Agents up and flagged unstable. */
   readonly unstableCount: Int32Array;
-  /** Agents up and flagged with a spike; several at once are cause for escalation (spec 6.1). */
+  /** Agents up and flagged with a spike; several at once are escalated. */
   readonly spikingCount: Int32Array;
   /** Index of the agent with the highest score; meaningless while `scoredCount` is 0. */
   readonly slowestAgent: Int32Array;
@@ -35,12 +35,12 @@ export interface ClusterSummaries {
   readonly fastestAgent: Int32Array;
 }
 
-/** One row a sector. */
+/** One row per sector. */
 export interface SectorSummaries {
   readonly rows: number;
   /** When the row was last filled, ms of the mesh clock; 0 if never. */
   readonly lastUpdatedMs: Float64Array;
-  /** Mean of the clusters' means, each cluster counting the same (spec 4.3). */
+  /** Unweighted mean of the clusters' means. */
   readonly meanImpedance: Float64Array;
   /** Clusters that have reported. */
   readonly clusterCount: Int32Array;
@@ -48,7 +48,7 @@ export interface SectorSummaries {
   readonly activeAgents: Int32Array;
   /** Clusters with a score: `healthiestCluster` and `sickestCluster` are among them. */
   readonly scoredClusters: Int32Array;
-  /** Cluster with the lowest mean, by its number over the mesh; meaningless while none is scored. */
+  /** Mesh-wide index of the cluster with the lowest mean; meaningless while none is scored. */
   readonly healthiestCluster: Int32Array;
   readonly sickestCluster: Int32Array;
 }
@@ -90,7 +90,7 @@ export function sectorSummariesBytes(topology: Topology): number {
   return tableBytes(SECTOR_LAYOUT, topology.sectors);
 }
 
-/** Lays a view over the clusters' buffer. RangeError when it is too small. */
+/** Creates a view of the cluster summaries. Throws RangeError if the buffer is too small. */
 export function createClusterSummaries(
   buffer: ArrayBufferLike,
   topology: Topology,
@@ -115,7 +115,7 @@ export function createClusterSummaries(
   });
 }
 
-/** Lays a view over the sectors' buffer. RangeError when it is too small. */
+/** Creates a view of the sector summaries. Throws RangeError if the buffer is too small. */
 export function createSectorSummaries(
   buffer: ArrayBufferLike,
   topology: Topology,

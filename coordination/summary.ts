@@ -1,13 +1,13 @@
-/** The summaries of spec 4.2 and 4.3 as objects for people, read from the shared rows. */
+/** Reads cluster, sector and mesh summaries from the shared rows into plain objects. */
 import { addressOf, clusterAddress, sectorAddress } from "./address.ts";
 import { p95InPlace } from "./quantile.ts";
 import type { ClusterSummaries, SectorSummaries } from "./summary-columns.ts";
 import type { Topology } from "./topology.ts";
 
-/** A sector is healthy when more than this share of its agents is active (spec 4.3). */
+/** A sector is healthy if more than this share of its agents is active. */
 export const HEALTHY_ACTIVE_RATE = 0.95;
 
-/** Spec 4.2's `ClusterImpedanceSummary` and what else the scan finds. A copy. */
+/** A snapshot of a cluster's agent counts and impedance. */
 export interface ClusterSummary {
   readonly clusterId: string;
   readonly sectorId: string;
@@ -27,7 +27,7 @@ export interface ClusterSummary {
   readonly lastUpdatedMs: number;
 }
 
-/** Spec 4.3's `SectorImpedanceSummary`. A copy. */
+/** A snapshot of a sector's agent counts and impedance. */
 export interface SectorSummary {
   readonly sectorId: string;
   readonly clusterCount: number;
@@ -41,13 +41,13 @@ export interface SectorSummary {
   readonly lastUpdatedMs: number;
 }
 
-/** Spec 4.3's `GlobalImpedanceStats`. */
+/** A snapshot of the whole mesh's agent counts and impedance. */
 export interface GlobalStats {
   /** ISO 8601. */
   readonly timestamp: string;
   readonly totalAgents: number;
   readonly activeAgents: number;
-  /** 0–1; 0 while nobody has reported. */
+  /** 0–1; 0 until a cluster has reported. */
   readonly activeRate: number;
   /** Mean of the clusters' means. */
   readonly globalMeanImpedance: number;
@@ -59,7 +59,7 @@ export interface GlobalStats {
   readonly sectorsDegraded: number;
 }
 
-/** Reads the summary of a cluster, by its number over the whole mesh. */
+/** Reads the summary of a cluster, given its mesh-wide index. */
 export function readClusterSummary(
   summaries: ClusterSummaries,
   topology: Topology,

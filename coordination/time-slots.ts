@@ -1,4 +1,4 @@
-/** The last so many hours or days, each with what belongs to it. */
+/** Per-period values for the most recent minutes, hours or days. */
 import { instant, wholeNumber } from "./check.ts";
 
 interface Slot<T> {
@@ -6,7 +6,7 @@ interface Slot<T> {
   readonly value: T;
 }
 
-/** A ring of equal spans of time, counted from the epoch; a new one takes the place of the oldest. */
+/** A ring of equal periods, aligned to the epoch. A new period replaces the oldest. */
 export class TimeSlots<T> {
   readonly #spanMs: number;
   readonly #create: () => T;
@@ -20,8 +20,8 @@ export class TimeSlots<T> {
   }
 
   /**
-   * What belongs to the span that `timeMs` lies in; undefined when that has been given up for a later one.
-   * RangeError when it is no time.
+   * The value of the period that contains `timeMs`; undefined if a later period has replaced it. Throws RangeError for
+   * an invalid time.
    */
   at(timeMs: number): T | undefined {
     const number = Math.floor(instant("timeMs", timeMs) / this.#spanMs);
@@ -34,7 +34,7 @@ export class TimeSlots<T> {
     return value;
   }
 
-  /** The spans up to now that have anything, oldest first; at most as many as there is room for. */
+  /** The periods up to `nowMs` that have a value, oldest first; at most `capacity`. */
   until(nowMs: number): { readonly fromMs: number; readonly value: T }[] {
     const last = Math.floor(nowMs / this.#spanMs);
     const first = last - this.#slots.length + 1;

@@ -1,6 +1,6 @@
 /**
- * Who is where: the tree of spec 2.1 as one space of 32-bit indices. An actor's index is its row in the
- * registry, its name on the wire and, by division alone, its place in the tree.
+ * The mesh's tree as one space of 32-bit indices. An actor's index is its registry row and its id on the wire, and
+ * division gives its position in the tree.
  *
  *     0            agents       +clusters     +sectors      +1       +spawnCapacity
  *     ├─ agents ───┼─ leads ────┼─ coord. ────┼─ orch. ─────┼─ spawned ──┤ rows
@@ -8,47 +8,49 @@
  *     cluster,      cluster
  *     agent
  *
- * A mesh that is to grow has its last clusters of every sector in reserve: their places are there from the start,
- * vacant, so that whoever comes later has an address, and nobody's address ever changes.
+ * A mesh that can grow reserves the last clusters of every sector. Their slots exist, vacant, from the start, so later
+ * agents already have addresses and no address ever changes.
  */
 import { wholeNumber } from "./check.ts";
 import { type ClassShares, classCounts, dealClasses } from "./class-mix.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { DEFAULT_SHAPE, MAX_AGENTS, MAX_SHAPE, type Shape, shapeFor } from "./shape.ts";
 
-/** What stands at an index. */
+/** The kind of actor at an index. */
 export type NodeKind = "agent" | "lead" | "coordinator" | "orchestrator" | "spawned";
 
-/** Size of a mesh. All are optional; the defaults are those of spec 2.1. */
+/** The size of a mesh. All fields are optional. */
 export interface TopologyOptions {
-  /** Agents in all, 1–10,000,000. Those of the next three options that are not given are picked to make exactly that many. */
+  /**
+   * Total agents, 1–10,000,000. Any of the next three options that are omitted are chosen to give exactly this many.
+   */
   readonly total?: number;
   /** 1–65,536. Default 100. */
   readonly sectors?: number;
   /** 1–65,536. Default 10. */
   readonly clustersPerSector?: number;
-  /** 1–1,000 (spec 2.1 wants no more than 100 children a node). Default 30. */
+  /** 1–1,000; at most 100 is recommended. Default 30. */
   readonly agentsPerCluster?: number;
   /** Children that agents may have alive at once in the whole mesh, 0–1,000,000. Default 4,096. */
   readonly spawnCapacity?: number;
   /**
-   * Agents by which the mesh can grow while it runs, 0–1,000,000; rounded up to the same number of whole clusters in
-   * every sector. Default 0: it cannot.
+   * Agents that can be added while the mesh runs, 0–1,000,000, rounded up to the same number of whole clusters in every
+   * sector. Default 0: no growth.
    */
   readonly growth?: number;
-  /** Shares of the impedance classes. Default: spec 2.2's. */
+  /** Shares of the impedance classes. Default: the `allocation` of each class in `IMPEDANCE_CLASSES`. */
   readonly classes?: ClassShares;
-  /** Class index of each place instead of shares, in index order: for a mesh that is to be like another one. */
+  /** The class index of each slot in index order, instead of shares. Used to reproduce another mesh. */
   readonly classOf?: Uint8Array;
 }
 
-/** What the options have to be for the same topology, its classes apart. */
+/** The options that reproduce a topology, apart from its classes. */
 export type TopologySize = Required<Omit<TopologyOptions, "total" | "classes" | "classOf">>;
 
 /** Size and index space of a mesh; frozen, the same on every thread. */
 export interface Topology {
   readonly sectors: number;
-  /** Those in reserve, which are the last of each sector, among them. */
+  /** Includes the reserved clusters, which are the last in each sector. */
   readonly clustersPerSector: number;
   /** Clusters of each sector with which the mesh starts. */
   readonly startingClusters: number;
@@ -56,16 +58,16 @@ export interface Topology {
   /** Clusters of the whole mesh. */
   readonly clusters: number;
   readonly agentsPerSector: number;
-  /** Places for agents in reserve: whole clusters of every sector. */
+  /** Agent slots reserved for growth, as whole clusters in every sector. */
   readonly growth: number;
-  /** Places for agents in the whole mesh, indices 0 to `agents` − 1: as many agents, unless some are vacant. */
+  /** Agent slots in the whole mesh, including vacant ones: indices 0 to `agents` − 1. */
   readonly agents: number;
   /** Index of the first cluster lead. */
   readonly leadBase: number;
   /** Index of the first sector coordinator. */
   readonly coordinatorBase: number;
   readonly orchestrator: number;
-  /** Index of the first place for spawned children. */
+  /** Index of the first slot for spawned children. */
   readonly spawnBase: number;
   readonly spawnCapacity: number;
   /** Number of indices in use: rows that the registry needs. */
@@ -126,7 +128,7 @@ export function topologySize(topology: Topology): TopologySize {
   return { sectors, clustersPerSector: startingClusters, agentsPerCluster, spawnCapacity, growth };
 }
 
-/** A size as people read it. */
+/** Formats a size for display. */
 export function sizeInWords(size: TopologySize): string {
   const { sectors, clustersPerSector, agentsPerCluster, spawnCapacity, growth } = size;
   const agents = `${sectors} × ${clustersPerSector} × ${agentsPerCluster} agents`;
@@ -134,7 +136,7 @@ export function sizeInWords(size: TopologySize): string {
   return `${agents}${reserve} and ${spawnCapacity} places for children`;
 }
 
-/** Whether the mesh starts with an agent at this place: it is of no cluster in reserve. */
+/** Whether this slot has an agent when the mesh starts, that is, it is not in a reserved cluster. */
 export function isSeatedAtStart(topology: Topology, agent: number): boolean {
   const within = agent % topology.agentsPerSector;
   return within < topology.startingClusters * topology.agentsPerCluster;
@@ -147,7 +149,7 @@ function givenClasses(classOf: Uint8Array, agents: number): Uint8Array {
   return classOf;
 }
 
-/** The classes of those that are there and of those in reserve, dealt apart: a reserve changes nobody's class. */
+/** Assigns classes to the starting and reserved slots separately, so that a reserve changes no agent's class. */
 function classesOf(
   sectors: number,
   [starting, reserved]: readonly [number, number],
@@ -174,7 +176,7 @@ function classesOf(
   return classOf;
 }
 
-/** What stands at `index`; RangeError outside the index space. */
+/** The kind of actor at `index`. Throws RangeError outside the index space. */
 export function kindOf(topology: Topology, index: number): NodeKind {
   if (index >= 0 && index < topology.agents) return "agent";
   wholeNumber("index", index, 0, topology.rows - 1);
@@ -197,8 +199,7 @@ export function agentIndex(
 }
 
 /**
- * Cluster of an agent or a lead, counted over the whole mesh from 0; −1 for those that are in none
- * (coordinators, the orchestrator, spawned children).
+ * The mesh-wide cluster index of an agent or lead, from 0; −1 for coordinators, the orchestrator and spawned children.
  */
 export function clusterOf(topology: Topology, index: number): number {
   if (index < topology.agents) return Math.floor(index / topology.agentsPerCluster);
@@ -215,7 +216,7 @@ export function sectorOf(topology: Topology, index: number): number {
   return index < topology.orchestrator ? index - topology.coordinatorBase : -1;
 }
 
-/** Index of the lead of a cluster (counted over the whole mesh). */
+/** Index of a cluster's lead, given the mesh-wide cluster index. */
 export function leadOf(topology: Topology, cluster: number): number {
   return topology.leadBase + cluster;
 }
@@ -225,7 +226,7 @@ export function coordinatorOf(topology: Topology, sector: number): number {
   return topology.coordinatorBase + sector;
 }
 
-/** Index of the parent in the tree; −1 for the orchestrator and for spawned children, whose parent is elsewhere. */
+/** Index of the parent in the tree; −1 for the orchestrator and for spawned children, which are outside the tree. */
 export function parentOf(topology: Topology, index: number): number {
   if (index < topology.agents) return leadOf(topology, clusterOf(topology, index));
   if (index < topology.coordinatorBase) return coordinatorOf(topology, sectorOf(topology, index));

@@ -1,13 +1,13 @@
 /**
- * How much of priority 3 is an agent's (spec 9.2 denial_of_service). What is critical passes the bounds of mailboxes,
- * circuits and the flood gate, so that an agent that calls everything critical would stop all others of its thread.
- * Each may say so a hundred times a second: an alarm for every sector of the largest mesh.
+ * Limits each agent's priority-3 messages, against the `denial_of_service` threat. Critical messages bypass mailbox
+ * limits, breakers and the flood gate, so an agent that marked everything critical could starve its thread. Each agent
+ * may send 100 per second: enough to alert every sector of the default mesh.
  */
 
-/** Messages a second that an agent may send with priority 3. */
+/** Most priority-3 messages that an agent may send per second. */
 export const URGENT_A_SECOND = 100;
 
-/** Counts by sender, in seconds that begin with the first message; allocates nothing once made. */
+/** Counts per sender in one-second windows, each starting at a message. Allocates nothing after construction. */
 export class UrgentShare {
   readonly #sent: Uint8Array;
   #endsMs = 0;
@@ -17,7 +17,7 @@ export class UrgentShare {
     this.#sent = new Uint8Array(rows);
   }
 
-  /** Whether one more message of `sender` is within its share, of which it is then taken. */
+  /** Counts a message from `sender` and returns true, unless the sender has used up its quota. */
   takes(sender: number, nowMs: number): boolean {
     if (nowMs >= this.#endsMs) {
       this.#sent.fill(0);

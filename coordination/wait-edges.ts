@@ -1,17 +1,17 @@
 /**
- * The edges of the wait graph in shared memory: who awaits whose answer. Each thread has a region of edges
- * that it alone takes and gives back, and alone writes the lists of the actors it owns.
+ * The edges of the wait-for graph in shared memory: which actor awaits which actor's answer. Each thread allocates and
+ * frees edges in its own region, and is the only writer of its own actors' edge lists.
  *
  *     heads: one word an actor: its first edge + 1, or 0     edges: 4 words each, a region a thread
  *     ├─ 0 ─┼─ 1 ─┼─ … ─┼─ rows ─┤                           ├─ version ─┼─ asker + 1 ─┼─ target ─┼─ next + 1 ─┤
  *
- * A version is odd while its edge stands. It is the one word that two threads write: the asker's, which
- * makes and removes the edge, and the target's, which settles it. Any change of an edge changes its version,
- * so a reader that finds the same version before and after has read one edge and not a mixture.
+ * An edge's version is odd while the edge is live. It is the only word that two threads write: the asker's thread adds
+ * and removes the edge, and the target's thread settles it. Every change to an edge changes its version, so a reader
+ * that sees the same version before and after has a consistent read (a seqlock).
  */
 import { wholeNumber } from "./check.ts";
 
-/** Returned by {@link WaitEdges.add} when the thread's region is full: the ask goes on, unwatched. */
+/** Returned by {@link WaitEdges.add} when the thread's region is full. The ask proceeds without cycle detection. */
 export const NO_EDGE = -1;
 
 /** Size of a wait graph; the same on every thread. */
@@ -30,7 +30,7 @@ const ASKER = 1;
 const TARGET = 2;
 const NEXT = 3;
 
-/** Bytes of the shared buffer of a wait graph. RangeError for a size that makes no sense. */
+/** Bytes of a wait graph's shared buffer. Throws RangeError for an invalid size. */
 export function waitGraphBytes(size: WaitGraphSize): number {
   wholeNumber("rows", size.rows, 1, 0x3fff_ffff);
   wholeNumber("threads", size.threads, 1, 256);
@@ -38,28 +38,28 @@ export function waitGraphBytes(size: WaitGraphSize): number {
   return 4 * (size.rows + EDGE_WORDS * size.threads * size.edgesPerThread);
 }
 
-/** One thread's hold on the edges. */
+/** One thread's view of the edges. */
 export class WaitEdges {
   readonly rows: number;
-  /** What {@link read} has read. */
+  /** The fields of the edge last read by {@link read}. */
   version = 0;
   target = 0;
   next: number = NO_EDGE;
 
   readonly #words: Int32Array;
   readonly #edges: number;
-  /** Edges of this thread's region that were given back, a stack. */
+  /** Stack of the freed edges in this thread's region. */
   readonly #free: Int32Array;
   #freeCount = 0;
-  /** From here on no edge of the region has ever been taken: its memory is not touched before it is needed. */
+  /** The first edge of the region that was never used. Memory is not touched until it is needed. */
   #fresh: number;
-  /** The edge before each of this region's in its asker's list: an agent may wait for a thousand others. */
+  /** Each local edge's predecessor in its asker's list, for O(1) removal: an agent may wait for a thousand others. */
   readonly #before: Int32Array;
   readonly #firstEdge: number;
 
   /**
-   * Takes up `thread`'s region. What a former incarnation of the thread left there is cleared: its asks
-   * have died with it. RangeError when the buffer is too small or there is no such thread.
+   * Takes over `thread`'s region and clears the edges of its previous incarnation, whose asks died with it. Throws
+   * RangeError if the buffer is too small or there is no such thread.
    */
   constructor(buffer: ArrayBufferLike, size: WaitGraphSize, thread: number) {
     const needed = waitGraphBytes(size);
@@ -79,7 +79,7 @@ export class WaitEdges {
     for (let edge = this.#fresh - 1; edge >= this.#firstEdge; edge--) this.#reclaim(edge);
   }
 
-  /** Fresh ones are taken when no other is free, in their order: what follows the first of them is fresh, too. */
+  /** Whether an edge was never used. Unused edges are allocated in order, so all after the first are unused too. */
   #isFresh(edge: number): boolean {
     const at = this.#wordOf(edge);
     const words = this.#words;
@@ -93,14 +93,14 @@ export class WaitEdges {
     return this.#fresh - this.#firstEdge - this.#freeCount;
   }
 
-  /** Makes an edge from `asker`, which this thread owns; NO_EDGE when the region is full. */
+  /** Adds an edge from `asker`, which this thread owns. Returns NO_EDGE if the region is full. */
   add(asker: number, target: number): number {
     const edge = this.#take();
     if (edge === NO_EDGE) return NO_EDGE;
     const words = this.#words;
     const at = this.#wordOf(edge);
-    // The edge must be whole before its version says that it stands, and stand before the head leads to it:
-    // the two atomic writes order the plain ones.
+    // The edge must be complete before its version marks it live, and live before the head points to it. The two atomic
+    // writes order the plain ones.
     words[at + ASKER] = asker + 1;
     words[at + TARGET] = target;
     const head = words[asker];
@@ -117,12 +117,12 @@ export class WaitEdges {
     return this.#fresh < this.#firstEdge + this.#free.length ? this.#fresh++ : NO_EDGE;
   }
 
-  /** Takes an edge that {@link add} returned out of its asker's list. An edge that is not in it is passed over. */
+  /** Removes an edge returned by {@link add} from its asker's list. An edge that is not in the list is ignored. */
   remove(asker: number, edge: number): void {
     const words = this.#words;
     const place = edge - this.#firstEdge;
     if (place < 0 || place >= this.#before.length) return;
-    // Only this thread writes these words: it may read them plainly.
+    // Only this thread writes these words, so plain reads are safe.
     if (words[this.#wordOf(edge) + ASKER] !== asker + 1) return;
     const before = this.#before[place];
     const after = words[this.#wordOf(edge) + NEXT];
@@ -131,7 +131,7 @@ export class WaitEdges {
     this.#release(edge);
   }
 
-  /** Ends the standing edge `edge` from `asker` to `target`, which this thread owns; false when it is none. */
+  /** Ends the live edge `edge` from `asker` to `target`, which this thread owns. False if there is no such edge. */
   settle(asker: number, target: number, edge: number): boolean {
     if (this.#checked(edge) === NO_EDGE || !this.read(asker, edge)) return false;
     return this.target === target && (this.version & 1) === 1 && this.#end(edge, this.version);
@@ -142,7 +142,7 @@ export class WaitEdges {
     return this.#checked(Atomics.load(this.#words, actor) - 1);
   }
 
-  /** Reads an edge of `actor`'s list into `version`, `target`, `next`; false when it is no longer one. */
+  /** Reads an edge of `actor`'s list into `version`, `target` and `next`. False if it changed or left the list. */
   read(actor: number, edge: number): boolean {
     const words = this.#words;
     const at = this.#wordOf(edge);
@@ -164,10 +164,10 @@ export class WaitEdges {
     return Atomics.compareExchange(this.#words, at, version, version + 1) === version;
   }
 
-  /** Frees an edge that nothing leads to any more. */
+  /** Frees an edge that is no longer linked. */
   #release(edge: number): void {
     const version = this.versionOf(edge);
-    // When another thread settles it between these two lines, it is as ended as it need be.
+    // If another thread settles it between these two lines, the edge has ended either way.
     if (version & 1) this.#end(edge, version);
     this.#words[this.#wordOf(edge) + ASKER] = 0;
     this.#free[this.#freeCount++] = edge;

@@ -1,7 +1,6 @@
 /**
- * Who waits for whose answer, over all threads, so that a circle of asks is named at once instead of being
- * found by time-out. An agent handles one message at a time: if each of a circle waits for the next, none
- * of them will ever answer.
+ * The wait-for graph across all threads, which detects a cycle of asks immediately instead of by timeout. An agent
+ * handles one message at a time, so agents that wait for each other in a cycle are deadlocked.
  *
  *     asker's thread                         target's thread
  *     add(asker, target)
@@ -10,42 +9,42 @@
  *                                            settle(asker, target)
  *     remove(asker, edge)  ◀──────────────── send the answer
  *
- * Why this is right without a lock:
- * - All words are sequentially consistent. An asker adds its edge before it looks for a circle, so of
- *   several asks that close one together, the one whose edge came last sees all the others'.
- * - The target settles before it answers. Were the edge to stand until the answer has arrived, the target's
- *   next turn might ask its former asker back, and a circle be seen where nobody waits.
- * - A path read edge by edge may mix moments. So a circle that was found is looked at once more; if every
- *   edge still has the version it had, all of them stood at the moment between the two looks.
- * - Lists change while they are read. Indices are checked, and a search reads a bounded number of edges.
+ * Why this is correct without a lock:
+ * - All accesses are sequentially consistent. An asker adds its edge before searching, so when several asks close a
+ *   cycle together, the one that added its edge last sees all the others.
+ * - The target settles the edge before it answers. If the edge lasted until the answer arrived, the target's next turn
+ *   could ask the former asker and see a false cycle.
+ * - A path read edge by edge is not a snapshot, so a cycle is checked a second time. If every edge still has the same
+ *   version, all were live at one moment between the two reads.
+ * - Lists change while they are read, so indices are checked and a search reads a bounded number of edges.
  */
 import { NO_EDGE, WaitEdges, type WaitGraphSize } from "./wait-edges.ts";
 
-/** How far and wide a search goes before it gives up and reports no circle. */
+/** Limits of a search. Beyond them it gives up and reports no cycle. */
 const MAX_DEPTH = 64;
 const MAX_VISITS = 1_024;
 const MAX_EDGES_READ = 8_192;
-/** How often a search begins again because the circle that it found was gone on second look. */
+/** Most searches per call. A search is repeated if its cycle was gone at the second check. */
 const MAX_ATTEMPTS = 3;
 
-/** One thread's hold on the wait graph. */
+/** One thread's view of the wait graph. */
 export class WaitGraph {
   readonly #edges: WaitEdges;
   #edgesRead = 0;
 
-  // The search's own memory: actors in the order they were reached, and how.
+  // Search state: the actors in the order in which they were reached, and how each was reached.
   readonly #reached: Int32Array = new Int32Array(MAX_VISITS);
   readonly #reachedFrom: Int32Array = new Int32Array(MAX_VISITS);
   readonly #reachedBy: Int32Array = new Int32Array(MAX_VISITS);
   readonly #versions: Int32Array = new Int32Array(MAX_VISITS);
   readonly #depths: Int32Array = new Int32Array(MAX_VISITS);
-  /** Number of the search that reached an actor last. */
+  /** For each actor, the number of the last search that reached it. */
   readonly #seenIn: Uint32Array;
   #search = 0;
 
   /**
-   * Takes up `thread`'s part of the graph in a shared buffer of waitGraphBytes(size). What a former
-   * incarnation of the thread left is cleared. RangeError when the buffer is too small.
+   * Takes over `thread`'s part of the graph in a shared buffer of `waitGraphBytes(size)`, and clears what its previous
+   * incarnation left. Throws RangeError if the buffer is too small.
    */
   constructor(buffer: ArrayBufferLike, size: WaitGraphSize, thread: number) {
     this.#edges = new WaitEdges(buffer, size, thread);
@@ -58,30 +57,29 @@ export class WaitGraph {
   }
 
   /**
-   * Says that `asker`, which this thread owns, waits for `target`. Returns the edge to remove when the
-   * wait is over, or NO_EDGE when the thread's region is full. Indices must be within the topology.
+   * Records that `asker`, which this thread owns, waits for `target`. Returns the edge to remove when the wait ends, or
+   * NO_EDGE if the thread's region is full. Indices must be within the topology.
    */
   add(asker: number, target: number): number {
     return this.#edges.add(asker, target);
   }
 
-  /** Says that the wait is over, answered or not. `edge` is what {@link add} returned. */
+  /** Records that the wait has ended, with or without an answer. `edge` is the result of {@link add}. */
   remove(asker: number, edge: number): void {
     if (edge !== NO_EDGE) this.#edges.remove(asker, edge);
   }
 
   /**
-   * Says that `target`, which this thread owns, is about to answer an ask of `asker`. Before the answer is
-   * sent. `edge` came with the ask. False when no such wait stands: it was given up, or never watched.
+   * Records that `target`, which this thread owns, is about to answer `asker`. Call before sending the answer. `edge`
+   * came with the ask. Returns false if the wait was abandoned or never tracked.
    */
   settle(asker: number, target: number, edge: number): boolean {
     return this.#edges.settle(asker, target, edge);
   }
 
   /**
-   * The shortest circle of waits that leads from `asker` by way of `target` back to `asker`: its actors
-   * in order, `asker` first and once. Undefined when there is none, or none within 64 steps and 1,024
-   * actors. To be called after {@link add}.
+   * The shortest cycle of waits from `asker` through `target` back to `asker`, as its actors in order, starting with
+   * `asker`. Undefined if there is none within 64 steps and 1,024 actors. Call after {@link add}.
    */
   findCycle(asker: number, target: number): number[] | undefined {
     if (asker === target) return [asker];
@@ -94,7 +92,7 @@ export class WaitGraph {
     return undefined;
   }
 
-  /** Breadth first from `target`: the place at which `asker` was reached, or −1. */
+  /** Breadth-first search from `target`. Returns the position at which `asker` was reached, or −1. */
   #searchFor(asker: number, target: number): number {
     const edges = this.#edges;
     this.#beginSearch();
@@ -106,7 +104,7 @@ export class WaitGraph {
       while (edge !== NO_EDGE) {
         if (++this.#edgesRead > MAX_EDGES_READ || end === MAX_VISITS) return -1;
         if (!edges.read(actor, edge)) {
-          // The list changed meanwhile: once more from its head, on the same allowance.
+          // The list changed. Restart from its head, within the same read budget.
           edge = edges.first(actor);
           continue;
         }
@@ -124,7 +122,7 @@ export class WaitGraph {
   #beginSearch(): void {
     this.#search = (this.#search + 1) >>> 0;
     if (this.#search !== 0) return;
-    // After 2³² searches the numbers begin again, and old marks would look new.
+    // The search number wrapped at 2³², so old marks would look new.
     this.#seenIn.fill(0);
     this.#search = 1;
   }

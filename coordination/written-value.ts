@@ -1,10 +1,10 @@
 /**
- * Values as JSON text that says the same wherever it is read: members in the order of their names, and what JSON has
- * no word for (dates, bytes, maps, sets, big integers, undefined, numbers that are not finite) under a name of its own. Two
- * values that are equal are written alike, so that their hashes can be compared.
+ * Canonical JSON for values. Properties are sorted by name, and types that JSON lacks (dates, bytes, maps, sets, big
+ * integers, undefined, non-finite numbers) are wrapped in tags. Equal values give equal text, so their hashes can be
+ * compared.
  */
 
-/** Names under which what JSON lacks is written; an object that has one as its only member is written as `$object`. */
+/** Tags for the types that JSON lacks. An object whose only property is a tag name is escaped with `$object`. */
 const DATE = "$date";
 const BYTES = "$bytes";
 const BIGINT = "$bigint";
@@ -13,10 +13,10 @@ const UNDEFINED = "$undefined";
 const OBJECT = "$object";
 const TAGS: readonly string[] = [DATE, BYTES, BIGINT, NUMBER, UNDEFINED, OBJECT];
 
-/** Nesting that is written; what lies deeper is an error, as a circle would be. */
+/** Deepest nesting allowed. The limit also catches circular values. */
 const MAX_DEPTH = 200;
 
-/** The value as text. TypeError, in the words of {@link whyUnwritable}, when it cannot be written. */
+/** Serializes a value. Throws a TypeError with the reason from {@link whyUnwritable} if it cannot. */
 export function writeValue(value: unknown): string {
   const why = whyUnwritable(value);
   if (why !== undefined) throw new TypeError(`value: ${why}`);
@@ -24,16 +24,16 @@ export function writeValue(value: unknown): string {
 }
 
 /**
- * What the value means, to be compared: as it is written, but a member that is undefined is as one that is missing.
- * Undefined when it cannot be written, and so not be compared.
+ * Serializes a value for comparison, treating an undefined property as missing. Returns undefined if the value cannot
+ * be serialized, and so cannot be compared.
  */
 export function writeMeaning(value: unknown): string | undefined {
   return whyUnwritable(value) === undefined ? JSON.stringify(plain(value, false)) : undefined;
 }
 
 /**
- * Why a value cannot be written: it has functions or symbols, or is nested too deeply, as a circle is. Undefined when
- * it can, also with `around` levels around it.
+ * Why a value cannot be serialized: it contains functions or symbols, or is circular or nested too deeply. Returns
+ * undefined if it can be, even inside `around` further levels.
  */
 export function whyUnwritable(value: unknown, around: number = 0): string | undefined {
   if (typeof value === "function" || typeof value === "symbol")
@@ -56,18 +56,18 @@ function membersOf(value: object): Iterable<unknown> {
   return Object.values(value instanceof Error ? fieldsOf(value) : value);
 }
 
-/** What tells one error from another; not the stack, which differs for equal errors. */
+/** The fields that identify an error. The stack is left out, because it differs for equal errors. */
 function fieldsOf(error: Error): Record<string, unknown> {
   const { name, message, cause } = error;
   return { ...error, name, message, ...(cause !== undefined && { cause }) };
 }
 
-/** The value of such a text. SyntaxError when it is none. */
+/** Parses the output of {@link writeValue}. Throws SyntaxError for invalid JSON. */
 export function readValue(text: string): unknown {
   return revived(JSON.parse(text));
 }
 
-/** As JSON has it; `isExact`: with the members that are undefined. */
+/** Converts a value to JSON types. `isExact` keeps undefined properties. */
 function plain(value: unknown, isExact: boolean): unknown {
   switch (typeof value) {
     case "number":
@@ -99,13 +99,13 @@ function plainObject(value: object, isExact: boolean): unknown {
     .sort();
   const members: Record<string, unknown> = {};
   for (const name of names) {
-    // As an own member, whatever its name is.
+    // Define an own property, so that a name such as `__proto__` is safe.
     Object.defineProperty(members, name, { value: plain(given[name], isExact), enumerable: true });
   }
   return names.length === 1 && TAGS.includes(names[0]) ? { [OBJECT]: members } : members;
 }
 
-/** A built-in type as its name and its parts. `$object` holds a list for nothing else, so older texts read as before. */
+/** A built-in type as its name and parts. No other `$object` holds a list, so older texts still parse the same. */
 function plainInstance(value: object, isExact: boolean): unknown[] | undefined {
   if (isBytes(value)) {
     const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
@@ -115,7 +115,7 @@ function plainInstance(value: object, isExact: boolean): unknown[] | undefined {
   if (value instanceof Error) return ["Error", plain(fieldsOf(value), isExact)];
   if (!(value instanceof Map || value instanceof Set)) return undefined;
   const items = Array.from<unknown, unknown>(value, (item) => plain(item, isExact));
-  // The order of insertion is kept, but is no part of the meaning.
+  // Insertion order is stored, but ignored for comparison.
   const listed = isExact
     ? items
     : items
@@ -159,7 +159,7 @@ function revived(value: unknown): unknown {
     const [name, inner] = entries[0];
     switch (name) {
       case DATE:
-        // JSON has null for the time of a date that is none.
+        // JSON writes the time of an invalid date as null.
         return new Date((inner as number | null) ?? Number.NaN);
       case BYTES:
         return Buffer.from(inner as string, "base64");
