@@ -126,6 +126,7 @@ const measured = { value: 0.5, off: 0.5, scale: 0.5, level: 0.5, spread: 0.5, un
 const margins = new Float64Array(3);
 const expected = new Float64Array(EXPERTS);
 
+/** The `arrival` predictor, as a view of a state buffer laid out by `arrival-columns.ts`. */
 export class AgentArrivals implements Predictor {
   readonly kind: PredictorKind = "arrival";
   readonly bytesPerAgent: number = ARRIVAL_BYTES_PER_AGENT;

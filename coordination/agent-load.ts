@@ -45,6 +45,7 @@ export interface MeasuredLoad {
   readonly spread: number;
 }
 
+/** Predicts and learns what a message's weight and queued work cost each agent. */
 export class AgentLoad {
   readonly #floats: Float32Array;
   readonly #shorts: Int16Array;

@@ -11,6 +11,7 @@ import { wholeNumber } from "./check.ts";
 import { type FailingAgents, isMostlyFailing } from "./failing-agents.ts";
 import { clusterOf, type Topology } from "./topology.ts";
 
+/** The region that a breaker protects. */
 export type CircuitLevel = "cluster" | "sector" | "global";
 
 /** Identifies a breaker: a cluster or sector by its mesh-wide index from 0; the global breaker has index 0. */
@@ -71,6 +72,7 @@ const THRESHOLDS = {
 
 const GLOBAL: CircuitPlace = { level: "global", index: 0 };
 
+/** All circuit breakers of a mesh. Reads no clock: the caller passes times in ms. */
 export class BreakerTree {
   readonly #topology: Topology;
   readonly #settings: BreakerSettings;

@@ -13,6 +13,7 @@
  */
 import { wholeNumber } from "./check.ts";
 
+/** CLOSED admits all traffic, OPEN none, and HALF_OPEN a share on trial. */
 export type CircuitState = "CLOSED" | "OPEN" | "HALF_OPEN";
 
 /** Timings that govern when a breaker opens and closes. */

@@ -176,6 +176,7 @@ export function classLoss(classes: Float32Array, classIndex: number, expert: num
   return classes[classIndex * CLASS_FLOATS + CLASS_LOSS + expert];
 }
 
+/** Updates an expert's mean loss across the class. */
 export function observeLoss(
   classes: Float32Array,
   classIndex: number,

@@ -6,6 +6,7 @@ import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { MAX_DELAY_MS, MAX_LOAD } from "./observation-bounds.ts";
 import type { Load, Observation, Predictor, PredictorKind } from "./prediction.ts";
 
+/** The names of the baseline predictors. */
 export type PlainPredictorKind = Exclude<PredictorKind, "arrival">;
 
 const WINDOW = 32;

@@ -141,4 +141,5 @@ export type LogEntry =
   | { readonly kind: "taken-over"; readonly atMs: number; readonly entries: number }
   /** Conflicts of which only the count is known, because the log was unwritable and its buffer full. */
   | { readonly kind: "gap"; readonly atMs: number; readonly lost: number; readonly reason: string };
+/** The `kind` of a {@link LogEntry}. */
 export type EntryKind = LogEntry["kind"];

@@ -7,6 +7,7 @@
  * percentage points above its threshold for five seconds.
  */
 
+/** The operating modes, best first. */
 export type OperatingMode =
   | "FULL"
   | "DEGRADED_LIGHT"

@@ -36,6 +36,7 @@ export interface Observation extends Load {
 
 /** The predictors by name: the default, then the baselines that it is compared with. */
 export const PREDICTOR_KINDS = ["arrival", "seed", "ewma", "jacobson", "window"] as const;
+/** One of {@link PREDICTOR_KINDS}. */
 export type PredictorKind = (typeof PREDICTOR_KINDS)[number];
 
 /** Predicts when agents are READY. Agents are counted from 0. */

@@ -82,6 +82,7 @@ const Kind = { TIMER: 0, CHILD: 1, WATCH: 2, SENT: 3 } as const;
 const NOTHING = new Uint8Array(0);
 const BLANK = { module: 0, leftMs: 0, periodMs: 0, bytes: NOTHING };
 
+/** Flattens a resource to a row. */
 export function rowOf(belonging: Belonging): BelongingRow {
   switch (belonging.kind) {
     case "timer": {

@@ -31,6 +31,7 @@ export function lieDown(control: Int32Array): void {
   Atomics.store(control, CONTROL_PARKED, 1);
 }
 
+/** Withdraws the announcement made by {@link lieDown}. */
 export function standUp(control: Int32Array): void {
   Atomics.store(control, CONTROL_PARKED, 0);
 }

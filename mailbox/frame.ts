@@ -118,10 +118,12 @@ export function frameType(kind: number, priority: number, flags: number): number
   return kind | (priority << 8) | (flags << 16);
 }
 
+/** The {@link FrameKind} in a header's type word. */
 export function frameKind(type: number): number {
   return type & 0xff;
 }
 
+/** The priority, 0 to 3, in a header's type word. */
 export function framePriority(type: number): number {
   return (type >>> 8) & 3;
 }
@@ -136,6 +138,7 @@ export function answerPriority(priority: number, trinary: number): number {
   return priority | ((trinary + 1) << 2);
 }
 
+/** The {@link FrameFlag} bits in a header's type word. */
 export function frameFlags(type: number): number {
   return type >>> 16;
 }

@@ -20,7 +20,7 @@ export type ValueMode = "convert" | "exact";
 /** All value modes, the default first. */
 export const VALUE_MODES: readonly ValueMode[] = ["convert", "exact"];
 
-/** Levels of objects in one value; a shared object is two. Every thread has the stack to encode and decode that many. */
+/** Deepest nesting in a value; a shared object counts as two levels. Every thread has enough stack for this. */
 export const MAX_DEPTH = 1_000;
 /** Levels that the runtime's own records may add around a value that it forwards. */
 const ENVELOPE_DEPTH = 32;

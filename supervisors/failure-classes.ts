@@ -1,5 +1,6 @@
 /** The classes of failure that the mesh detects and recovers from. */
 
+/** The name of a failure class. */
 export type FailureClass =
   | "TRANSIENT_NETWORK"
   | "AGENT_CRASH"

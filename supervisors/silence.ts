@@ -25,6 +25,7 @@ interface Silence {
   count: number;
 }
 
+/** Counts each agent's consecutive unanswered requests. */
 export class Silences {
   readonly #silent = new Map<number, Silence>();
   readonly #escalateAt = failureClass("TRANSIENT_NETWORK").escalateAt;

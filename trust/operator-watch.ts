@@ -102,6 +102,7 @@ export const OPERATOR_RULES = [
   "decisions",
   "reads",
 ] as const;
+/** One of {@link OPERATOR_RULES}. */
 export type OperatorRule = (typeof OPERATOR_RULES)[number];
 
 /** A rule that was broken. */
@@ -179,8 +180,8 @@ export const OPERATOR_LIMITS: Readonly<Record<LimitName, number>> = Object.freez
 
 const LIMITS = OPERATOR_LIMITS;
 /**
- * Only reported for a local operator, who has all rights and works by loops over commands. Freezing the whole mesh would
- * do more harm than any of these acts.
+ * Rules that only report when the operator is local, since a local operator has all rights and may script commands in
+ * loops. Freezing the whole mesh would do more harm than any of these actions.
  */
 const TOLD_LOCALLY: ReadonlySet<OperatorRule> = new Set([
   "grant",

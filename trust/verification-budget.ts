@@ -16,6 +16,7 @@ const REFUSED_AFTER = 1_000;
 /** How long a peer is refused, ms. */
 const REFUSED_MS = 60_000;
 
+/** Whether a peer's input is verified now, left waiting, or dropped. */
 export type PeerState = "open" | "slowed" | "refused";
 
 /** One peer's budget of failed verifications. Uses constant memory. */

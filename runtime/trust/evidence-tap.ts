@@ -34,6 +34,7 @@ export interface Testimony {
   readonly levels: readonly Uint8Array[];
 }
 
+/** One thread's view of the evidence tap. */
 export class EvidenceTap {
   static readonly bytes: number = DATA_WORDS * 4 + CAPACITY_BYTES;
   readonly #words: Int32Array;

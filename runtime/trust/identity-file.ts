@@ -50,6 +50,7 @@ export function agentsOf(shape: IdentityShape): number {
   return shape.sectors * shape.clustersPerSector * shape.agentsPerCluster;
 }
 
+/** Encodes a mesh's certificates as the identity file. */
 export function writeIdentities(identities: Identities): Uint8Array {
   const { meshId, shape, nextSerial, root, conductor, sectors, agents } = identities;
   const head = Buffer.alloc(HEAD_BYTES);

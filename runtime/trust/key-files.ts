@@ -28,6 +28,7 @@ export interface KeyPaths {
 /** The environment variables that supply the sealing secret. */
 export type KeyEnvironment = Readonly<Record<string, string | undefined>>;
 
+/** The paths of the key store in `dataDir`. */
 export function keyPaths(dataDir: string): KeyPaths {
   const folder = join(dataDir, "keys");
   const named = (name: string): string => join(folder, name);

@@ -12,6 +12,7 @@ import { issueCertificate, type KeyPair, makeAuthority } from "./x509-issuer.ts"
 
 /** The roles of a TLS certificate: a server that accepts connections, the orchestrator, or a node hosting sectors. */
 export const TIERS = ["server", "orchestrator", "node"] as const;
+/** One of {@link TIERS}. */
 export type Tier = (typeof TIERS)[number];
 
 /** Default lifetime of a certificate in days, for monthly renewal. */
