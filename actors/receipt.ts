@@ -1,6 +1,7 @@
 /**
  * What became of a `tell` at its sender. `accepted` is the promise of delivery (docs/semantics.md);
- * `waiting` is backpressure: await the receipt before sending more.
+ * `waiting` is backpressure: await the receipt before sending more. `dropped` is a dead letter, or a durable send whose
+ * turn was rolled back (docs/stored-state.md).
  *
  * `accepted` means written to a lane or to custody, and takes effect with the commit of the sender's cycle. Only
  * durable messages and those in a frozen file survive the process. The limits of `block` and `reject` are checked at
