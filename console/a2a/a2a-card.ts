@@ -1,6 +1,6 @@
 /**
- * The card of a mesh, or of a part of it. What anybody may read says where it is and how to get in; its skills, which
- * are the capabilities of its agents, and how busy they are, are for whoever has the token.
+ * The A2A agent card of a mesh or a part of it. The public card gives the URL and the authentication scheme. Skills
+ * (the agents' capabilities) and load figures require the token.
  */
 import { type CardImpedance, IMPEDANCE_URI, type Impedance } from "../../remote/a2a-impedance.ts";
 import type { AgentCard } from "../../remote/a2a-sdk.ts";
@@ -8,20 +8,20 @@ import type { TaskForecast, Tasks } from "../../runtime/api/task-api.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { packageVersion } from "../terminal/version.ts";
 
-/** Text and JSON are what agents take and give. */
+/** Agents accept and return text and JSON. */
 const MODES = ["text/plain", "application/json"];
-/** Both are spoken at the same URL. */
+/** Protocol versions, both served at the same URL. */
 const VERSIONS = ["1.0", "0.3"];
 
-/** What a card is of. */
+/** The part of the mesh that a card describes. */
 export interface CardPlace {
   /** An address, a class or a capability; empty for the whole mesh. */
   readonly where: string;
-  /** Where requests go. */
+  /** The JSON-RPC endpoint. */
   readonly url: string;
 }
 
-/** The card; without a forecast that for anybody. */
+/** Builds the card. Without a forecast it is the public card. */
 export function cardOf(
   { where, url }: CardPlace,
   forecast: ReturnType<Tasks["forecast"]> | undefined,

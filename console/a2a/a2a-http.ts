@@ -1,8 +1,8 @@
 /**
- * A2A clients over HTTP. The HTTP face has checked Host, Origin, rate and token of each request.
+ * A2A over HTTP. The HTTP server has already checked the Host, Origin, rate and token of each request.
  *
- *     GET  /.well-known/agent-card.json   GET  /a2a/WHERE/.well-known/agent-card.json   a card
- *     POST /a2a                           POST /a2a/WHERE                               JSON-RPC, streams as events
+ *   GET  /.well-known/agent-card.json   GET  /a2a/WHERE/.well-known/agent-card.json   agent card
+ *   POST /a2a                           POST /a2a/WHERE                               JSON-RPC, streams as events
  *
  * WHERE is what `delegate` takes as `--to`: an address, an impedance class or a capability.
  */
@@ -23,10 +23,10 @@ import { A2aTasks } from "./a2a-tasks.ts";
 
 const CARD = "/.well-known/agent-card.json";
 const [CURRENT, LEGACY] = ["1.0", "0.3"];
-/** A look at all agents is good for so long, ms, and so many places are remembered. */
+/** Lifetime (ms) and maximum number of cached load forecasts. */
 const LOOK_MS = 1_000;
 const MAX_LOOKS = 100;
-/** A stream says something this often, so that neither end takes the other for gone. */
+/** Interval between keep-alive writes on a stream. */
 const KEEP_ALIVE_MS = 15_000;
 
 type Look = ReturnType<Tasks["forecast"]>;
@@ -39,22 +39,22 @@ export interface A2aHttpOptions {
   readonly nowMs: () => number;
 }
 
-/** What a path is of. */
+/** A parsed A2A path. */
 export interface A2aPlace {
   /** Empty for the whole mesh. */
   readonly where: string;
   readonly isCard: boolean;
 }
 
-/** A request that was let in. */
+/** An admitted request. */
 export interface A2aVisit extends A2aPlace {
   /** `https://mesh.example:7300`, as the client knows it. */
   readonly origin: string;
-  /** Who has the token; undefined for who reads the mesh's card without. */
+  /** The authenticated caller; undefined for an anonymous read of the mesh's card. */
   readonly caller: Caller | undefined;
 }
 
-/** The place that a path is of; undefined when it is for somebody else. */
+/** Parses an A2A path; undefined for any other path. */
 export function a2aPlaceOf(path: string): A2aPlace | undefined {
   if (path === CARD) return { where: "", isCard: true };
   if (!/^\/a2a(\/|$)/.test(path)) return undefined;
@@ -67,7 +67,7 @@ export function a2aPlaceOf(path: string): A2aPlace | undefined {
   }
 }
 
-/** Where requests for a place go. */
+/** The path of the JSON-RPC endpoint for a target. */
 export function a2aPathOf(where: string): string {
   return where === "" ? "/a2a" : `/a2a/${where.split("/").map(encodeURIComponent).join("/")}`;
 }
@@ -89,7 +89,7 @@ export class A2aHttp {
     this.#tasks = new A2aTasks(options.commands, options.gate.wallMs);
   }
 
-  /** Answers a request; throws what HTTP itself says of it, and MESH_NO_A2A without the library. */
+  /** Handles a request. Throws HTTP-level errors, and MESH_NO_A2A if the SDK is missing. */
   async answer(
     request: IncomingMessage,
     response: ServerResponse,
@@ -101,7 +101,7 @@ export class A2aHttp {
     const look = caller === undefined ? undefined : this.#look(mesh, where);
     const url = `${origin}${a2aPathOf(where)}`;
     const card = cardOf({ where, url }, look);
-    // Who has no token reads the card, and nothing else.
+    // An anonymous client can only read the card.
     if (isCard || caller === undefined) {
       const isCurrent = versionOf(request) === CURRENT;
       const shown = isCurrent ? sdk.core.AgentCard.toJSON(card) : await legacyForm(sdk, card);
@@ -118,12 +118,12 @@ export class A2aHttp {
     await speak(sdk, new A2aRequests(asked), request, response);
   }
 
-  /** Calls off what is under way. */
+  /** Cancels all running tasks. */
   close(): void {
     this.#tasks.close();
   }
 
-  /** How busy a place is; HttpError when there is no such place. */
+  /** The cached load forecast for a target. Throws HttpError if the target does not exist. */
   #look(mesh: Mesh, where: string): Look {
     const atMs = this.#options.nowMs();
     const known = this.#looks.get(where);
@@ -142,7 +142,7 @@ export class A2aHttp {
   }
 }
 
-/** Answers a JSON-RPC request in the version of the protocol that it is in. */
+/** Answers a JSON-RPC request in the protocol version that it uses. */
 async function speak(
   sdk: A2aServerSdk,
   requests: A2aRequests,
@@ -151,7 +151,7 @@ async function speak(
 ): Promise<void> {
   const body = await bodyIn(request);
   const { method, id = null } = Object(body) as { method?: unknown; id?: unknown };
-  // Who names no version speaks 0.3, unless the method says otherwise.
+  // Without a version header, infer it from the method: 0.3 method names contain a slash.
   const version = versionOf(request) ?? (String(method).includes("/") ? LEGACY : CURRENT);
   const { JsonRpcTransportHandler, ServerCallContext } = sdk.server;
   const { LegacyJsonRpcTransportHandler } = sdk.legacy;
@@ -189,7 +189,7 @@ async function speak(
   else await stream(response, events, first as IteratorResult<unknown>, fail, headers);
 }
 
-/** Sends what happens to a task, as it happens. */
+/** Streams a task's updates as server-sent events. */
 async function stream(
   response: ServerResponse,
   events: AsyncIterator<unknown>,
@@ -211,7 +211,7 @@ async function stream(
   response.end();
 }
 
-/** The JSON of a body; what is none stays text, which the protocol has an answer for. */
+/** Parses the body as JSON. Invalid JSON is returned as text, so that the SDK reports the protocol's own error. */
 async function bodyIn(request: IncomingMessage): Promise<string | Record<string, unknown>> {
   const text = (await readBody(request)).toString("utf8");
   let body: Record<string, unknown>;
@@ -224,7 +224,7 @@ async function bodyIn(request: IncomingMessage): Promise<string | Record<string,
   return body;
 }
 
-/** A card as clients of version 0.3 read it, with what newer ones need to find their way. */
+/** The card in version 0.3 format, plus the interface list that newer clients need. */
 async function legacyForm(sdk: A2aServerSdk, card: AgentCard): Promise<unknown> {
   const requests = { getAuthenticatedExtendedAgentCard: async () => card } as unknown;
   const handler = new sdk.legacy.LegacyJsonRpcTransportHandler(requests as A2aRequests);
@@ -234,7 +234,7 @@ async function legacyForm(sdk: A2aServerSdk, card: AgentCard): Promise<unknown> 
   return { ...result, supportedInterfaces: card.supportedInterfaces };
 }
 
-/** Major and minor version that a client speaks; undefined where it does not say. */
+/** The client's major.minor protocol version; undefined without the header. */
 function versionOf(request: IncomingMessage): string | undefined {
   const given = headerOf(request, "a2a-version");
   return given && (/^\d+\.\d+/.exec(given)?.[0] ?? given);

@@ -1,4 +1,4 @@
-/** What an A2A client asks for in one request, whichever version of the protocol it speaks. */
+/** Implements the A2A operations for one request, for any protocol version. */
 import { IMPEDANCE_URI } from "../../remote/a2a-impedance.ts";
 import type {
   A2ARequestHandler,
@@ -21,11 +21,11 @@ import { sentenceOf, UsageError } from "../terminal/exit.ts";
 import type { A2aTask } from "./a2a-task.ts";
 import type { A2aTasks } from "./a2a-tasks.ts";
 
-/** Tasks of a page of the list, and at most. */
+/** Default and maximum page size of the task list. */
 const PAGE = 50;
 const MAX_PAGE = 100;
 
-/** Who asks, and whom. */
+/** The context of an A2A request. */
 export interface A2aAsked {
   readonly sdk: A2aServerSdk;
   readonly mesh: Mesh;
@@ -33,14 +33,14 @@ export interface A2aAsked {
   /** An address, a class or a capability; empty for the whole mesh. */
   readonly where: string;
   readonly watch: CommandWatch;
-  /** Aborts when the client has gone. */
+  /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
   readonly card: AgentCard;
 }
 
 /** The protocol's operations, for one request. */
 export class A2aRequests implements A2ARequestHandler {
-  /** What HTTP itself has to say: somebody may not, or there is no room. */
+  /** An error to report at the HTTP level instead of in JSON-RPC: access denied, or no capacity. */
   refusal: HttpError | RefusedError | undefined;
   readonly #asked: A2aAsked;
 
@@ -127,7 +127,7 @@ export class A2aRequests implements A2ARequestHandler {
     throw this.#noPush();
   }
 
-  /** The task that a message begins, has begun, or goes on with. */
+  /** The task for a message: a new one, the one that it already started, or the one that it continues. */
   async #taskOf(
     { message, metadata, configuration }: SendMessageRequest,
     context: ServerCallContext,
@@ -170,7 +170,7 @@ export class A2aRequests implements A2ARequestHandler {
     );
   }
 
-  /** Does it, and gives what is thrown the form in which it is told. */
+  /** Runs `act` and converts its errors to their A2A or HTTP form. */
   #passing<T>(act: () => T): T {
     try {
       return act();

@@ -1,4 +1,4 @@
-/** A task as A2A clients see it. What happens to it is told to all who follow it, in order, until it is over. */
+/** A task as A2A clients see it. Its updates go to all subscribers, in order, until it ends. */
 import { randomUUID } from "node:crypto";
 import { IMPEDANCE_URI, type TaskOutcome } from "../../remote/a2a-impedance.ts";
 import { partsOf } from "../../remote/a2a-parts.ts";
@@ -20,9 +20,9 @@ const OVER: ReadonlySet<number> = new Set([
   TASK_STATE.rejected,
 ]);
 
-/** What a task is opened with. */
+/** Options of a new task. */
 export interface A2aTaskOptions {
-  /** Whom it is for: what `delegate` takes as `to`; empty for the whole mesh. */
+  /** The target, as `delegate` takes it in `to`; empty for the whole mesh. */
   readonly where: string;
   readonly message: Message;
   /** Ms since 1970. */
@@ -34,13 +34,13 @@ export class A2aTask {
   readonly id: string = randomUUID();
   readonly where: string;
   readonly messageId: string;
-  /** Aborts what is done for it. */
+  /** Aborts the task's work. */
   readonly abort: AbortController = new AbortController();
-  /** Characters of what is kept of it. */
+  /** Approximate retained size, in characters. */
   size: number;
-  /** Counts changes of all tasks: the higher, the later it has changed. */
+  /** Sequence number of the task's last change, counted across all tasks. */
   changed = 0;
-  /** The question that a person is asked for it. */
+  /** The inbox item for which the task awaits a person. */
   itemId: string | undefined;
   readonly #nowMs: () => number;
   readonly #task: Task;
@@ -72,7 +72,7 @@ export class A2aTask {
     return this.#task.status?.state ?? 0;
   }
 
-  /** When it came to its state, ISO 8601. */
+  /** When the task entered its current state, ISO 8601. */
   get changedAt(): string {
     return this.#task.status?.timestamp ?? "";
   }
@@ -86,14 +86,14 @@ export class A2aTask {
     return this.#task.history;
   }
 
-  /** Takes one more message of its client. */
+  /** Appends a client message to the history. */
   hear(message: Message): void {
     const { id: taskId, contextId } = this.#task;
     this.#task.history.push({ ...message, taskId, contextId });
     this.size += JSON.stringify(message).length;
   }
 
-  /** It has come to another state, of which `said` tells. */
+  /** Changes the state and notifies subscribers. `said` is the status message. */
   become(state: TaskState, said: readonly Part[] = []): void {
     const { id: taskId, contextId } = this.#task;
     const status = this.#status(state, said);
@@ -102,7 +102,7 @@ export class A2aTask {
     this.#tell({ $case: "statusUpdate", value: { taskId, contextId, status, metadata } });
   }
 
-  /** It has ended, with a result or without. */
+  /** Ends the task. A `value` becomes its result artifact. */
   end(state: TaskState, outcome: TaskOutcome, value: unknown, said: readonly Part[] = []): void {
     const { id: taskId, contextId } = this.#task;
     const parts = partsOf(value);
@@ -118,14 +118,14 @@ export class A2aTask {
     this.become(state, said);
   }
 
-  /** As it is now, with at most so many messages of its history. */
+  /** A snapshot of the task with at most the last `historyLength` messages. */
   shown(historyLength: number | undefined, withArtifacts = true): Task {
     const { history, artifacts } = this.#task;
     const last = historyLength === undefined ? history : history.slice(-historyLength || Infinity);
     return { ...this.#task, history: last, artifacts: withArtifacts ? artifacts : [] };
   }
 
-  /** The task as it is, then what happens to it, until it is over or nobody listens any more. */
+  /** Yields the current task and then its updates, until it ends or `signal` aborts. */
   async *follow(signal: AbortSignal): AsyncGenerator<StreamResponse, void, undefined> {
     let next = this.#events.length;
     yield { payload: { $case: "task", value: this.shown(undefined) } };
@@ -136,13 +136,13 @@ export class A2aTask {
     }
   }
 
-  /** Resolves when it is over, waits for a person, or nobody listens any more. */
+  /** Resolves when the task ends, needs human input, or `signal` aborts. */
   async settled(signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !this.isOver && this.state !== TASK_STATE.inputRequired)
       await this.#next(signal);
   }
 
-  /** Resolves at the next change, or when nobody listens any more. */
+  /** Resolves at the next change, or when `signal` aborts. */
   #next(signal: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {

@@ -1,10 +1,9 @@
 /**
- * The tasks that A2A clients have given to a mesh. Each is one run of the command `delegate`, so that roles, audit log
- * and those who watch operators see what they see of any other:
+ * The tasks that A2A clients have submitted. Each is one run of the `delegate` command, so roles, the audit log and
+ * threat detection apply as they do to any command.
  *
- *     message ──▶ known id? that task ──▶ may they? ──▶ delegate ──▶ READY completed · CONFLICT failed, rejected ·
- *                                                          │         TRANSIT failed
- *                                                          └─ a person is asked: input required, until they decide
+ * A repeated message id returns the existing task. A READY answer completes a task, CONFLICT fails or rejects it, and
+ * TRANSIT fails it. While a person is being asked, the task is in the input-required state.
  */
 import { partsOf, textIn, valueIn } from "../../remote/a2a-parts.ts";
 import { type ListTasksRequest, type Message, TASK_STATE } from "../../remote/a2a-sdk.ts";
@@ -18,21 +17,21 @@ import { HttpError } from "../http/http-answer.ts";
 import { codeOf, sentenceOf } from "../terminal/exit.ts";
 import { A2aTask } from "./a2a-task.ts";
 
-/** Tasks that are remembered, and characters of all of them; who is over longest is forgotten first. */
+/** Maximum number and total characters of retained tasks. The task that ended earliest is evicted first. */
 export const MAX_TASKS = 2_000;
 const MAX_SIZE = 67_108_864;
-/** Who waits for an answer or follows a task, each over a connection that nobody else can have. */
+/** Maximum clients that wait for or stream a task. Each holds one of the server's limited connections. */
 export const MAX_LISTENERS = 64;
-/** Messages of one task. */
+/** Maximum messages per task. */
 const MAX_HISTORY = 100;
-/** Refused for what was asked, not for how it went. */
+/** Error codes that reject a task as an invalid request, rather than fail it. */
 const REFUSED: ReadonlySet<string> = new Set([
   "MESH_INVALID_OPTION",
   "MESH_NO_CAPABLE_AGENT",
   "MESH_PAYLOAD_TOO_LARGE",
 ]);
 
-/** What a page of the list has. */
+/** A page of the task list. */
 export interface TaskPage {
   readonly tasks: readonly A2aTask[];
   /** Where the next page begins; empty after the last. */
@@ -50,7 +49,7 @@ export interface TaskPage {
 export class A2aTasks {
   readonly #commands: readonly Command[];
   readonly #nowMs: () => number;
-  /** The one that has changed last stands last. */
+  /** Ordered by last change, oldest first. */
   readonly #tasks = new Map<string, A2aTask>();
   readonly #byMessage = new Map<string, A2aTask>();
   #size = 0;
@@ -58,13 +57,13 @@ export class A2aTasks {
   #listeners = 0;
   #stopListening: (() => void) | undefined;
 
-  /** `nowMs`: since 1970, as people's clocks show it. */
+  /** `nowMs` is wall-clock time, ms since 1970. */
   constructor(commands: readonly Command[], nowMs: () => number) {
     this.#commands = commands;
     this.#nowMs = nowMs;
   }
 
-  /** The task of a message: a new one, or that which a message of this id has begun. */
+  /** Starts a task for a message, or returns the task that a message with the same id started. */
   open(mesh: Mesh, where: string, message: Message, watch: CommandWatch): A2aTask {
     const key = keyOf(where, message.messageId);
     const known = this.#byMessage.get(key);
@@ -79,7 +78,7 @@ export class A2aTasks {
     return task;
   }
 
-  /** Takes a place among those who wait, until `signal` aborts; HttpError when there is none. */
+  /** Takes a listener slot until `signal` aborts. Throws HttpError if none is free. */
   listen(signal: AbortSignal): void {
     if (signal.aborted) return;
     if (this.#listeners >= MAX_LISTENERS)
@@ -88,13 +87,13 @@ export class A2aTasks {
     signal.addEventListener("abort", () => this.#listeners--, { once: true });
   }
 
-  /** The task of this id at this place; undefined when there is none, or none any more. */
+  /** The task with this id and target; undefined if it is unknown or was evicted. */
   find(where: string, id: string): A2aTask | undefined {
     const task = this.#tasks.get(id);
     return task?.where === where ? task : undefined;
   }
 
-  /** Those that were changed last come first. */
+  /** Lists matching tasks, most recently changed first. */
   list(where: string, query: ListTasksRequest, pageSize: number): TaskPage {
     const { contextId, status, statusTimestampAfter, pageToken } = query;
     const afterMs = statusTimestampAfter === undefined ? 0 : Date.parse(statusTimestampAfter);
@@ -113,7 +112,7 @@ export class A2aTasks {
     return { tasks, next, total: fitting.length };
   }
 
-  /** Calls a task off: nobody waits for it any more; what has reached an agent stays there. */
+  /** Cancels a task and stops waiting for it. Work that already reached an agent is not withdrawn. */
   cancel(task: A2aTask, watch: CommandWatch): void {
     this.#admit({ task: `cancel ${task.id}` }, watch);
     this.#note(task, () => task.become(TASK_STATE.canceled));
@@ -121,8 +120,8 @@ export class A2aTasks {
   }
 
   /**
-   * Says something to the person whom a task waits for. Deciding is theirs: who asks for consent is not to give it.
-   * False when it waits for nobody.
+   * Adds a comment for the person on whom a task waits. A client cannot decide the item, because the requester of an
+   * approval must not grant it. Returns false if the task is not waiting for a person or its history is full.
    */
   async comment(
     mesh: Mesh,
@@ -140,13 +139,13 @@ export class A2aTasks {
     return true;
   }
 
-  /** Calls off all that is under way. */
+  /** Cancels all running tasks. */
   close(): void {
     this.#stopListening?.();
     for (const task of this.#tasks.values()) task.abort.abort(new Error("the mesh stops"));
   }
 
-  /** Checks arguments and caller before there is a task; throws what is wrong. */
+  /** Validates the arguments and the caller's role before a task is created. */
   #admit(given: Record<string, unknown>, { gate, caller }: CommandWatch): Record<string, unknown> {
     const command = meshCommandNamed(this.#commands, "delegate");
     const args = checkArguments(command, given);
@@ -176,7 +175,7 @@ export class A2aTasks {
     }
   }
 
-  /** A person is asked: by the oldest task with this question that waits for nobody yet. */
+  /** Links a new inbox item to the oldest working task that asks the same question. */
   #asked({ itemId, text, about }: InboxItem): void {
     const { agent } = Object(about) as { agent?: unknown };
     for (const task of this.#tasks.values()) {
@@ -188,7 +187,7 @@ export class A2aTasks {
     }
   }
 
-  /** Keeps order and size true over a change of a task; nothing changes when it is over. */
+  /** Applies a change to a task and updates the ordering and total size. Ended tasks do not change. */
   #note(task: A2aTask, change: () => void): void {
     if (task.isOver || !this.#tasks.delete(task.id)) return;
     this.#size -= task.size;
@@ -202,7 +201,7 @@ export class A2aTasks {
     this.#size += task.size;
   }
 
-  /** Forgets tasks that are over while there are too many; HttpError when all are under way. */
+  /** Evicts ended tasks until there is capacity. Throws HttpError if all remaining tasks are running. */
   #makeRoom(): void {
     for (const task of this.#tasks.values()) {
       if (this.#tasks.size < MAX_TASKS && this.#size < MAX_SIZE) return;
@@ -216,7 +215,7 @@ export class A2aTasks {
   }
 }
 
-/** How the answer of an agent ends its task. */
+/** Ends a task according to the agent's answer. */
 function end(task: A2aTask, { agent, answer, elapsedMs }: DelegationResult): void {
   const outcome = { state: answer.state, agent, elapsedMs: Math.round(elapsedMs) };
   switch (answer.state) {
@@ -238,7 +237,7 @@ function end(task: A2aTask, { agent, answer, elapsedMs }: DelegationResult): voi
   }
 }
 
-/** What `delegate` is told by a message. */
+/** The `delegate` arguments for a message. */
 function argumentsOf(where: string, { parts, metadata }: Message): Record<string, unknown> {
   const { skill, timeoutMs = DAY_MS } = metadata ?? {};
   const requires = skill === undefined ? undefined : [skill].flat();
@@ -250,7 +249,9 @@ function argumentsOf(where: string, { parts, metadata }: Message): Record<string
   };
 }
 
-/** Whether a task is this question: text, or an object with it that may name the item. */
+/**
+ * Whether a task's first message is this question: the same text, or an object with that text and optionally the id.
+ */
 function asks(task: A2aTask, itemId: string, text: string): boolean {
   const said = valueIn(task.history[0].parts);
   if (typeof said === "string") return said === text;

@@ -1,14 +1,14 @@
 /**
- * Confirmations of an MCP client: what a call would change is told first, with a token that is good once, for
- * exactly this call, and not for long. A token says that whoever calls has seen what they are about to do.
+ * Confirmation tokens for MCP clients. A changing call first returns its dry run and a token that is single-use,
+ * short-lived and bound to that exact call. Presenting the token shows that the caller has seen the dry run.
  */
 import { randomBytes } from "node:crypto";
 import { stepDigest } from "../operator/step-digest.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 
-/** Time that a token is good for. */
+/** Lifetime of a token, ms. */
 export const CONFIRM_WITHIN_MS: number = 120_000;
-/** Tokens of a client that may be open; the oldest is forgotten for a new one. */
+/** Maximum outstanding tokens per client. The oldest is evicted first. */
 export const MAX_OPEN_CONFIRMATIONS = 32;
 
 interface Open {
@@ -16,7 +16,7 @@ interface Open {
   readonly untilMs: number;
 }
 
-/** The open tokens of one client. */
+/** The outstanding tokens of one client. */
 export class Confirmations {
   readonly #nowMs: () => number;
   /** By token, oldest first. */
@@ -27,7 +27,7 @@ export class Confirmations {
     this.#nowMs = nowMs;
   }
 
-  /** A token for what `step` says: any plain value, equal when it is the same thing that would be done. */
+  /** Issues a token for `step`, a plain value that identifies the action. */
   issue(step: unknown): string {
     if (this.#open.size >= MAX_OPEN_CONFIRMATIONS) {
       const [oldest] = this.#open.keys();
@@ -38,7 +38,7 @@ export class Confirmations {
     return token;
   }
 
-  /** Uses a token up, whatever it was given for; ConsoleError when it does not stand for this step. */
+  /** Consumes a token, even a mismatched one. Throws ConsoleError if it is unknown, expired or for another step. */
   redeem(token: string, step: unknown): void {
     const open = this.#open.get(token);
     this.#open.delete(token);

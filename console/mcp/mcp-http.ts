@@ -1,9 +1,9 @@
 /**
- * MCP clients over HTTP, at `/mcp` of the HTTP face, which has checked Host, Origin, rate and token of each request.
+ * MCP over HTTP, at `/mcp`. The HTTP server has already checked the Host, Origin, rate and token of each request.
  *
- *     POST without a session   initialize   ──▶ a new session, its id in the header mcp-session-id
- *     POST, GET with its id    call, listen ──▶ that session; 404 when it has ended, and the client begins anew
- *     DELETE with its id       end
+ *   POST without a session   initialize   ──▶ a new session, its id in the header mcp-session-id
+ *   POST, GET with its id    call, listen ──▶ that session; 404 if it has ended, and the client reconnects
+ *   DELETE with its id       end
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
@@ -15,11 +15,11 @@ import { addressOf } from "../http/visitor.ts";
 import { loadMcpSdk, type McpHttpEnd, type McpSdk } from "./mcp-sdk.ts";
 import { McpSession } from "./mcp-session.ts";
 
-/** Sessions at once; for one more, that which has been idle longest ends. */
+/** Maximum concurrent sessions. A new one evicts the session that has been idle longest. */
 export const MAX_MCP_SESSIONS = 32;
-/** A session without a request under way or a stream open for so long ends, ms. */
+/** A session with no running request or open stream ends after this time, ms. */
 export const MCP_IDLE_MS: number = 30 * 60_000;
-/** How often that is looked at, besides at every request, ms. */
+/** Interval between sweeps for idle sessions, ms. Every request also triggers one. */
 const SWEEP_MS = 60_000;
 
 const SESSION_HEADER = "mcp-session-id";
@@ -27,23 +27,23 @@ const SESSION_HEADER = "mcp-session-id";
 /** What {@link McpHttp} needs. */
 export interface McpHttpOptions {
   readonly commands: readonly Command[];
-  /** Runs the commands, within the bounds of all that come over HTTP. */
+  /** Runs the commands, under the concurrency limit shared by all HTTP requests. */
   readonly runner: HttpCommands;
   /** Milliseconds, monotonic. */
   readonly nowMs: () => number;
   /**
-   * Whoever has the token, from that address, at the moment of a call: what it opens may have changed since a session
-   * began.
+   * Resolves the token's caller for an address. Called for each command, because the token's role can change during a
+   * session.
    */
   readonly watch?: (from: string) => CommandWatch;
 }
 
 interface Open {
   readonly end: McpHttpEnd;
-  /** Answers that are being written, streams included. */
+  /** Number of responses in progress, including streams. */
   underWay: number;
   lastMs: number;
-  /** Address of whoever asked last: nothing keeps a session to the place where it began. */
+  /** Address of the latest request. A session is not bound to the address where it began. */
   from: string;
 }
 
@@ -55,7 +55,7 @@ interface Open {
  */
 export class McpHttp {
   readonly #options: McpHttpOptions;
-  /** Sessions that have begun. */
+  /** Initialized sessions. */
   readonly #open = new Set<Open>();
   #sdk: Promise<McpSdk> | undefined;
   #sweeping: NodeJS.Timeout | undefined;
@@ -65,7 +65,7 @@ export class McpHttp {
     this.#options = options;
   }
 
-  /** Answers a request; HttpError when no session can take it, CONSOLE_NO_MCP without the library. */
+  /** Handles a request. Throws HttpError if no session can take it, or CONSOLE_NO_MCP if the SDK is missing. */
   async answer(request: IncomingMessage, response: ServerResponse, mesh: Mesh): Promise<void> {
     this.#sdk ??= loadMcpSdk();
     const sdk = await this.#sdk;
@@ -80,11 +80,11 @@ export class McpHttp {
     });
     for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
     await open.end.answer(request, response);
-    // To what did not begin as it should nobody could come back.
+    // A session that failed to initialize can never be used again.
     if (!this.#open.has(open)) await open.end.close();
   }
 
-  /** Ends all sessions, and what their clients have under way. */
+  /** Ends all sessions and their running calls. */
   close(): void {
     this.#isClosed = true;
     clearInterval(this.#sweeping);
@@ -114,7 +114,7 @@ export class McpHttp {
     return open;
   }
 
-  /** Keeps a session that its client has initialized. */
+  /** Registers a session that its client has initialized. */
   #keep(open: Open): void {
     if (this.#isClosed) throw new HttpError(503, "CONSOLE_STOPPING", "the mesh stops");
     const idlest = this.#expectRoom();
@@ -124,7 +124,7 @@ export class McpHttp {
     this.#sweeping ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
   }
 
-  /** Whom one more session would put out; nobody while there is room. HttpError when all are at work. */
+  /** The session to evict for a new one; undefined if there is capacity. Throws HttpError if all are busy. */
   #expectRoom(): Open | undefined {
     if (this.#open.size < MAX_MCP_SESSIONS) return undefined;
     let idlest: Open | undefined;

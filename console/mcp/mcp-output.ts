@@ -1,14 +1,14 @@
-/** What a tool may say at most: its reader has a context to keep, and pays for every word. */
+/** Size limits for tool results, because a model has a limited context and pays per token. */
 import { formatNumber } from "../terminal/format.ts";
 
-/** Characters of a result's text. */
+/** Maximum characters of a result's text. */
 export const MAX_TEXT = 32_768;
-/** Characters of a result's data, written as JSON. */
+/** Maximum characters of a result's data as JSON. */
 export const MAX_DATA = 131_072;
 
 const ASK_FOR_LESS = "ask for less, with a limit or an address";
 
-/** Text that is cut at the end of a line, and says so. */
+/** Truncates text at a line end and appends a note that says so. */
 export function boundedText(text: string): string {
   if (text.length <= MAX_TEXT) return text;
   const lineEnd = text.lastIndexOf("\n", MAX_TEXT);
@@ -17,17 +17,17 @@ export function boundedText(text: string): string {
   return `${kept}\n… ${left} more characters are left out: ${ASK_FOR_LESS}`;
 }
 
-/** Data that may have been cut. */
+/** Data that may have been truncated. */
 export interface Bounded {
-  /** In the shape that it had, for rendering; undefined when nothing of it fits. */
+  /** The data in its original shape, for rendering; undefined if none of it fits. */
   readonly shown: unknown;
-  /** As an object with members; what has none is its member `data`. With `truncated` when it was cut. */
+  /** The data as an object (other values go under `data`), with a `truncated` member if it was truncated. */
   readonly record: Record<string, unknown>;
-  /** What has to be said of the cut; empty when there was none. */
+  /** A note about the truncation; empty if there was none. */
   readonly note: string;
 }
 
-/** Cuts data that is too long: its longest list loses its end, or else all is left out. */
+/** Truncates oversized data by shortening its longest list. If that is not enough, omits all of it. */
 export function boundedData(data: unknown): Bounded {
   const record = isRecord(data) ? data : { data };
   const written = JSON.stringify(record).length;
@@ -36,7 +36,7 @@ export function boundedData(data: unknown): Bounded {
     .flatMap(([name, member]) => (Array.isArray(member) ? [{ name, rows: member }] : []))
     .map((found) => ({ ...found, length: JSON.stringify(found.rows).length }))
     .sort((one, other) => other.length - one.length);
-  // What stands beside the list has to fit too, and what says that it was cut.
+  // Leave space for the other members and for the `truncated` marker.
   const room = list === undefined ? 0 : MAX_DATA - (written - list.length) - 200;
   if (room > 0) {
     const { name, rows } = list;

@@ -1,26 +1,26 @@
 /**
- * What an MCP client can read of a mesh:
+ * The MCP resources of a mesh:
  *
- *     mesh://status                                     as `status --json`
- *     mesh://kpis                                       as `kpis --json`
- *     mesh://sector/sector-7                            as `inspect sector-7 --json`, and so on
- *     mesh://cluster/sector-7/cluster-4
- *     mesh://agent/sector-7/cluster-4/agent-12          or spawned-3
+ *   mesh://status                                     as `status --json`
+ *   mesh://kpis                                       as `kpis --json`
+ *   mesh://sector/sector-7                            as `inspect sector-7 --json`, and so on
+ *   mesh://cluster/sector-7/cluster-4
+ *   mesh://agent/sector-7/cluster-4/agent-12          or spawned-3
  *
- * Sectors and clusters are listed; agents are too many for a list, and are found by completion.
+ * Sectors and clusters are listed. Agents are too many to list, so clients find them by completion.
  */
 import { addresses } from "../command/completion.ts";
 import type { Size } from "../command/line.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 
-/** Resources on a page of the list, and candidates of a completion. */
+/** Page size of the resource list and of completions. */
 export const PAGE = 100;
-/** Resources that are listed at most, over all pages. */
+/** Maximum resources listed across all pages. */
 export const MAX_LISTED = 2_000;
 
 const MIME_TYPE = "application/json";
 
-/** A resource, in the words of the protocol. */
+/** An MCP resource. */
 export interface McpResource {
   readonly uri: string;
   readonly name: string;
@@ -28,7 +28,7 @@ export interface McpResource {
   readonly mimeType: string;
 }
 
-/** A template of resources, in the words of the protocol. */
+/** An MCP resource template. */
 export interface McpTemplate {
   readonly uriTemplate: string;
   readonly name: string;
@@ -75,7 +75,7 @@ const WHOLE: readonly McpResource[] = [
   },
 ];
 
-/** One for each kind of address. */
+/** One resource template for each kind of address. */
 export const TEMPLATES: readonly McpTemplate[] = KINDS.map(({ name, help }) => ({
   // `+` lets an address keep its slashes.
   uriTemplate: `mesh://${name}/{+address}`,
@@ -84,7 +84,7 @@ export const TEMPLATES: readonly McpTemplate[] = KINDS.map(({ name, help }) => (
   mimeType: MIME_TYPE,
 }));
 
-/** A page of the list, and the cursor of the next one; ConsoleError for a cursor that was not given here. */
+/** A page of the resource list and the next cursor. Throws ConsoleError for an invalid cursor. */
 export function listResources(
   size: Size,
   cursor = "0",
@@ -114,7 +114,7 @@ function resourceOf(kind: Kind["name"], address: string): McpResource {
   return { uri, name: address, description: `All about ${address}`, mimeType: MIME_TYPE };
 }
 
-/** The command that reads a resource, with its arguments; nothing when there is no such resource. */
+/** The command and arguments that read a resource; undefined if the URI is unknown. */
 export function readingOf(
   uri: string,
 ): { readonly command: string; readonly args: Record<string, unknown> } | undefined {
@@ -127,7 +127,7 @@ export function readingOf(
   return { command: "inspect", args: { address } };
 }
 
-/** What may stand for the address of a template, one level at a time. */
+/** Completes the address of a template, one level at a time. */
 export function completions(uriTemplate: string, fragment: string, size: Size): string[] {
   const kind = KINDS.find(({ name }) => uriTemplate === `mesh://${name}/{+address}`);
   const level = fragment.split("/").length;

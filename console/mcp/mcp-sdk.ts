@@ -1,6 +1,6 @@
 /**
- * The MCP library, which is optional: only who serves MCP loads it, and only this file names it. It speaks the
- * protocol; what is said is mcp-session.ts.
+ * Adapter for the optional MCP SDK. Only this file imports it, and only when MCP is served. The SDK handles the
+ * protocol; mcp-session.ts supplies the content.
  */
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -16,9 +16,9 @@ import { CONFIRM_WITHIN_MS } from "./mcp-confirmations.ts";
 import { PAGE, TEMPLATES } from "./mcp-resources.ts";
 import type { McpCaller, McpSession } from "./mcp-session.ts";
 
-/** Longest request. */
+/** Maximum size of a request over stdio, bytes. */
 const MAX_REQUEST_BYTES = 10 * 1_048_576;
-/** The protocol's code for a resource that is not there. */
+/** MCP error code for an unknown resource. */
 const RESOURCE_NOT_FOUND = -32_002;
 
 const INSTRUCTIONS =
@@ -31,22 +31,22 @@ type Sdk = typeof import("@modelcontextprotocol/sdk/types.js") &
   Pick<typeof import("@modelcontextprotocol/sdk/server/stdio.js"), "StdioServerTransport">;
 type Extra = RequestHandlerExtra<ServerRequest, ServerNotification>;
 
-/** An open end of the protocol. */
+/** A connected MCP server endpoint. */
 export interface McpServer {
   /** Resolves when it has closed. */
   readonly closed: Promise<void>;
   close(): Promise<void>;
 }
 
-/** An open end that is spoken to in requests of HTTP. */
+/** An MCP server endpoint over HTTP. */
 export interface McpHttpEnd extends McpServer {
-  /** Of its session; undefined until a client has initialized it. */
+  /** The session id; undefined until a client has initialized the session. */
   readonly id: string | undefined;
-  /** Answers a request; resolves when the answer, or the stream that it is, has ended. */
+  /** Handles a request. Resolves when the response or its stream has ended. */
   answer(request: IncomingMessage, response: ServerResponse): Promise<void>;
 }
 
-/** The library; ConsoleError with the command that installs it when it is not there. */
+/** Loads the SDK. If it is missing, throws a ConsoleError that names the install command. */
 export async function loadMcpSdk(load: () => Promise<Sdk> = importSdk): Promise<McpSdk> {
   try {
     return new McpSdk(await load());
@@ -59,7 +59,7 @@ export async function loadMcpSdk(load: () => Promise<Sdk> = importSdk): Promise<
   }
 }
 
-/** The loaded library. */
+/** Wraps the loaded SDK. */
 export class McpSdk {
   readonly #sdk: Sdk;
 
@@ -67,7 +67,7 @@ export class McpSdk {
     this.#sdk = sdk;
   }
 
-  /** Serves a client over two streams; `onTrouble` hears what could not be read. */
+  /** Serves a client over stdio. `onTrouble` receives protocol errors. */
   serveStreams(
     session: McpSession,
     stdin: Input,
@@ -80,9 +80,9 @@ export class McpSdk {
     return this.serve(session, transport, onTrouble);
   }
 
-  /** Serves a client over HTTP, in a session that begins (`onBegun`) when its first request initializes it. */
+  /** Serves a client over HTTP. `onBegun` is called when the first request initializes the session. */
   async serveHttp(session: McpSession, onBegun: () => void): Promise<McpHttpEnd> {
-    // Who speaks over streams does not load what HTTP takes.
+    // Imported lazily, so that stdio clients do not load the HTTP transport.
     const { StreamableHTTPServerTransport } = await import(
       "@modelcontextprotocol/sdk/server/streamableHttp.js"
     );
@@ -91,7 +91,7 @@ export class McpSdk {
       onsessioninitialized: onBegun,
       maxRequestBodySize: MAX_BODY_BYTES,
     });
-    // Its answer tells the client what was wrong with a request, and whoever has gone misses theirs.
+    // Ignore transport errors: the response already reports them, or the client has disconnected.
     const server = await this.serve(session, transport as Transport, () => {});
     return {
       ...server,
@@ -161,7 +161,7 @@ export class McpSdk {
     });
   }
 
-  /** Only tools have a place for errors in their results. */
+  /** Converts errors to protocol errors, because only tool results can carry an error. */
   async #orProtocolError<T>(task: () => Promise<T>): Promise<T> {
     const { McpError, ErrorCode } = this.#sdk;
     try {
@@ -179,7 +179,7 @@ export class McpSdk {
   }
 }
 
-/** A client that can only open a page for its person cannot put our question to them. */
+/** Whether the client supports form elicitation. URL elicitation alone cannot show a confirmation. */
 function canAsk(server: Server): boolean {
   return server.getClientCapabilities()?.elicitation?.form !== undefined;
 }
@@ -196,7 +196,7 @@ function callerOf(server: Server, extra: Extra): McpCaller {
         ? undefined
         : (message) => {
             const params = { progressToken, progress: ++progress, message };
-            // A client that has gone misses nothing.
+            // Ignore failures: the client has disconnected.
             extra.sendNotification({ method: "notifications/progress", params }).catch(() => {});
           },
   };

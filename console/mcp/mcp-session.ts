@@ -1,11 +1,11 @@
 /**
- * One MCP client at a mesh: its calls as commands of the table, over whichever line leads to the mesh. It knows
- * nothing of the protocol's library, which is optional and has its words put in by mcp-sdk.ts.
+ * One MCP client's session: runs its tool calls as mesh commands over any mesh connection. It does not depend on the
+ * optional SDK, which mcp-sdk.ts wraps.
  *
- *     a call that only looks                 ──▶ the command ──▶ text and data
- *     one that changes, client can ask       ──▶ dry run ──▶ question ──yes──▶ the command
- *     one that changes, client cannot ask    ──▶ dry run ──▶ whom it would touch, and a token
- *     the same with the token                ──▶ dry run ──▶ the command
+ *   read-only call                     ──▶ command ──▶ text and data
+ *   change, client can ask the user    ──▶ dry run ──▶ question ──yes──▶ command
+ *   change, client cannot ask          ──▶ dry run ──▶ affected agents and a token
+ *   the same change with the token     ──▶ dry run ──▶ command
  */
 import { type Command, checkArguments, type MeshCommand } from "../command/command.ts";
 import { undoTargetOf } from "../command/deeds.ts";
@@ -20,9 +20,9 @@ import { boundedData, boundedText } from "./mcp-output.ts";
 import { completions, listResources, type McpResource, readingOf } from "./mcp-resources.ts";
 import { CONFIRM, type McpTool, toolsOf } from "./mcp-tools.ts";
 
-/** Calls and readings of a client that may be under way at once. */
+/** Maximum concurrent tool calls and resource reads per client. */
 export const MAX_CALLS = 16;
-/** A command in a question is cut here, and the question says so. */
+/** Maximum characters of a command in a confirmation question. Truncation is noted in the question. */
 const MAX_WRITTEN = 1_000;
 
 /** What a session needs. */
@@ -33,16 +33,16 @@ export interface McpSessionOptions {
   readonly nowMs: () => number;
 }
 
-/** Whoever calls, and what they can. */
+/** The context and capabilities of a tool call. */
 export interface McpCaller {
-  /** Aborts when the client has gone or has cancelled the call. */
+  /** Aborts when the client disconnects or cancels the call. */
   readonly signal: AbortSignal;
-  /** Puts a question to the person behind the client; absent when the client cannot. */
+  /** Asks the client's user a question; absent if the client does not support that. */
   readonly ask?: ((question: string) => Promise<boolean>) | undefined;
   readonly onProgress?: ((progress: string) => void) | undefined;
 }
 
-/** What a call came to. */
+/** The result of a tool call. */
 export interface McpResult {
   readonly text: string;
   readonly data: Record<string, unknown>;
@@ -68,7 +68,7 @@ export class McpSession {
     this.#confirmations = new Confirmations(nowMs);
   }
 
-  /** `asks`: the client can put a question to its person. */
+  /** Lists the tools. `asks` is true if the client can ask its user for confirmation. */
   tools(asks: boolean): McpTool[] {
     return toolsOf(this.#commands, asks);
   }
@@ -80,7 +80,7 @@ export class McpSession {
     return command.needs === "mesh" ? undefined : elsewhere(command);
   }
 
-  /** Runs a command; what goes wrong is a result too, which says so in a sentence. */
+  /** Runs a command. Errors are returned as results with `isError` set. */
   async call(
     name: string,
     given: Readonly<Record<string, unknown>>,
@@ -100,7 +100,7 @@ export class McpSession {
     return listResources(this.#line.size, cursor);
   }
 
-  /** A resource as JSON; ConsoleError with the code CONSOLE_NO_RESOURCE when there is none of this name. */
+  /** Reads a resource as JSON. Rejects with CONSOLE_NO_RESOURCE if it does not exist. */
   async read(
     uri: string,
     signal: AbortSignal,
@@ -116,7 +116,7 @@ export class McpSession {
     }
   }
 
-  /** What may stand for the address in a template of resources. */
+  /** Completes the address in a resource template. */
   completions(uriTemplate: string, fragment: string): string[] {
     return completions(uriTemplate, fragment, this.#line.size);
   }
@@ -140,7 +140,7 @@ export class McpSession {
     caller: McpCaller,
   ): Promise<McpResult> {
     const command = meshCommandNamed(this.#commands, name);
-    // Where the person is asked, no token is taken for their word.
+    // If the user can be asked, a token must not replace their confirmation.
     const takesToken = command.changes && caller.ask === undefined;
     const { [CONFIRM]: token, ...words } = given;
     const args = checkArguments(command, takesToken ? words : given);
@@ -149,7 +149,7 @@ export class McpSession {
     const step = stepOf(command, args, plan);
     if (caller.ask !== undefined) {
       if (!(await caller.ask(questionOf(command, args, plan)))) throw declined(command);
-      // While the person was thinking, it may have become another change.
+      // The change may have become a different one while the user was deciding.
       const now = stepOf(command, args, await this.#plan(command, args, caller));
       if (JSON.stringify(now) !== JSON.stringify(step)) throw changedMeanwhile(command);
     } else if (token === undefined) {
@@ -174,14 +174,14 @@ export class McpSession {
     { signal, onProgress }: McpCaller,
   ): Promise<McpResult> {
     const data = await this.#line.call(command.name, args, signal, onProgress);
-    // Cut before it is rendered: a table of all agents would take its time, for nobody to read.
+    // Truncate before rendering, because a table of all agents is slow to render and would be cut anyway.
     const { shown, record, note } = boundedData(data);
     const page = shown === undefined ? "" : boundedText(command.render(shown, PLAIN));
     const text = page !== "" && note !== "" ? `${page}\n${note}` : page + note;
     return { text, data: record, isError: command.failed(data) };
   }
 
-  /** Tells whom it would touch, and how to have it done. */
+  /** Returns the dry run, with a token and instructions for confirming it. */
   #offer(
     command: MeshCommand,
     args: Record<string, unknown>,
@@ -210,8 +210,8 @@ export class McpSession {
 const PLAIN = paint(false);
 
 /**
- * What a confirmation is for. Whom a command touches may differ by a few agents from one moment to the next; what
- * `undo` takes back is another change altogether when somebody else has made one meanwhile.
+ * What a confirmation is bound to. The affected agents are left out, because they vary from moment to moment. The
+ * target of `undo` is included, because a change by another user would make it revert something else.
  */
 function stepOf(command: MeshCommand, args: Record<string, unknown>, plan: unknown): unknown {
   const step = { command: command.name, args };

@@ -1,8 +1,8 @@
-/** The table of commands as MCP tools. */
+/** Exposes the command table as MCP tools. */
 import { argumentsSchema, type Command, type MeshCommand } from "../command/command.ts";
 import { CONFIRM_WITHIN_MS } from "./mcp-confirmations.ts";
 
-/** A tool, in the words of the protocol. */
+/** An MCP tool definition. */
 export interface McpTool {
   readonly name: string;
   readonly title: string;
@@ -15,18 +15,15 @@ export interface McpTool {
   readonly annotations: {
     readonly readOnlyHint: boolean;
     readonly destructiveHint: boolean;
-    /** What agents do when they are told something is not known here. */
+    /** True for changing commands, because agents may have arbitrary side effects. */
     readonly openWorldHint: boolean;
   };
 }
 
-/** The argument of a changing tool that carries the token; no parameter of a command may have its name. */
+/** Name of the argument that carries the confirmation token. No command may have a parameter with this name. */
 export const CONFIRM = "confirm";
 
-/**
- * The tools for these commands. Where the server can ask the person (`asks`), changing tools take no token:
- * it does.
- */
+/** The tools for these commands. If the server can ask the user (`asks`), changing tools take no token. */
 export function toolsOf(commands: readonly Command[], asks: boolean): McpTool[] {
   return commands.filter((command) => command.needs === "mesh").map((row) => toolOf(row, asks));
 }
@@ -35,7 +32,7 @@ function toolOf(command: MeshCommand, asks: boolean): McpTool {
   const { name, help, details, changes } = command;
   const schema = argumentsSchema(command) as McpTool["inputSchema"];
   const isConfirmed = changes && !asks;
-  // What takes a terminal over says in its details which keys it knows.
+  // Omit the details of full-screen commands, which describe their keys.
   const more = details === undefined || command.show !== undefined ? [] : [details];
   const rule = asks ? "What changes the mesh is done when the person has agreed." : CONFIRM_RULE;
   return {
