@@ -1,4 +1,4 @@
-/** Numbers, durations and shares as people say them. */
+/** Parses spoken numbers, durations and shares. */
 import type { Token } from "./tokens.ts";
 
 const ONES = (
@@ -22,7 +22,7 @@ const UNITS: readonly (readonly [ms: number, noun: string, names: RegExp])[] = [
   [86_400_000, "day", /^(?:d|days?)$/],
   [604_800_000, "week", /^weeks?$/],
 ];
-/** "One" is a number after these and before what is counted; `which one` is none. */
+/** "One" is a number only after these words or before a counted noun, not in `which one`. */
 const NUMBERED =
   /^(?:sector|cluster|agent|worker|thread|threat|fork|priority|number|no|letter|entry|level|seed|#)$/;
 const COUNTED =
@@ -32,19 +32,19 @@ const ORDINALS = (
   "fifteenth sixteenth seventeenth eighteenth nineteenth twentieth"
 ).split(" ");
 
-/** Which place in a row a word names: `seventh`, `7th` without its digits. */
+/** The number of an ordinal word such as `seventh`; undefined for other words. */
 export function rankOf(word: string | undefined): number | undefined {
   const rank = ORDINALS.indexOf(word ?? "") + 1;
   if (rank > 0) return rank;
   return word === "thirtieth" ? 30 : undefined;
 }
 
-/** Writes numbers, durations and shares as marks. */
+/** Replaces numbers, durations and shares with placeholder tokens. */
 export function withAmounts(tokens: readonly Token[]): readonly Token[] {
   return shares(durations(numbers(tokens)));
 }
 
-/** Writes two numbers with a way between them as one mark: `seeds 1 to 500`. */
+/** Replaces a range such as `1 to 500` with one placeholder token. */
 export function withRanges(tokens: readonly Token[]): readonly Token[] {
   return replaced(tokens, (at) => {
     const [first, way, last] = tokens.slice(at, at + 3);
@@ -56,7 +56,7 @@ export function withRanges(tokens: readonly Token[]): readonly Token[] {
 
 const RANGING = /^(?:to|until|through)$/;
 
-/** Replaces each run of tokens that `read` knows by the token that it gives. */
+/** Replaces each run of tokens that `read` recognizes with the token it returns. */
 function replaced(
   tokens: readonly Token[],
   read: (
@@ -85,7 +85,7 @@ function numbers(tokens: readonly Token[]): readonly Token[] {
   });
 }
 
-/** The number that begins at a token: "seventy two two" are 72 and 2. */
+/** Parses the number that starts at a token. "Seventy two two" is 72 followed by 2. */
 function numberAt(
   tokens: readonly Token[],
   start: number,
@@ -95,7 +95,7 @@ function numberAt(
   let at = start;
   let total = 0;
   let part: number | undefined;
-  // The least that was said of the number: only less may follow.
+  // The smallest place value read so far. Only smaller ones may follow.
   let least = Number.POSITIVE_INFINITY;
   if (word(at) === "N") {
     part = tokens[at++].value as number;
@@ -130,9 +130,9 @@ function numberAt(
 
 const isUnit = (word: string): boolean => ONES.includes(word) || TENS.includes(word);
 
-/** Before a unit without a number: `an hour`, `half a second`, `the last day`. */
+/** Words that imply a count of one before a unit: `an hour`, `the last day`. */
 const ONCE = /^(?:an?|one|last|past|every|each|per|previous)$/;
-/** After "a second" comes another noun when it is no time: `a second copy`. */
+/** Words that can follow "a second" when it is a duration. Otherwise it is an ordinal: `a second copy`. */
 const AFTER_A_TIME =
   /^(?:|[.,;:!?()-]|from|after|of|later|now|at|to|for|is|i|and|in|or|should|will|before|apart|please)$/;
 
@@ -159,13 +159,13 @@ function durations(tokens: readonly Token[]): readonly Token[] {
       (next[1] !== "second" || !/^an?$/.test(word(at)) || AFTER_A_TIME.test(word(at + 2)));
     if (/^(?:an?|one)$/.test(word(at)) && isTime)
       return isHalfMore ? made(1.5, next, 5) : made(1, next, 2);
-    // What goes before says more than that it is one: it stays.
+    // Keep the preceding word ("last", "every"), which means more than the count.
     const own = ONCE.test(word(at - 1)) && !/^an?$/.test(word(at - 1)) ? unit(at) : undefined;
     return own !== undefined && word(at).length > 2 ? made(1, own, 1) : undefined;
   });
 }
 
-/** In the largest unit in which it is whole. */
+/** Formats a duration in the largest unit that divides it. */
 function written(ms: number): string {
   const units = [
     [3_600_000, "h"],

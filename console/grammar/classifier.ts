@@ -1,27 +1,26 @@
 /**
- * Learns from examples which of a few labels a set of features stands for: a linear model with probabilities (softmax),
- * its steps made smaller for whatever has moved often (AdaGrad). Nothing of it is left to chance, so that a sentence
- * means the same today and tomorrow.
+ * A linear softmax classifier, trained with AdaGrad. Training is deterministic, so a sentence always gets the same
+ * interpretation.
  */
 
 export interface Example {
   readonly features: readonly string[];
   readonly label: string;
-  /** The labels that it could have been; all when it is not said. */
+  /** The candidate labels. Default: all. */
   readonly among?: readonly string[];
 }
 
-/** What was learned, to be kept in a file. */
+/** A serialized model. */
 export interface WrittenClassifier {
   readonly labels: readonly string[];
   readonly step: number;
-  /** One a line. */
+  /** Feature names, one per line. */
   readonly features: string;
-  /** By feature: how many labels it speaks of, and for each its number and its weight in steps. */
+  /** Base64. For each feature: the number of labels, then each label's index and quantized weight. */
   readonly weights: string;
 }
 
-/** Steps from 0 to the heaviest weight, and how many a weight has to have to be kept. */
+/** Quantization: steps from 0 to the largest weight, and the fewest steps that a weight needs to be kept. */
 const FINEST = 100;
 const FAINTEST = 2;
 
@@ -33,11 +32,11 @@ export interface Guess {
 
 export interface Schooling {
   readonly rounds: number;
-  /** How far a step goes. */
+  /** Learning rate. */
   readonly pace: number;
-  /** How often a feature has to be seen to count. */
+  /** Minimum occurrences for a feature to be used. */
   readonly least: number;
-  /** What pulls weights back to 0. */
+  /** L2 weight decay. */
   readonly decay: number;
 }
 
@@ -96,7 +95,7 @@ export class Classifier {
     return model;
   }
 
-  /** Of a feature only what says something, in steps. */
+  /** Serializes the model with quantized weights, dropping negligible ones. */
   written(): WrittenClassifier {
     let heaviest = 0;
     for (const weight of this.#weights) heaviest = Math.max(heaviest, Math.abs(weight));
@@ -139,7 +138,7 @@ export class Classifier {
     return model;
   }
 
-  /** The labels, the likeliest first; of some only, where `among` says which may be. */
+  /** The labels by descending probability, restricted to `among` if given. */
   guesses(features: readonly string[], among?: readonly string[]): readonly Guess[] {
     const numbers = this.#among(among);
     const shares = this.#shares(this.#numbers(features), numbers);
@@ -163,7 +162,7 @@ export class Classifier {
     return Int32Array.from(labels, (label) => this.labels.indexOf(label)).filter((at) => at >= 0);
   }
 
-  /** How likely each of some labels is; long sentences weigh no more than short ones. */
+  /** Softmax probabilities of the candidate labels, normalized for sentence length. */
   #shares(features: Int32Array, among: Int32Array): Float64Array {
     const scores = new Float64Array(among.length);
     for (const feature of features) {
@@ -183,10 +182,10 @@ export class Classifier {
   }
 }
 
-/** Long sentences weigh no more than short ones. */
+/** Scale factor that keeps long sentences from outweighing short ones. */
 const sizeOf = (features: number): number => 1 / Math.sqrt(features || 1);
 
-/** The same order for the same round. */
+/** A deterministic shuffle, seeded by the round. */
 function shuffled(length: number, round: number): Int32Array {
   const order = Int32Array.from({ length }, (_, at) => at);
   let seed = round + 1;

@@ -1,6 +1,6 @@
 /**
- * What keeps an order from being one, whatever else is said: it is called off, hangs on a condition, leaves something
- * out, or only tells what happened. Most of that is learned; these few words leave no doubt.
+ * Rules that stop a sentence from counting as a command: it is retracted, is conditional, makes an exception, or only
+ * reports what happened. The classifiers learn most of this; these patterns cover the unambiguous cases.
  */
 import { familiesOf } from "./families.ts";
 import type { Said } from "./slots.ts";
@@ -23,10 +23,10 @@ const IF = new RegExp(
     String.raw`^(?:when(?:ever)?|once|as soon as) (?!more\b|again\b|and\b|you\b|possible\b|convenient\b)[^?]*,`,
   "i",
 );
-/** A condition is part of what these do: `ask agent 3 if it is ready`, `take it back if it fails`. */
+/** Commands for which a condition is part of the request: `ask agent 3 if it is ready`, `take it back if it fails`. */
 const SPEAKING = /^(?:tell|ask|broadcast|delegate|pipeline|reload)$/;
 
-/** Whether a sentence takes back what it wishes, or makes it depend on something. */
+/** Whether a sentence retracts its request or makes it conditional. */
 export function isCalledOff(
   sentence: string,
   { command, changes }: { readonly command: string | null; readonly changes: boolean },
@@ -60,7 +60,7 @@ export function mayForbid(sentence: string): boolean {
 const UNREAD_SCOPE = /["'`]{2}|[()<>=$]/;
 const NARROWING = /^(?:sector|cluster|agent|region|zone|only|part)$/;
 
-/** Whether an order that was read without a scope seems to name one: "freeze this agent", "freeze, payments only". */
+/** Whether a command parsed without a scope seems to name one: "freeze this agent", "freeze, payments only". */
 export function hintsAtScope(sentence: string, { tokens, used }: Said): boolean {
   if (tokens.some(({ word }) => familiesOf(word).includes("everyone"))) return false;
   const lastBreak = tokens.findLastIndex(({ word }) => /^[,:;-]$/.test(word));
@@ -74,7 +74,7 @@ export function hintsAtScope(sentence: string, { tokens, used }: Said): boolean 
 
 const LINKS =
   "(?:(?:in|from|to|of|for|on|at|with|by|the|an?|any|those|that|agents?|sectors?|clusters?|ones?) )*";
-/** Said before a place, or of all, these take it out: "all but sector 4", "not in sector 4". */
+/** Phrases that exclude a place: "all but sector 4", "not in sector 4". */
 const LEFT_OUT = new RegExp(
   String.raw`(?<!, )\bbut ${LINKS}[ASWC]\b|` +
     String.raw`\b(?:not|no|none|non|without|save|outside|beyond|minus|bar|barring|than) ${LINKS}[ASWC]\b|` +
@@ -82,25 +82,25 @@ const LEFT_OUT = new RegExp(
     String.raw`\bbut (?:not|no|none|never)\b|\bnot as\b|` +
     String.raw`\b(?:except\w*|excluding|excluded|exempt\w*|besides|(?:apart|aside) from|other than)\b`,
 );
-/** That is what `route` is for: "leave sector 4 out". */
+/** Exclusions that are valid only for `route`: "leave sector 4 out". */
 const OMITTED = /\b(?:omit\w*|spar(?:e|ing)|skip\w*|ignor\w*|leav\w+ (?:\w+ ){0,3}out|exclude)\b/;
-/** More of a kind than a command takes, or two ends of a way: "sector 4, 5 and 6", "from sector 4 to sector 5". */
+/** A list or range of places where a command takes one: "sector 4, 5 and 6", "from sector 4 to sector 5". */
 const IN_A_ROW = new RegExp(
   String.raw`\b[ASW] to [ASW]\b|` +
     String.raw`\b[ASW] (?:(?:,|and|or|to|-|through|until) )+N(?= (?:[,.;!?]|and|or|to|please|now)|$)`,
 );
-/** Of a place only a part, for what would be done to all of it: "restart one agent in sector 4". */
+/** Part of a place, where the command would affect all of it: "restart one agent in sector 4". */
 const PART = new RegExp(
   String.raw`\b(?:one|an?|some|any|few|several|[NP]) (?:of )?(?:the )?(?:agents?|clusters?) ` +
     String.raw`(?:in|of|from|on) [SW]\b`,
 );
 const WHOLE = /^(?:freeze|thaw|heal|restart|kill)$/;
-/** What runs is to end: "abort the running cascade". */
+/** A request to stop something that is running: "abort the running cascade". */
 const ENDED = new RegExp(
   String.raw`\b(?:abort|cancel|call off|break off|quit|end|stop|halt|terminate|interrupt|kill)\w* ` +
     String.raw`(?:(?:the|that|this|our|my|current|running|ongoing|last) )+(\w+)`,
 );
-/** All that is said is what became of something: "the cascade failed", "sector 7 keeps restarting". */
+/** A mere report of what happened: "the cascade failed", "sector 7 keeps restarting". */
 const TOLD = new RegExp(
   String.raw`^(?!i |we |you )(?:(?:the|my|our|that|this|a) )?\w+(?: (?:of|in|on|to|for|from) \w+)? ` +
     "(?:(?:has|have|had|is|are|was|were|being|got|just|again|still|always|constantly|now) )*" +
@@ -111,7 +111,7 @@ const TOLD = new RegExp(
     "^(?:i|we|you|they) (?:have|had) (?:just |already )*" +
     String.raw`(?:\w+ed|\w+en|told|sent|done|put|made|shot)\b[^.,;:!?]*$`,
 );
-/** What only makes sense after something else is no order by itself, and nothing is done again and again. */
+/** Requests for repetition, and ones that only make sense as a follow-up ("do it again"). Neither is a command. */
 const ONCE_MORE = new RegExp(
   String.raw`\b(?:every|each) [DH]\b|^(?:continue|proceed|(?:go|carry) on)$|` +
     "^(?:please )?(?:run|do|try|repeat|start) (?:it|this|that|the (?:last|same)(?: one)?)" +
@@ -124,7 +124,7 @@ const outlineOf = (tokens: readonly Token[]): string =>
     .join(" ")
     .replace(/ [.!]$/, "");
 
-/** Whether a sentence leaves something out, names more than a command can be done to, or orders nothing. */
+/** Whether a sentence makes an exception, names more targets than the command takes, or requests nothing. */
 export function isNoneOf(tokens: readonly Token[], said: Said, command: string | null): boolean {
   const [whole, order] = [outlineOf(tokens), outlineOf(said.tokens)];
   const ended = ENDED.exec(order)?.[1].replace(/^sync$/, "cascade");
@@ -140,7 +140,7 @@ export function isNoneOf(tokens: readonly Token[], said: Said, command: string |
   );
 }
 
-/** Whether more people are named than one: "alice, bob and carol". */
+/** Whether several people are named: "alice, bob and carol". */
 function isOneOfSeveralNames({ tokens, used }: Said): boolean {
   const word = (at: number): string => tokens[at]?.word ?? "";
   return tokens.some(

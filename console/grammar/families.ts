@@ -1,10 +1,7 @@
-/**
- * Words that mean much the same to an operator (families.txt), by their stems: what is learned of one holds for all of
- * them.
- */
+/** Synonym families (families.txt), matched by stem, so that what is learned about one word applies to its synonyms. */
 import { readFileSync } from "node:fs";
 
-/** Forms that no ending tells. */
+/** Irregular forms that suffix stripping cannot handle. */
 const IRREGULAR: ReadonlyMap<string, string> = new Map(
   (
     "froze frozen=freeze,sent=send,told=tell,said=say,gone went=go,did done=do,made=make,took taken=take," +
@@ -26,7 +23,7 @@ const IRREGULAR: ReadonlyMap<string, string> = new Map(
 
 const stems = new Map<string, string>();
 
-/** What the forms of a word have in common. */
+/** The stem of a word. */
 export function stemOf(word: string): string {
   let stem = stems.get(word);
   if (stem === undefined) {
@@ -46,21 +43,21 @@ function cut(word: string): string {
   return single.replace(/(?<=..)e$/, "");
 }
 
-/** Said for courtesy, or for grammar alone. */
+/** Stop words: politeness and pure grammar. */
 export const FILLERS: ReadonlySet<string> = new Set(
   "a an the please kindly just that of to".split(" "),
 );
 
-/** A family that a run of words belongs to, and how many they are. */
+/** A family that a phrase belongs to, and the phrase's length in words. */
 export interface Kin {
   readonly name: string;
   readonly length: number;
 }
 
-/** The most words of a phrase in them. */
+/** Maximum words in a family phrase. */
 const LONGEST = 5;
 
-/** Read at the first sentence. */
+/** Loaded on first use. */
 let families: ReadonlyMap<string, readonly string[]> | undefined;
 
 function readFamilies(): ReadonlyMap<string, readonly string[]> {
@@ -78,7 +75,7 @@ function readFamilies(): ReadonlyMap<string, readonly string[]> {
   return read;
 }
 
-/** The families that the stems from a place on belong to, the longest phrases first. */
+/** The families of the phrases that start at `at`, longest phrase first. */
 export function kinAt(stems: readonly string[], at: number): readonly Kin[] {
   families ??= readFamilies();
   const kin: Kin[] = [];

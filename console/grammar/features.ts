@@ -1,14 +1,14 @@
-/** What of a sentence tells its meaning: words by their stems, the families that they belong to, and their order. */
+/** Feature extraction for the classifiers: word stems, their synonym families, and word order. */
 import { FILLERS, familiesOf, kinAt, stemOf } from "./families.ts";
 import { NAME, RARE, type Token } from "./tokens.ts";
 
 const isStop = (word: string): boolean => /^[^\w]/.test(word);
 
-/** Without a full stop: some write it, some do not. */
+/** Drops a final full stop or exclamation mark, which users write inconsistently. */
 const ended = (tokens: readonly Token[]): readonly Token[] =>
   /^[.!]$/.test(tokens.at(-1)?.word ?? "") ? tokens.slice(0, -1) : tokens;
 
-/** Words, pairs, families, and with what a part of the sentence begins. */
+/** Features for a sentence's meaning: words, word pairs, families, and the first word of each clause. */
 export function gistOf(tokens: readonly Token[]): readonly string[] {
   const said = ended(tokens).filter(({ word }) => !FILLERS.has(word));
   const words = said.map(({ word }) => stemOf(word));
@@ -34,7 +34,7 @@ export function gistOf(tokens: readonly Token[]): readonly string[] {
   return [...features];
 }
 
-/** Words, neighbours and families only: what an option goes by. */
+/** Features for choosing option values: words, bigrams and families only. */
 export function signsOf(tokens: readonly Token[]): readonly string[] {
   const words = tokens
     .map(({ word }) => stemOf(word))
@@ -50,7 +50,7 @@ export function signsOf(tokens: readonly Token[]): readonly string[] {
   return [...signs];
 }
 
-/** Families of words that order something. */
+/** Families of action verbs. */
 const DEEDS = new Set(
   (
     "heal restart kill freeze thaw avoid allow trip reset discard release approve deny comment backup undo add " +
@@ -61,7 +61,7 @@ const DEEDS = new Set(
 
 const NAMED = "NAME";
 
-/** A word as the mood of a sentence sees it: of what may be ordered only the form counts. */
+/** A word as the mood classifier sees it: action verbs are reduced to their grammatical form. */
 function formOf({ word, noun }: Token): string {
   if (noun === RARE) return "RARE";
   if (noun === NAME) return NAMED;
@@ -74,7 +74,9 @@ function formOf({ word, noun }: Token): string {
 const BREAK = /^(?:[.,;:!?()-]|and|but|so|then|or)$/;
 const DEED = /^(?:DO|DONE|DOING|DOES)$/;
 
-/** Small words by what they make of an order: whose it is; that it may be, was, is not, is told, or hangs on more. */
+/**
+ * Function words by their effect on a command: its subject, modality, tense, negation, reported speech or condition.
+ */
 const PARTS: ReadonlyMap<string, string> = new Map(
   (
     "i we me us=ME,you=YOU," +
@@ -106,9 +108,9 @@ function partOf(token: Token): string {
 }
 
 /**
- * The clauses of a sentence in outline, up to what may be done in each:
+ * Features from the outline of each clause, up to its action verb:
  *
- *     "I would never restart it, heal it"  ──▶  ME MAY NOT DO, DO
+ *   "I would never restart it, heal it"  ──▶  ME MAY NOT DO, DO
  */
 function outlined(tokens: readonly Token[]): readonly string[] {
   const outlines: string[] = [];
@@ -137,7 +139,7 @@ function outlined(tokens: readonly Token[]): readonly string[] {
   return [...features];
 }
 
-/** Whether something is wished, asked, told or supposed: the order of small words around what may be done. */
+/** Features for the mood (request, question, report or hypothesis): the function words around the action verb. */
 export function moodOf(tokens: readonly Token[]): readonly string[] {
   const said = ended(tokens);
   const words = said.map(formOf);
@@ -156,14 +158,14 @@ export function moodOf(tokens: readonly Token[]): readonly string[] {
 /** Too common to name a value. */
 const COMMON = /^(?:agent|now|all|none|default|last)$/;
 
-/** Whether a value is called by its own name: `DATA_CONTRADICTION` in "data contradictions". */
+/** Whether the sentence spells out a value's name: `DATA_CONTRADICTION` in "data contradictions". */
 export function isNamed(value: string, signs: readonly string[]): boolean {
   const words = /^"([A-Za-z_-]+)"$/.exec(value)?.[1].toLowerCase().split(/[_-]/).map(stemOf) ?? [];
   if (words.length === 0 || words.some((word) => COMMON.test(word))) return false;
   return words.every((word) => signs.includes(word));
 }
 
-/** The kind of a token: its mark, or that it is a word. */
+/** The kind of a token: its placeholder letter, or "word". */
 export function kindOf({ word }: Token): string {
   return /^[A-Z]$/.test(word) ? word : "word";
 }

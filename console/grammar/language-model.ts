@@ -1,9 +1,9 @@
 /**
- * A language model behind an OpenAI-compatible endpoint, asked only for what the grammar does not understand, and only
- * where its address was given: it is offered the commands as tools, and what it calls is a proposal. Nothing that it
- * says is done by itself, and it hears the sentence and the commands, nothing of the mesh.
+ * Optional fallback to a language model behind an OpenAI-compatible endpoint. It is used only if its URL is configured
+ * and the grammar does not understand a sentence. The commands are offered as tools, and a tool call is only a proposal
+ * that this module never runs. The model sees the sentence and the commands, but no mesh data.
  *
- *     sentence ──▶ grammar ──not understood──▶ POST …/chat/completions ──▶ one tool call ──▶ checked ──▶ proposal
+ *   sentence ──▶ grammar ──not understood──▶ POST …/chat/completions ──▶ one tool call ──▶ checked ──▶ proposal
  */
 import {
   argumentsSchema,
@@ -16,13 +16,13 @@ import { httpUrl, text } from "../command/values.ts";
 import { ConsoleError, sentenceOf, UsageError } from "../terminal/exit.ts";
 import type { Understanding } from "./understand.ts";
 
-/** The longest wait for an answer. */
+/** Timeout for a response, ms. */
 export const MODEL_WAIT_MS = 20_000;
-/** The longest answer that is read. */
+/** Maximum size of a response, bytes. */
 const MOST_BYTES = 262_144;
-/** The longest sentence that is sent on. */
+/** Longest sentence that is sent to the model. */
 const MOST_LETTERS = 1_000;
-/** Not proposed: they leave the session, or speak of a sentence themselves. */
+/** Commands not offered to the model: they take over the session or interpret a sentence themselves. */
 const NOT_OFFERED: readonly string[] = ["say", "watch", "top"];
 
 const SYSTEM =
@@ -32,25 +32,25 @@ const SYSTEM =
   "of the mesh, " +
   "or when you are not sure. Leave out every argument that was not asked for.";
 
-/** Where a model answers, and under which name. */
+/** The endpoint and name of a model. */
 export interface LanguageModel {
-  /** Of the API, such as `http://127.0.0.1:8080/v1`. */
+  /** Base URL of the API, such as `http://127.0.0.1:8080/v1`. */
   readonly url: URL;
   readonly name: string;
   /** Sent as a bearer token; undefined when the endpoint wants none. */
   readonly key: string | undefined;
-  /** The longest wait for an answer, in milliseconds. */
+  /** Timeout for a response, ms. */
   readonly waitMs: number;
 }
 
-/** The model could not be asked, or its answer is none. */
+/** The request to the model failed, or its response is unusable. */
 export class LanguageModelError extends ConsoleError {
   constructor(sentence: string) {
     super("CONSOLE_MODEL", sentence);
   }
 }
 
-/** The parameters of commands that take plain words. */
+/** The model parameters of commands that accept natural language. */
 export const MODEL_PARAMETERS: {
   readonly llmUrl: Parameter<URL | undefined>;
   readonly llmModel: Parameter<string | undefined>;
@@ -67,7 +67,7 @@ export const MODEL_PARAMETERS: {
   },
 };
 
-/** The model that flags or variables name; undefined without an address. UsageError when that is none. */
+/** The model configured by flags or variables; undefined without a URL. Throws UsageError for an invalid URL. */
 export function languageModel(
   env: Readonly<Record<string, string | undefined>>,
   flags: { readonly llmUrl?: URL | undefined; readonly llmModel?: string | undefined },
@@ -87,8 +87,8 @@ function urlIn(variable: string | undefined): URL | undefined {
 }
 
 /**
- * What the model takes a sentence for, with arguments checked; undefined when it calls no tool, several, or one that
- * does not exist. LanguageModelError when it cannot be asked, or does not answer in time.
+ * The model's interpretation of a sentence, with validated arguments. Returns undefined unless it calls exactly one
+ * known tool. Rejects with LanguageModelError if the request fails or times out, or the arguments are invalid.
  */
 export async function proposedBy(
   model: LanguageModel,
@@ -149,7 +149,7 @@ async function ask(model: LanguageModel, body: unknown, signal?: AbortSignal): P
   try {
     const response = await fetch(`${url.href.replace(/\/+$/, "")}/chat/completions`, {
       method: "POST",
-      // A key must not follow where it was not meant to go.
+      // A redirect could leak the API key to another host.
       redirect: "error",
       headers: {
         "content-type": "application/json",
@@ -171,7 +171,7 @@ async function ask(model: LanguageModel, body: unknown, signal?: AbortSignal): P
   }
 }
 
-/** The body, or undefined when it is longer than is read. */
+/** The response body; undefined if it exceeds the limit. */
 async function bodyOf(response: Response): Promise<string | undefined> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
@@ -183,11 +183,11 @@ async function bodyOf(response: Response): Promise<string | undefined> {
   return new TextDecoder().decode(Buffer.concat(chunks));
 }
 
-/** `: model not found`, from the error of an answer. */
+/** The error message of a response as a suffix, such as `: model not found`. */
 function reasonIn(said: string): string {
   try {
     const message: unknown = JSON.parse(said)?.error?.message;
-    // A terminal must not be steered by an answer.
+    // Strip control characters, so that a response cannot manipulate the terminal.
     return typeof message === "string"
       ? `: ${message.replaceAll(/\p{Cc}/gu, " ").slice(0, 200)}`
       : "";
@@ -196,7 +196,7 @@ function reasonIn(said: string): string {
   }
 }
 
-/** The one tool that an answer calls; undefined when it calls none, several, or gives no arguments. */
+/** The single tool call in a response; undefined if there is not exactly one, or its arguments are malformed. */
 function callIn(answer: unknown): { name: string; args: Record<string, unknown> } | undefined {
   const calls = (answer as { choices?: { message?: { tool_calls?: unknown } }[] } | null)
     ?.choices?.[0]?.message?.tool_calls;

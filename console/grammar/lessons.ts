@@ -1,9 +1,9 @@
 /**
- * What there is to learn of a sentence and the line that one would have typed instead: which of its words became which
- * argument, and which arguments follow from how it is said.
+ * Builds training examples by aligning a sentence with its command line: which words became which argument, and which
+ * arguments are implied by the wording.
  *
- *     "put a minute's hold on s7"      freeze sector-7        S ─▶ scope
- *     "who drags its feet in s7?"      agents --slow --within sector-7      S ─▶ within, slow = true
+ *   "put a minute's hold on s7"      freeze sector-7                     S ─▶ scope
+ *   "who drags its feet in s7?"      agents --slow --within sector-7     S ─▶ within, slow = true
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Command, Parameter } from "../command/command.ts";
@@ -17,31 +17,31 @@ export interface Lesson {
   readonly meaning: string;
   /** By token: the parameter that takes it. */
   readonly roles: ReadonlyMap<number, string>;
-  /** Texts in the speaker's own words: from the first to the last token. */
+  /** Free-text arguments, each from its first to its last token. */
   readonly texts: readonly {
     readonly name: string;
     readonly first: number;
     readonly last: number;
   }[];
-  /** What follows from the words: the parameter and its value as JSON. */
+  /** Arguments implied by the wording: the parameter and its value as JSON. */
   readonly choices: ReadonlyMap<string, string>;
-  /** Arguments that nothing in the sentence explains. */
+  /** Penalty for arguments that nothing in the sentence explains. */
   readonly unexplained: number;
 }
 
-/** What may be any word: people, and what agents can do. */
+/** Parameters that accept any word: names of people, and capabilities. */
 const OPEN = /^(?:name|by|who|which|capability|capabilities|requires|stages|select|to)$/;
 const TEXTS = /^(?:message|task|reason|comment|outcome|value)$/;
-/** Whether a parameter takes any text, and not one of a few words. */
+/** Whether a parameter takes any text rather than a fixed choice. */
 const isOpen = ({ schema }: Parameter): boolean => schema.safeParse("x").success;
 const SAYING_WHY = /^(?:because|reason|comment|remark|note|due|why)$/;
-/** Operators have small names; who signs writes as they please. */
+/** Parameters for operator names, which are lowercased. A signer's name (`by`) keeps its case. */
 export const OPERATORS: RegExp = /^(?:name|who|which)$/;
 
-/** Several words make one of these arguments. */
+/** Parameters that take a list of words. */
 export const LISTS: RegExp = /^(?:agents|requires|stages|capabilities|from)$/;
 
-/** How a parameter would take a token. */
+/** The value that a token would give a parameter; undefined if it does not fit. */
 export function takenBy(
   name: string,
   parameter: Parameter,
@@ -55,7 +55,7 @@ export function takenBy(
     return OPERATORS.test(name) ? own.toLowerCase() : own;
   }
   if (value === undefined) return undefined;
-  // Two numbers with a dash are a place, and may be hours.
+  // Two numbers with a dash are tokenized as a place, but may be a range of hours.
   if (name === "hours" && word === "S") return /^\d+-\d+$/.exec(ownWord(token, sentence))?.[0];
   if (name === "hours" && word === "R") return String(value).replace("..", "-");
   if (name === "at" && word === "D") return `in ${value}`;
@@ -64,7 +64,7 @@ export function takenBy(
   return String(value);
 }
 
-/** A word with what is written together with it: `speech-to-text`. */
+/** The whole compound word that starts at a token: `speech-to-text`. */
 function ownWord({ from, to }: Token, sentence: string): string {
   const pattern = /[\w.@-]*\w/y;
   pattern.lastIndex = from;
@@ -86,7 +86,7 @@ const canonical = (name: string, value: unknown): unknown =>
     ? (SHORT_CLASS.get(String(value).toUpperCase()) ?? value)
     : value;
 
-/** The lesson of a sentence, of the reading that its words explain best. */
+/** The training example for a sentence, using the command line that its words explain best. */
 export function lessonOf(
   sentence: string,
   tokens: readonly Token[],
@@ -145,7 +145,7 @@ function explained(
     if (span === undefined) unexplained += 10;
     else {
       texts.push({ name, ...span });
-      // An aside is a reason only to who says so.
+      // An aside counts as a reason only after a word such as "because".
       const before = tokens.slice(Math.max(0, span.first - 3), span.first);
       if (/^(?:reason|comment)$/.test(name) && meaning !== "inbox comment")
         unexplained += before.some(({ word }) => SAYING_WHY.test(word)) ? -1 : 1;

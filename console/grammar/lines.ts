@@ -1,33 +1,33 @@
 /**
- * Commands as the grammar thinks of them: what is done with whom, and the mood in which it is said. What one types as
- * `watch "agents --slow"`, `help restart` or `restart sector-7 --dry-run` is one of these in another mood.
+ * Converts between command lines and the grammar's form: a meaning, its arguments and a mood. `watch "agents --slow"`,
+ * `help restart` and `restart sector-7 --dry-run` are the meanings `agents` and `restart` in other moods.
  */
 import { readWords } from "../command/arguments.ts";
 import { type Command, changesWith, type Parameters } from "../command/command.ts";
 import { wordsOf } from "../command/words.ts";
 import { writtenCommand } from "../command/written-command.ts";
 
-/** A look, an order, an order only supposed, a look again and again, a question about a command; or no wish. */
+/** In order: a read, a change, a dry run, a repeated read, a request for help, or no request at all. */
 export type Mood = "look" | "order" | "suppose" | "watch" | "help" | "nothing";
 
 export type Values = Readonly<Record<string, unknown>>;
 
-/** What is meant. */
+/** A sentence's mood, meaning and arguments. */
 export interface Meant {
   readonly mood: Mood;
-  /** The name of a command, with its action where that is not the usual one: `route avoid`. */
+  /** The command name, followed by its action unless that is the default: `route avoid`. */
   readonly meaning: string;
   readonly args: Values;
 }
 
-/** What a command does when no action is named, where that is not to list. */
+/** Default actions of the commands whose default is not `list`. */
 const USUAL: Readonly<Record<string, string>> = { scale: "status", backup: "now", mode: "show" };
 export const COMPARING = "diff";
-/** What is predicted when nothing is said of it. */
+/** The default operation and verb of `what-if`. */
 const OPERATION = "cascade";
 const VERB = "sync";
 
-/** What a typed line means; UsageError when it cannot be read. */
+/** The meaning of a command line. Throws UsageError if it cannot be parsed. */
 export function meaningOf(line: string, commands: readonly Command[]): Meant {
   if (line === "") return { mood: "nothing", meaning: "nothing", args: {} };
   const [name, ...words] = wordsOf(line);
@@ -54,13 +54,13 @@ export function meaningOf(line: string, commands: readonly Command[]): Meant {
     : name === "fork" && "stop" in rest
       ? "fork stop"
       : name;
-  // To compare with the mesh that runs takes a cut of it, and is a question all the same.
+  // `diff` takes a snapshot of the running mesh, but still counts as a read.
   const isOrder = name !== COMPARING && changesWith(command, given);
   const mood = dryRun === true ? "suppose" : isOrder ? "order" : "look";
   return { mood, meaning, args: rest };
 }
 
-/** The parameters that may be said along with a meaning. */
+/** The parameters available for a meaning in a mood. */
 export function parametersOf(
   meaning: string,
   mood: Mood,
@@ -73,13 +73,13 @@ export function parametersOf(
   return mood === "watch" ? { ...own, every: of("watch").every, times: of("watch").times } : own;
 }
 
-/** A command with its arguments, not checked. */
+/** A command with unvalidated arguments. */
 export interface Call {
   readonly command: string;
   readonly args: Values;
 }
 
-/** The command that one would type for it. */
+/** Converts a meaning back to a command and its arguments. */
 export function callOf(
   { mood, meaning, args }: Meant,
   commands: readonly Command[],

@@ -9,7 +9,7 @@
  */
 import type { Phrase } from "./reader.ts";
 
-/** Heads what is no wish at all. */
+/** The heading of sentences that request nothing. */
 const NOTHING = "-";
 
 /** Reads a phrasebook. */

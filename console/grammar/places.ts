@@ -1,13 +1,13 @@
 /**
- * Places of the mesh as people say them: `cluster 7-4`, `the fourth cluster of sector 7`, `agent 12, s7 c4`; workers,
- * and classes of agents.
+ * Parses spoken addresses (`cluster 7-4`, `the fourth cluster of sector 7`, `agent 12, s7 c4`), workers and agent
+ * classes.
  */
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import { rankOf } from "./amounts.ts";
 import type { Token } from "./tokens.ts";
 
 type Level = "sector" | "cluster" | "agent" | "worker";
-/** The numbers that were said of a place. */
+/** The parts of an address that were given. */
 type Place = Partial<Record<Level, number>>;
 interface Named extends Token {
   readonly place?: Place;
@@ -19,17 +19,17 @@ const NOUNS: readonly (readonly [Level, RegExp])[] = [
   ["agent", /^(?:agents?|ag|a)(\d*)$/],
   ["worker", /^(?:workers?|threads?|shards?|w)(\d*)$/],
 ];
-/** Between the parts of one place; a comma parts more than a word does. */
+/** Words that may join the parts of one address. Punctuation separates more strongly than a word. */
 const JOINTS = /^(?:of|in|from|on|at|the|within|inside|over|its?|[,()/-])$/;
 const WIDEST = 4;
 
-/** Writes places, workers and classes as marks. */
+/** Replaces addresses, workers and classes with placeholder tokens. */
 export function withPlaces(tokens: readonly Token[]): readonly Token[] {
   const parts = joined(partsOf(tokens));
   return withClasses(parts.map((token, at) => marked(token, at, parts)));
 }
 
-/** Each part of a place by itself: `agents 12 and 19 in cluster 7-4` has three. */
+/** Marks each address part separately: `agents 12 and 19 in cluster 7-4` has three. */
 function partsOf(tokens: readonly Token[]): readonly Named[] {
   const word = (at: number): string => tokens[at]?.word ?? "";
   const parts: Named[] = [];
@@ -60,7 +60,7 @@ function partsOf(tokens: readonly Token[]): readonly Named[] {
       at = ranked.end;
       continue;
     }
-    // A letter by itself is no noun: `a 10 s wait`.
+    // A single letter is a noun only before a number: not in `a 10 s wait`.
     if (level === undefined || (token.word.length < 2 && word(at + 1) !== "N")) {
       parts.push(token);
       continue;
@@ -71,7 +71,7 @@ function partsOf(tokens: readonly Token[]): readonly Named[] {
     }
     const first = /^(?:number|no|nr|#|num)$/.test(word(at + 1)) ? at + 2 : at + 1;
     if (tokens[first]?.noun === "place") {
-      // "Sectors 7-9" are three, and no cluster.
+      // "Sectors 7-9" is a range of sectors, not a cluster.
       if (level !== "cluster" && /^\d+-\d+$/.test(tokens[first].word)) {
         parts.push({ word: "S", noun: "sector", from: token.from, to: tokens[first].to });
         at = first;
@@ -87,7 +87,7 @@ function partsOf(tokens: readonly Token[]): readonly Named[] {
   return parts;
 }
 
-/** Adds `agents 12, 19 and 20`; gives where it ends. */
+/** Adds the parts of a list such as `agents 12, 19 and 20`, and returns the index of its last token. */
 function listed(
   tokens: readonly Token[],
   noun: number,
@@ -144,7 +144,7 @@ function addressIn(written: string): Place {
   return { sector, cluster, ...(agent !== undefined && { agent }) };
 }
 
-/** Puts parts together that stand side by side, the nearest first. */
+/** Merges adjacent parts into addresses, closest first. */
 function joined(parts: readonly Named[]): readonly Named[] {
   const all = [...parts];
   for (let gap = 0; gap <= WIDEST; gap += 0.5) {
@@ -163,7 +163,7 @@ function joined(parts: readonly Named[]): readonly Named[] {
   return all;
 }
 
-/** Where the part stands that says more of the place at `at`, so far behind it. */
+/** The index of the next part that extends the address at `at`, if it is exactly `gap` away. */
 function nextPart(all: readonly Named[], at: number, gap: number): number | undefined {
   const place = all[at].place;
   if (place === undefined || place.worker !== undefined) return undefined;
@@ -189,7 +189,10 @@ const isWhole = (place: Place): boolean => {
 const depthOf = (place: Place): number =>
   DEPTH.findLastIndex((level) => place[level] !== undefined);
 
-/** A part as a mark; what is missing of it may be said elsewhere: `restart agent 7 … it's in sector 4, cluster 1`. */
+/**
+ * Turns a part into a placeholder, taking missing levels from elsewhere in the sentence: `restart agent 7 … it's in
+ * sector 4, cluster 1`.
+ */
 function marked(token: Named, at: number, all: readonly Named[]): Token {
   const { place, from, to } = token;
   if (place === undefined) return token;
@@ -205,7 +208,7 @@ function marked(token: Named, at: number, all: readonly Named[]): Token {
     others.some((other) => !isWhole(other) && depthOf(other) > depthOf(place));
   const noun = DEPTH[depthOf(place)];
   const word = noun === "agent" ? "A" : "S";
-  // Said only to tell where another is.
+  // This part only locates another one.
   if (isContext) return { word: "there", from, to };
   let whole = place;
   for (const other of others) {
@@ -230,7 +233,7 @@ function marked(token: Named, at: number, all: readonly Named[]): Token {
   return { word, value, noun, from, to };
 }
 
-/** A class by its letter, its name, and what else its agents are called. */
+/** Pattern for a class by its letter, its name, or another word for its agents. */
 const named = (letter: string, name: string, others: string): RegExp =>
   new RegExp(`^(?:class[ _]${letter}(?:[ _]${name})?|${others})(?= |$)`);
 

@@ -1,4 +1,4 @@
-/** All that was learned of plain words: how they are spelled, the mood of a sentence, its meaning and its arguments. */
+/** The trained natural-language model: spelling, and a sentence's mood, meaning and arguments. */
 import { existsSync, readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import type { Command } from "../command/command.ts";
@@ -13,10 +13,10 @@ import { Spelling } from "./spelling.ts";
 import { NAME, RARE, type Token, tidied, tokensOf } from "./tokens.ts";
 import { type Likelihood, Wording } from "./wording.ts";
 
-/** A sentence, and the lines that one might have typed instead; an empty one for none. */
+/** A sentence and its equivalent command lines. An empty line means that it requests nothing. */
 export type Phrase = readonly [sentence: string, ...lines: string[]];
 
-/** What is kept in a file. */
+/** The serialized model. */
 export interface WrittenReader {
   readonly words: string;
   readonly common: string;
@@ -27,7 +27,7 @@ export interface WrittenReader {
   readonly wording: Readonly<Record<string, readonly string[]>>;
 }
 
-/** So often a word is said that is no slip, and one that slips are taken for. */
+/** Minimum occurrences for a word to count as correctly spelled, and as a candidate for corrections. */
 const RIGHT = 2;
 const COMMON = 8;
 
@@ -35,7 +35,7 @@ export class Reader {
   readonly #spelling: Spelling;
   readonly #moods: Classifier;
   readonly #meanings: Classifier;
-  /** By meaning: the moods in which it was said. */
+  /** By meaning: the moods in which it occurs in the training data. */
   readonly #said: Repertoire;
   readonly #slots: Slots;
   readonly #wording: Wording;
@@ -49,7 +49,7 @@ export class Reader {
     this.#wording = new Wording(written.wording, likelihoodBy(this.#moods, this.#meanings));
   }
 
-  /** What the build has learned; a checkout that runs from its source has it in dist/. */
+  /** Loads the model trained by the build. A checkout that runs from source finds it in dist/. */
   static load(): Reader {
     const files = ["./learned.json.gz", "../../dist/console/grammar/learned.json.gz"];
     const file = files.map((path) => new URL(path, import.meta.url)).find(existsSync);
@@ -96,12 +96,12 @@ export class Reader {
     };
   }
 
-  /** The words of a sentence that is tidied, slips put right. */
+  /** Tokenizes a normalized sentence and corrects typos. */
   tokensOf(sentence: string): readonly Token[] {
     return read(sentence, this.#spelling);
   }
 
-  /** Whether at least half of the words were ever said; of others nothing can be known. */
+  /** Whether at least half of the words occur in the training data. Otherwise a guess would be meaningless. */
   isFamiliar(tokens: readonly Token[]): boolean {
     const words = tokens.filter(({ word }) => /^\p{L}/u.test(word));
     const known = words.filter(
@@ -118,18 +118,18 @@ export class Reader {
     return this.#meanings.guesses(gistOf(tokens));
   }
 
-  /** Whether a meaning was ever said in a mood; everything can be asked about, and looked at again and again. */
+  /** Whether a meaning was seen in a mood. Help applies to every meaning, and watch to every read. */
   isSaid(meaning: string, mood: string): mood is Mood {
     const said = this.#said.of(meaning);
     return mood === "help" || said.includes(mood) || (mood === "watch" && said.includes("look"));
   }
 
-  /** Whether an order would be given without something that was said of it. */
+  /** Whether running the command would ignore part of what the sentence said. */
   isCut(meaning: string, { said }: Filled): boolean {
     return this.#wording.isCut(said, meaning);
   }
 
-  /** The arguments of a meaning, as the sentence has them. */
+  /** Extracts the arguments of a meaning from the sentence. */
   fill(
     sentence: string,
     tokens: readonly Token[],
@@ -142,7 +142,7 @@ export class Reader {
   }
 }
 
-/** Words with slips put right, those marked that hardly anybody says. */
+/** Tokenizes, corrects typos and marks rare words. */
 function read(sentence: string, spelling: Spelling): readonly Token[] {
   const isKin = (word: string): boolean => familiesOf(word).length > 0;
   return tokensOf(sentence, (word) => (isKin(word) ? word : spelling.right(word))).map((token) =>
@@ -155,7 +155,7 @@ function read(sentence: string, spelling: Spelling): readonly Token[] {
   );
 }
 
-/** How likely words order something, by what was learned of moods and meanings. */
+/** The probability that the tokens are a change request with the given meaning. */
 const likelihoodBy =
   (moods: Classifier, meanings: Classifier): Likelihood =>
   (tokens, meaning) => {

@@ -1,4 +1,4 @@
-/** What was ever said along with something: the parameters of a meaning, the values of a parameter. */
+/** A multimap of what occurred together in training: the parameters of a meaning, or the values of a parameter. */
 
 export class Repertoire {
   readonly #names: Map<string, readonly string[]>;

@@ -1,9 +1,9 @@
-/** What is said to an offer: yes, no, or neither. */
+/** Recognizes a yes or no in reply to an offer. */
 
 /** A yes or a no. */
 export interface Reply {
   readonly isYes: boolean;
-  /** What is said besides; empty for a bare one. */
+  /** The rest of the sentence; empty for a bare yes or no. */
   readonly rest: string;
 }
 

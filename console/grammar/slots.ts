@@ -1,6 +1,6 @@
 /**
- * The arguments of a meaning, as a sentence has them: which of what is named is which argument, what follows from the
- * words, and where a text in the speaker's own words begins and ends.
+ * Slot filling: which token is which argument, which arguments the wording implies, and where a free-text argument
+ * starts and ends.
  */
 import type { Parameters } from "../command/command.ts";
 import { Classifier, type Example, type WrittenClassifier } from "./classifier.ts";
@@ -10,12 +10,12 @@ import { Repertoire } from "./repertoire.ts";
 import type { Token } from "./tokens.ts";
 
 const NONE = "-";
-/** These say nothing without a text. */
+/** Meanings that require a free-text argument. */
 const SPEAKING = /^(?:tell|ask|broadcast|delegate|pipeline|inbox comment)$/;
-/** Seen less often, a value is too rare to learn. */
+/** Minimum occurrences for a value to be learned. */
 const LEAST = 3;
 
-/** What was learned of arguments, to be kept in a file. */
+/** The serialized slot models. */
 export interface WrittenSlots {
   readonly roles: WrittenClassifier;
   readonly choices: WrittenClassifier;
@@ -26,16 +26,16 @@ export interface WrittenSlots {
   readonly texts: Readonly<Record<string, readonly string[]>>;
 }
 
-/** Arguments, not checked. */
+/** Extracted arguments, not yet validated. */
 export interface Filled {
   readonly args: Readonly<Record<string, unknown>>;
-  /** Whether something was named that may be meant as well, and is in none of them. */
+  /** Whether the sentence names something that may be a target but is in no argument. */
   readonly isPartial: boolean;
-  /** What was said beside a text in the speaker's own words, and what of it became an argument. */
+  /** The tokens outside the free text, and those of them that became arguments. */
   readonly said: Said;
 }
 
-/** A sentence without what it passes on. */
+/** A sentence without its free-text argument. */
 export interface Said {
   readonly tokens: readonly Token[];
   readonly used: ReadonlySet<Token>;
@@ -46,11 +46,11 @@ export class Slots {
   readonly #choices: Classifier;
   readonly #starts: Classifier;
   readonly #ends: Classifier;
-  /** By meaning and kind of token: the parameters that take such. */
+  /** By meaning and token kind: the parameters that accept such a token. */
   readonly #takers: Repertoire;
-  /** By meaning: the values that follow from words, `state="open"`. */
+  /** By meaning: the values that wording can imply, such as `state="open"`. */
   readonly #values: Repertoire;
-  /** By meaning: the parameters that are texts. */
+  /** By meaning: the free-text parameters. */
   readonly #texts: Repertoire;
 
   constructor(written: WrittenSlots) {
@@ -82,7 +82,7 @@ export class Slots {
     };
   }
 
-  /** The arguments of a meaning in a sentence. */
+  /** Extracts the arguments of a meaning from a sentence. */
   fill(
     sentence: string,
     tokens: readonly Token[],
@@ -94,7 +94,7 @@ export class Slots {
     const text = texts.some((name) => name in whole.args)
       ? undefined
       : this.#text(tokens, meaning, texts);
-    // What is named in a text belongs to it: "tell agent 3 that the truck is two hours late".
+    // Tokens inside the free text are not arguments: "tell agent 3 that the truck is two hours late".
     const named =
       text === undefined ? whole : this.#named(sentence, tokens, meaning, parameters, text);
     const args = { ...this.#chosen(tokens, meaning, named.args), ...named.args };
@@ -137,7 +137,7 @@ export class Slots {
         used.set(name, [...(used.get(name) ?? []), ...writtenWith(token, tokens, sentence)]);
         continue;
       }
-      // Two places, or people, for one argument: only one of them would be meant.
+      // Two addresses or people compete for one argument, so one of them would be dropped.
       const isOne = /^[ASW]$/.test(token.word) || OPERATORS.test(name);
       if (isOne && known !== undefined && known !== value) isPartial = true;
       if (share <= (sure.get(name) ?? 0)) continue;
@@ -152,7 +152,7 @@ export class Slots {
     };
   }
 
-  /** Whether it would be done to all, though a place was named: "66 can carry on". */
+  /** Whether the command would apply to all agents although a place was named: "66 can carry on". */
   #isWider(
     tokens: readonly Token[],
     meaning: string,
@@ -214,14 +214,14 @@ export class Slots {
   }
 }
 
-/** A text in the speaker's own words: the argument that it is, its first and last token. */
+/** A free-text argument: its name, and its first and last token. */
 interface Text {
   readonly name: string;
   readonly first: number;
   readonly last: number;
 }
 
-/** Whom something is said to. */
+/** A recipient phrase, such as "to all agents". */
 const WHOM = new RegExp(
   " to (?:(?:the|all|any|half|every|of|in|agents|everyone|everybody) )*" +
     String.raw`(?:[ASWCP]\b|(?:mesh|agents|all|everyone|everybody)$)`,
@@ -230,8 +230,8 @@ const MIDST =
   /^(?:and|or|but|except|excluding|minus|without|besides|apart from|other than|at [NH])\b/;
 
 /**
- * Whether a text is not all of what was said, or more: it begins in the midst of a list, nothing orders to pass it on,
- * or whom it is for is still in it.
+ * Whether the free text's boundaries look wrong: it starts in the middle of a list, no word outside it asks to send it,
+ * or it still contains the recipient.
  */
 function isCutWrong(tokens: readonly Token[], { first, last }: Text): boolean {
   const text = tokens
@@ -244,20 +244,20 @@ function isCutWrong(tokens: readonly Token[], { first, last }: Text): boolean {
 
 function saidIn(sentence: string, tokens: readonly Token[], { first, last }: Text): string {
   const text = sentence.slice(tokens[first].from, tokens[last].to);
-  // "Could you tell them …?" asks for something: the mark is no part of what they are told.
+  // In "Could you tell them …?", the question mark belongs to the request, not to the message.
   const isAsked = REQUEST.test(sentence) && !sentence.slice(0, tokens[first].from).includes(":");
   const end = isAsked ? /[\s.,;:?]+$/ : /[\s.,;:]+$/;
   return text.replace(end, "");
 }
 
-/** A token with those that are written together with it: `node-2` is one name. */
+/** A token and those joined to it without a space: `node-2` is one name. */
 function writtenWith(token: Token, tokens: readonly Token[], sentence: string): readonly Token[] {
   const isOne = ({ from, to }: Token): boolean =>
     from >= token.from && /^[\w.@-]+$/.test(sentence.slice(token.from, to));
   return tokens.filter((other) => other === token || isOne(other));
 }
 
-/** Whether only one of `sector 3 and sector 4` would be touched. */
+/** Whether only one of `sector 3 and sector 4` would be affected. */
 function isOneOfSeveral(
   tokens: readonly Token[],
   args: Readonly<Record<string, unknown>>,
@@ -271,7 +271,7 @@ function isOneOfSeveral(
   });
 }
 
-/** The argument that has exactly this word among its few: `send a "decide" cascade down the tree`. */
+/** The fixed-choice parameter that accepts exactly this quoted word: `send a "decide" cascade down the tree`. */
 function chooserOf(parameters: Parameters, { word, value }: Token): string | undefined {
   if (word !== "Q") return undefined;
   const hasWord = ([, { schema }]: (typeof all)[number]): boolean =>
@@ -332,7 +332,7 @@ function choicesIn(lessons: readonly Lesson[], values: Repertoire): Classifier {
 function startsIn(lessons: readonly Lesson[], names: Repertoire): Classifier {
   const examples = lessons.flatMap(({ tokens, meaning, texts, roles }) => {
     const own = names.of(meaning);
-    // In quotes it was found already.
+    // Skip examples whose text was already found as a quotation.
     if (own.length === 0 || [...roles.values()].some((name) => own.includes(name))) return [];
     return tokens.map((_, at) => ({
       features: startOf(tokens, at, meaning),

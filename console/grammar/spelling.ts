@@ -1,20 +1,20 @@
 /**
- * Slips of the keyboard put right: a word that nobody has said becomes the one well-known word that is a letter away,
- * two in a long word, if there is only one such word. A short word has to have all letters, or lack one.
+ * Typo correction. An unknown word becomes the common word at edit distance 1 (2 for long words), if there is exactly
+ * one. Short words are corrected only for transposed, doubled or missing letters.
  */
 import { editDistance } from "../../coordination/nearest.ts";
 
 /** Shorter words have too many neighbors. */
 const SHORTEST = 4;
-/** Below this length a letter that is another makes another word: "alice" is not "alive". */
+/** Below this length, a substituted letter makes another word: "alice" is not "alive". */
 const SURE = 7;
-/** From this length on a word may have two slips. */
+/** From this length on, a word may have two typos. */
 const LONG = 10;
 
 export class Spelling {
-  /** Whatever was said at all, and is right as it stands. */
+  /** Known words, which are never corrected. */
   readonly #said: ReadonlySet<string>;
-  /** What is said often, by its length. */
+  /** Common words, by length. */
   readonly #common = new Map<number, string[]>();
   readonly #found = new Map<string, string>();
 
@@ -35,7 +35,7 @@ export class Spelling {
     return this.#common.get(word.length)?.includes(word) === true;
   }
 
-  /** A word of small letters as it was meant. */
+  /** Corrects a lowercase word, or returns it unchanged. */
   right(word: string): string {
     if (word.length < SHORTEST || this.#said.has(word) || !/^[a-z]{4,20}$/.test(word)) return word;
     let meant = this.#found.get(word);
@@ -57,14 +57,14 @@ export class Spelling {
       }
     const least = Math.min(...near.map(({ distance }) => distance));
     const best = near.filter(({ distance }) => distance === least).map(({ known }) => known);
-    // Letters in the wrong order, one that is missing or should be double are the likeliest slips of all.
+    // Transposed, missing and doubled letters are the likeliest typos.
     const likeliest = best.filter(
       (one) =>
         lettersOf(one) === lettersOf(word) ||
         (word.length > SHORTEST && (single(one) === single(word) || lacks(word, one))),
     );
     const likely = likeliest.length > 0 ? likeliest : best;
-    // Forms of one word are no rivals.
+    // Inflections of one word count as one candidate.
     const rivals = likely.filter(
       (one) => !likely.some((other) => other !== one && one.startsWith(other)),
     );
@@ -77,7 +77,7 @@ function lettersOf(word: string): string {
   return [...word].sort().join("");
 }
 
-/** Whether a word has all letters of another in their order, but for one. */
+/** Whether `word` is `known` with one letter removed. */
 function lacks(word: string, known: string): boolean {
   return (
     known.length === word.length + 1 &&

@@ -1,40 +1,40 @@
 /**
- * A sentence as the grammar reads it: words in small letters, and a mark for whatever it names, with the value that a
- * command takes for it.
+ * The tokenizer. It yields lowercase words, and a placeholder (a mark) for each entity, with the value that a command
+ * takes for it.
  *
- *     "Don't restart s7/c4 within 10 seconds"  ──▶  do not restart S within D     S = sector-7/cluster-4, D = 10s
+ *   "Don't restart s7/c4 within 10 seconds"  ──▶  do not restart S within D     S = sector-7/cluster-4, D = 10s
  */
 import { withAmounts, withRanges } from "./amounts.ts";
 import { withPlaces } from "./places.ts";
 
 /**
- * What a mark stands for: an agent, a sector or cluster, a worker, a class; a number, a duration, a share, a time of
- * day; a quotation, the id of an item or of a message, a file.
+ * Placeholder kinds, in order: agent, sector or cluster, worker, class, number, duration, share, time of day,
+ * quotation, item id, message id, file.
  */
 export type Mark = "A" | "S" | "W" | "C" | "N" | "D" | "P" | "H" | "Q" | "I" | "M" | "F";
 
 export interface Token {
   /** A word, a punctuation mark, or a {@link Mark}. */
   readonly word: string;
-  /** Of a mark: what it stands for; undefined when that is not all said ("agent 12", of which cluster?). */
+  /** A placeholder's value; undefined if it is incomplete ("agent 12", but in which cluster?). */
   readonly value?: string | number | undefined;
-  /** Of a mark: more of its kind, such as `cluster`, `hour`, `conflict`. */
+  /** A placeholder's subtype, such as `cluster`, `hour` or `conflict`. */
   readonly noun?: string | undefined;
-  /** Where it stands in the sentence. */
+  /** Character offsets in the sentence. */
   readonly from: number;
   readonly to: number;
 }
 
-/** The noun of a word that is written as names are. */
+/** The `noun` of a word that is capitalized like a name. */
 export const NAME = "name";
 
-/** The noun of a word that hardly anybody says. */
+/** The `noun` of a word that is rare in the training data. */
 export const RARE = "rare";
 
 /** Longer sentences are not read. */
 export const LONGEST = 1000;
 
-/** One writing for quotes, dashes and blanks. */
+/** Normalizes quotes, dashes and whitespace. */
 export function tidied(sentence: string): string {
   return sentence
     .normalize("NFKC")
@@ -45,14 +45,14 @@ export function tidied(sentence: string): string {
     .trim();
 }
 
-/** Reads a sentence that is {@link tidied}; `spell` puts slips of the keyboard right. */
+/** Tokenizes a {@link tidied} sentence. `spell` corrects typos. */
 export function tokensOf(sentence: string, spell: (word: string) => string): readonly Token[] {
   const scanned = scan(sentence).flatMap((token) => spoken(token, spell));
   return withRanges(withPlaces(withAmounts(scanned)));
 }
 
 const ADDRESS = String.raw`(?:sector|sec|s)[-_ ]?\d+[/_-]?(?:cluster|cl|c)[-_ ]?\d+(?:[/_-]?(?:agent|ag|a)[-_ ]?\d+)?`;
-/** How each kind of token looks; the first that fits counts. */
+/** The pattern for each kind of token. The first match wins. */
 const SHAPES: readonly (readonly [kind: string, pattern: RegExp])[] = [
   ["Q", /\{.*\}|\[.*\]/y],
   ["Q", /"[^"]+"|`[^`]+`|(?<!\w)'(?:[^']|(?<=\w)'(?=\w))+'(?!\w)/y],
@@ -62,7 +62,7 @@ const SHAPES: readonly (readonly [kind: string, pattern: RegExp])[] = [
     /(?:review-)?conflict-\w[\w-]*|review-[\w-]*\d[\w-]*|threat-\d+|fork-\d+|s-[0-9a-f]{12}(?!\w)/iy,
   ],
   ["R", /\d+\.\.\d+/y],
-  // Addresses of machines.
+  // IPv4 addresses.
   ["I", /\d{1,3}(?:\.\d{1,3}){3}(?![\w.]*\w)/y],
   ["F", /(?<![\w/.-])(?:~|\.{1,2})?\/[\w.@~+-][\w.@~+:/-]*(?<![.:])/y],
   ["F", /\.?\w[\w./:-]*\.(?:mesh|json|[cm]?[jt]s)(?!\w)/y],
@@ -100,7 +100,7 @@ function scanned(kind: string, written: string, from: number, sentence: string):
   const low = written.toLowerCase();
   if (kind === "own") return undefined;
   if (kind === "place") return { ...at, word: low, noun: kind };
-  // What is written as a command knows it is said in words: DATA_CONTRADICTION.
+  // Split constants such as DATA_CONTRADICTION into words.
   if (/^(?!CLASS_)[A-Z]+(?:_[A-Z]+)+$/.test(written))
     return { ...at, word: low.replaceAll("_", " "), noun: kind };
   if (kind === "word") {
@@ -108,7 +108,7 @@ function scanned(kind: string, written: string, from: number, sentence: string):
     return { ...at, word: low, noun: isName ? NAME : kind };
   }
   if (written === "&") return { ...at, word: "and" };
-  // A hyphen within a word parts it, as a blank would.
+  // A hyphen within a word splits it, as a space would.
   if (kind === "stop")
     return /^-$/.test(written) && /\S-\S/.test(sentence.slice(Math.max(0, from - 1), from + 2))
       ? undefined
@@ -132,7 +132,7 @@ function scanned(kind: string, written: string, from: number, sentence: string):
   return { ...at, word: kind, value: written, noun: kind === "F" ? ending : undefined };
 }
 
-/** What is written shorter than it is meant. */
+/** Abbreviations and contractions, with their expansions. */
 const SHORT: ReadonlyMap<string, string> = new Map(
   (
     "dont=do not,cant=can not,cannot=can not,wont=will not,didnt=did not,doesnt=does not,isnt=is not," +
@@ -157,11 +157,11 @@ const ENDINGS: Readonly<Record<string, string>> = {
   "'d": "would",
   "'m": "am",
 };
-/** After these "'s" is a verb; after others it owns something. */
+/** After these words "'s" means "is"; after others it is possessive. */
 const PRONOUN =
   /^(?:what|who|where|when|why|how|that|it|there|here|he|she|everything|nobody|anything|something|everyone)$/;
 
-/** A word as it is spoken in full: `don't` are two. */
+/** Expands contractions and abbreviations: `don't` becomes two tokens. */
 function spoken(token: Token, spell: (word: string) => string): readonly Token[] {
   const { word, noun } = token;
   if (noun !== "word" && noun !== NAME) return [token];

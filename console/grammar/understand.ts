@@ -1,9 +1,9 @@
 /**
- * Plain words (spec 7.2): from a sentence to a command of the table. What a sentence means was learned from thousands
- * of model-written, model-labelled ones (phrasebook.txt); nothing is run here. A read-only request has the benefit of
- * the doubt; a request to change the mesh has to be clear.
+ * Maps a natural-language sentence to a command, without running it. The classifiers are trained on thousands of
+ * model-written, model-labelled sentences (phrasebook.txt). A read-only request gets the benefit of the doubt; a
+ * request to change the mesh has to be unambiguous.
  *
- *     sentence ─▶ words, what is named marked ─▶ mood × meaning ─▶ arguments ─▶ clear? ─▶ command
+ *   sentence ─▶ words and placeholders ─▶ mood × meaning ─▶ arguments ─▶ unambiguous? ─▶ command
  */
 import { readWords } from "../command/arguments.ts";
 import { whomOf } from "../command/blast-radius.ts";
@@ -18,55 +18,55 @@ import { COMPARING, callOf } from "./lines.ts";
 import { Reader } from "./reader.ts";
 import { LONGEST, type Token, tidied } from "./tokens.ts";
 
-/** What a sentence was understood as. */
+/** The interpretation of a sentence. */
 export interface Understanding {
   readonly understood: boolean;
   readonly command: string | null;
-  /** Checked: what the command would be run with. */
+  /** The validated arguments of the command. */
   readonly arguments: Readonly<Record<string, unknown>>;
   /** Whether it would change the mesh. */
   readonly changes: boolean;
-  /** What may have been meant, as commands to type, when it was not understood. */
+  /** Suggested command lines, if the sentence was not understood. */
   readonly nearest: readonly string[];
 }
 
-/** Read at the first sentence: it takes a moment, which who types commands need not wait for. */
+/** Loaded on first use, so that typed commands do not pay for it. */
 let learned: Reader | undefined;
 const reader = (): Reader => {
   learned ??= Reader.load();
   return learned;
 };
 
-/** How likely it has to be that something is ordered, and that it is this. */
+/** Minimum probabilities for a change: that the sentence requests one, and that it requests this one. */
 const ORDERED = 0.6;
 const CLEAR = 0.6;
-/** How likely a command has to be that lacks only whom it is for. */
+/** Minimum probability of a command when the sentence lacks only its target. */
 const NAMED = 0.9;
-/** How much likelier than the looks of its own command: `quarantine release` than `quarantine show`. */
+/** How much likelier a change must be than its command's reads: `quarantine release` against `quarantine show`. */
 const APART = 2;
-/** How likely a look has to be, also next to what is likelier but cannot be. */
+/** Minimum probability of a read, and minimum ratio to the likeliest candidate, even a doubtful one. */
 const FAINT = 0.05;
 const NEARLY = 1 / 4;
-/** Meanings that are considered. */
+/** Number of top meanings considered. */
 const MOST_MEANINGS = 4;
-/** And of these in their moods; what is less likely is neither meant nor offered. */
+/** Number of top meaning and mood pairs considered. The rest are neither chosen nor suggested. */
 const MOST_WISHES = 8;
 const MOST_OFFERED = 3;
 
-/** Says what a sentence means, of these commands; runs nothing. */
+/** Interprets a sentence as one of these commands. Runs nothing. */
 export function understand(
   sentence: string,
   table: readonly Command[],
   reads: Reader = reader(),
 ): Understanding {
-  // Nobody says "say".
+  // `say` is never the meaning of a sentence.
   const commands = table.filter(({ name }) => name !== "say");
   const typed = calledCommand(sentence, commands) ?? typedCommand(sentence, commands);
   if (typed !== undefined) return typed;
   const said = tidied(sentence);
   if (said.length > LONGEST || TYPED.test(said)) return LOST;
   const tokens = reads.tokensOf(said);
-  // A command's name alone, well spelt or not, is that command or a mistake in typing it.
+  // A bare command name, even misspelled, is treated as that typed command.
   const alone = tokens.length === 1 && /^\p{L}+$/u.test(said) ? tokens[0].word : "";
   if (commands.some(({ name }) => name === alone)) return typedCommand(alone, commands) ?? LOST;
   if (tokens.length === 0 || !reads.isFamiliar(tokens)) return LOST;
@@ -102,18 +102,18 @@ const LOST: Understanding = {
   nearest: [],
 };
 
-/** What may be wished, how likely, and whether something speaks against doing it. */
+/** A candidate interpretation, its probability, and any reason not to run it. */
 interface Wish {
   readonly found: Understanding;
   readonly share: number;
   readonly isDoubtful: boolean;
-  /** Whether it was read as an order, or as a dry run or help page of one. */
+  /** Whether it was read as a change, or as the dry run or help page of one. */
   readonly isAboutChange: boolean;
   /** Whether it would change the whole mesh, although the sentence may have named a part. */
   readonly widens: boolean;
 }
 
-/** The wishes that may be suggested for a sentence that was not understood. */
+/** The candidates that may be suggested for a sentence that was not understood. */
 function suggestible(sentence: string, wishes: readonly Wish[]): readonly Wish[] {
   const forbids = mayForbid(sentence);
   return wishes.filter(({ isAboutChange, widens }) => !widens && !(forbids && isAboutChange));
@@ -122,14 +122,14 @@ function suggestible(sentence: string, wishes: readonly Wish[]): readonly Wish[]
 /** Commands that carry no message, so that any unread word may be their scope. */
 const SCOPED = /^(?:freeze|thaw|heal|keys|stop)$/;
 
-/** Whether a change names no place, where it could: it then applies to the whole mesh. */
+/** Whether a change accepts a scope but has none, so that it applies to the whole mesh. */
 function isMeshWide({ command, changes, arguments: args }: Understanding): boolean {
   const mayBeScoped =
     SCOPED.test(command ?? "") || /^(?:cascade|scatter|broadcast)$/.test(command ?? "");
   return changes && mayBeScoped && whomOf({ ...args, to: undefined }) === "all";
 }
 
-/** The likeliest wish that is clear; none when something else is much likelier. */
+/** The likeliest unambiguous candidate; undefined if another one is much likelier. */
 function clearest(wishes: readonly Wish[]): Understanding | undefined {
   const least = NEARLY * (wishes[0]?.share ?? 0);
   return wishes.find(
@@ -138,7 +138,7 @@ function clearest(wishes: readonly Wish[]): Understanding | undefined {
   )?.found;
 }
 
-/** The likeliest wishes first, each of them a command that can be run as it stands. */
+/** The candidates that are valid commands, likeliest first. */
 function wishesIn(
   sentence: string,
   tokens: readonly Token[],
@@ -152,7 +152,7 @@ function wishesIn(
       reads.isSaid(meaning, mood) ? [{ meaning, mood, share: share * own }] : [],
     ),
   );
-  // Against what else it may be, or no wish at all.
+  // Normalize over all candidates and the chance that nothing is requested.
   const nothing = moods.find(({ label }) => label === "nothing")?.share ?? 0;
   const whole = pairs.reduce((sum, { share }) => sum + share, nothing);
   const ordered = moods.find(({ label }) => label === "order")?.share ?? 0;
@@ -163,7 +163,7 @@ function wishesIn(
       const filled = reads.fill(sentence, tokens, meaning, mood, commands);
       const call = callOf({ mood, meaning, args: filled.args }, commands);
       const found = call && checked(call.command, call.args, commands);
-      // An order that would only look is none, and the other way round.
+      // Drop a candidate whose mood disagrees with whether its command changes anything.
       const isLook = found?.command === COMPARING ? mood === "look" : found?.changes === false;
       if (found === undefined || isLook === (mood === "order")) return [];
       const isCut = mood === "order" && reads.isCut(meaning, filled);
@@ -189,7 +189,7 @@ function wishesIn(
     });
 }
 
-/** Whether an order is clearly not a look with the same command. */
+/** Whether a change is clearly likelier than the read-only actions of the same command. */
 function isApart(order: string, meanings: readonly Guess[], reads: Reader): boolean {
   const [name] = order.split(" ");
   let apart = 0;
@@ -199,7 +199,7 @@ function isApart(order: string, meanings: readonly Guess[], reads: Reader): bool
   return apart >= 0;
 }
 
-/** As one would type them; nothing when none is likely. */
+/** The top candidates as command lines. */
 function nearest(wishes: readonly Wish[], commands: readonly Command[]): readonly string[] {
   const lines = wishes.flatMap(({ found }) => {
     const command = commands.find(({ name }) => name === found.command);
@@ -208,9 +208,7 @@ function nearest(wishes: readonly Wish[], commands: readonly Command[]): readonl
   return [...new Set(lines)].slice(0, MOST_OFFERED);
 }
 
-/**
- * The command that a sentence is about by itself, whoever it is said of: `route` for "route around", none for "cool".
- */
+/** The command that a sentence is about, whatever its target: `route` for "route around", undefined for "cool". */
 export function topicOf(sentence: string): string | undefined {
   const shares = new Map<string, number>();
   const tokens = reader().tokensOf(tidied(sentence.slice(0, LONGEST)));
@@ -221,7 +219,7 @@ export function topicOf(sentence: string): string | undefined {
   return [...shares].find(([, share]) => share >= NAMED)?.[0];
 }
 
-/** An order for several places that can be given for one only, for each of them; none when it is no such order. */
+/** Splits a change that names several places into one command per place; empty if the sentence is not such a change. */
 export function understandEach(
   sentence: string,
   commands: readonly Command[],
@@ -258,7 +256,9 @@ function calledCommand(sentence: string, commands: readonly Command[]): Understa
   }
 }
 
-/** A command as it stands: `mode set FULL`. Talk that begins like one is none: `watch over my agents`. */
+/**
+ * Parses an exact command line: `mode set FULL`. A sentence that only starts like one is not: `watch over my agents`.
+ */
 function typedCommand(sentence: string, commands: readonly Command[]): Understanding | undefined {
   try {
     const [name = "", ...words] = wordsOf(sentence.trim());
@@ -266,7 +266,7 @@ function typedCommand(sentence: string, commands: readonly Command[]): Understan
     if (command === undefined || (command.needs === "none" && command.raw && words.length > 0))
       return undefined;
     const isFlagged = words.some((word) => word.startsWith("--"));
-    // The names of arguments are no words of their own: "cascade at 12".
+    // Strip the schema's keys, so that argument names do not count as known words: "cascade at 12".
     const schema = JSON.stringify(argumentsSchema(command)).replaceAll(/"\w+":/g, "");
     const isKnown = (word: string): boolean =>
       !/^[a-z?!,.;]+$/i.test(word) ||
@@ -283,7 +283,7 @@ function typedCommand(sentence: string, commands: readonly Command[]): Understan
 
 const PLACE = /^(?:sector-\d|worker-\d|spawned-\d|orchestrator$|outside#|CLASS_|auto$|all$)/;
 
-/** Whether a place is taken for something else, or the other way round: `restore sector-7`, `heal s12`. */
+/** Whether an address fills a non-address argument, or the reverse: `restore sector-7`, `heal s12`. */
 const isMisplaced = ({ parameters }: Command, args: Readonly<Record<string, unknown>>): boolean =>
   Object.entries(args).some(([name, value]) => {
     const { place, complete } = parameters[name];

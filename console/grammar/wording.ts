@@ -1,10 +1,7 @@
 /**
- * What an order is said with. Nothing that was said may be dropped when something is changed: a word that nobody ever
- * gave this order with, a place that is none of its arguments, or a number next to other words than usual may make it
- * another order.
- *
- *     "the disks are full, freeze everything on node-2 for the night"
- *      beside the order    all of this has to be understood
+ * Checks that a change request is understood in full. Any leftover may alter its meaning: a word never seen with this
+ * command, an address that is in no argument, or a number next to unusual words. In "the disks are full, freeze
+ * everything on node-2 for the night", the first clause is a remark and the whole second clause has to be understood.
  */
 import { familiesOf, stemOf } from "./families.ts";
 import type { Lesson } from "./lessons.ts";
@@ -12,24 +9,24 @@ import { Repertoire } from "./repertoire.ts";
 import type { Said } from "./slots.ts";
 import type { Token } from "./tokens.ts";
 
-/** So often a word, or one of a family, is said with an order that is part of how it is given. */
+/** Minimum occurrences with a command for a word, or a family, to count as part of its wording. */
 const OFTEN = 2;
 const AKIN = 10;
-/** With so many orders a word is said that may be part of any. */
+/** A word seen with this many commands is accepted with any. */
 const WIDELY = 8;
-/** The words that any order is given with. */
+/** Key of the words accepted with any command. */
 const ANY = "";
 
-/** What parts a remark from an order. */
+/** Tokens that separate a remark from the request. */
 const BREAK = /^(?:[.,;:!?()-]|because|since|while|therefore|hence|thus)$/;
-/** They say how, and not what: any order may have them. */
+/** Words of manner, accepted with any command. */
 const HOW = new RegExp(
   "^(?:am|able|appreciate|afraid|very|exactly|precisely|quite|really|simply|finally|quickly|instant|instantly|" +
     "single|urgently|rather|same|own)$",
 );
-/** They turn most orders into others, and are usual in a few only: "stop avoiding", "without a file". */
+/** Words that reverse or alter most commands and are usual in only a few: "stop avoiding", "without a file". */
 const TURNING = /^(?:stop|finish|end|after|befor|until|without|second)$/;
-/** When it is to be done is never how an order is given; a remark may have these. */
+/** Time words, which are never part of a command's wording but may appear in a remark. */
 const WHEN = new RegExp(
   "^(?:tonight|tomorrow|later|soon|noon|midnight|evenings?|mornings?|nights?|overnight|weekends?|hourly|daily|" +
     "nightly|weekly|monthly|yearly|(?:mon|tues|wednes|thurs|fri|satur|sun)days?|am|pm|o'clock)$",
@@ -38,11 +35,11 @@ const MARK = /^[A-Z]$/;
 const PLACE = /^[ASWC]$/;
 const AMOUNT = /^[NDPR]$/;
 
-/** How likely words by themselves have a meaning. */
+/** The probability that the tokens alone have a meaning. */
 export type Likelihood = (tokens: readonly Token[], meaning: string) => number;
 
 export class Wording {
-  /** By meaning: the signs of words. */
+  /** By meaning: the accepted word features. */
   readonly #signs: Repertoire;
   readonly #likelihood: Likelihood;
 
@@ -85,13 +82,13 @@ export class Wording {
     return said.written();
   }
 
-  /** Whether something was said of an order that is neither how it is given nor among its arguments. */
+  /** Whether the request contains something that is neither usual wording nor an argument. */
   isCut(said: Said, meaning: string): boolean {
     const any = new Set(this.#signs.of(ANY));
     const own = new Set(this.#signs.of(meaning));
     const values = new Set([...said.used].map(({ value }) => value));
     const isKnown = (sign: string): boolean => any.has(sign) || own.has(sign);
-    // After a word of this order alone an amount may stand: "act half a second from now".
+    // An amount may follow a word specific to this command: "act half a second from now".
     const isUsual = (sign: string): boolean =>
       isKnown(sign) || (sign.startsWith("<D") && own.has(sign.slice(3)));
     const order = orderIn(said, meaning, this.#likelihood);
@@ -111,13 +108,13 @@ export class Wording {
   }
 }
 
-/** A word by its stem and its families. */
+/** A word's features: its stem and its families. */
 const signsOf = ({ word }: Token): readonly string[] =>
   MARK.test(word) || WHEN.test(word)
     ? []
     : [stemOf(word), ...familiesOf(word).map((name) => `~${name}`)];
 
-/** An amount by the words beside it: "by 100" is not "to 100", nor "100 times" "100 agents". */
+/** An amount's features are its neighbours: "by 100" differs from "to 100", and "100 times" from "100 agents". */
 function besideAmount({ tokens, used }: Said, token: Token): readonly string[] {
   if (!AMOUNT.test(token.word)) return [];
   const at = tokens.indexOf(token);
@@ -131,14 +128,14 @@ function besideAmount({ tokens, used }: Said, token: Token): readonly string[] {
 const leastOf = (sign: string): number =>
   sign.startsWith("~") ? AKIN : /^\w/.test(sign) ? OFTEN : 1;
 
-/** The words of the part of a sentence that gives the order. */
+/** The words of the clause that contains the request. */
 function orderIn(
   { tokens, used }: Said,
   meaning: string,
   likelihood: Likelihood,
 ): readonly Token[] {
   const clauses: Token[][] = [[]];
-  // "In a while" is a time.
+  // "While" does not start a clause in "in a while".
   for (const [at, token] of tokens.entries())
     if (!used.has(token) && BREAK.test(token.word) && tokens[at - 1]?.word !== "a")
       clauses.push([]);
