@@ -1,12 +1,11 @@
 /**
- * A backup: a folder with a mesh as it was at one moment, its log of conflicts, and a manifest that says what each
- * file has to hash to.
+ * A backup is a directory with a mesh snapshot, the conflict log, and a manifest of file hashes.
  *
- *     2026-11-24T20-55-50.728Z/
- *       state.mesh         the cut: states, messages, what was learned of impedance and arrivals, routes
- *       conflicts.sqlite   the log of conflicts and what its quarantine holds; absent when there is none
- *       conflicts.head     how long that log was
- *       manifest.json
+ *   2026-11-24T20-55-50.728Z/
+ *   state.mesh         the snapshot: states, messages, learned impedance and arrival times, routes
+ *   conflicts.sqlite   the conflict log and its quarantine; absent if there is none
+ *   conflicts.head     the length of that log
+ *   manifest.json
  */
 
 import { createHash } from "node:crypto";
@@ -37,9 +36,9 @@ import { packageVersion } from "../terminal/version.ts";
 const STATE = "state.mesh";
 const MANIFEST = "manifest.json";
 const VERSION = 1;
-/** A longer manifest is none, bytes. */
+/** Maximum size of a manifest, bytes. */
 const MAX_MANIFEST_BYTES = 1024 * 1024;
-/** Backups that are listed, newest first. */
+/** Maximum backups listed, newest first. */
 const MOST = 1_000;
 
 /** One file of a backup. */
@@ -50,17 +49,17 @@ export interface BackupFile {
   readonly sha256: string;
 }
 
-/** What a backup says of itself. */
+/** The metadata of a backup. */
 export interface Manifest {
   readonly version: typeof VERSION;
-  /** When the mesh was as it is in here, ms since the epoch. */
+  /** When the snapshot was taken, ms since the epoch. */
   readonly takenMs: number;
   /** Version of the package that made it. */
   readonly madeBy: string;
   readonly agents: number;
   readonly snapshots: number;
   readonly messages: number;
-  /** Entries of the log of conflicts; null when there was no log. */
+  /** Entries in the conflict log; null if there was no log. */
   readonly conflictEntries: number | null;
   readonly files: readonly BackupFile[];
 }
@@ -70,7 +69,7 @@ export interface Backup extends Manifest {
   readonly path: string;
 }
 
-/** Folder of the backups of a data folder. */
+/** The backup directory of a data directory. */
 export function backupsOf(dataDir: string): string {
   return join(dataDir, "backups");
 }
@@ -119,7 +118,7 @@ export async function writeBackup(
   }
 }
 
-/** Reads a backup in full; CONSOLE_BACKUP when a file is missing, or is not as it was written. */
+/** Reads and verifies a whole backup. Rejects with CONSOLE_BACKUP if a file is missing or altered. */
 export async function verifyBackup(path: string): Promise<Backup> {
   const manifest = await readManifest(path);
   for (const { name, bytes, sha256 } of manifest.files) {
@@ -136,7 +135,7 @@ export async function verifyBackup(path: string): Promise<Backup> {
   return { ...manifest, path };
 }
 
-/** The backups in a folder as their manifests have them, newest first; what is none is passed over. */
+/** Lists the backups in a directory from their manifests, newest first. Other entries are skipped. */
 export async function listBackups(folder: string): Promise<readonly Backup[]> {
   const names = await readdir(folder).catch(() => []);
   const found: Backup[] = [];
@@ -149,7 +148,7 @@ export async function listBackups(folder: string): Promise<readonly Backup[]> {
   return found;
 }
 
-/** A restored data folder. */
+/** A restored data directory. */
 export interface Restored {
   readonly backup: Backup;
   readonly data: string;
@@ -158,8 +157,8 @@ export interface Restored {
 }
 
 /**
- * Fills an empty or new data folder from a backup that was looked through: beside it, to the disk, then into its
- * place. CONSOLE_DATA_USED when the folder has anything in it. With `dryRun` only what would be done is told.
+ * Verifies a backup and restores it into an empty or new data directory, through a temporary directory that is synced
+ * and renamed. Rejects with CONSOLE_DATA_USED if the directory is not empty. `dryRun` only reports the plan.
  */
 export async function restoreBackup(
   from: string,
@@ -186,7 +185,7 @@ export async function restoreBackup(
     }
     adoptLog(part, env);
     await toDisk(part);
-    // Takes the place of an empty folder, and of nothing else.
+    // `rename` replaces an empty directory and fails on any other.
     await rename(part, data);
     await toDisk(dirname(data));
   } catch (error) {
@@ -212,7 +211,7 @@ async function readManifest(path: string): Promise<Manifest> {
   if (manifest.version !== VERSION)
     throw broken(path, `expected version ${VERSION} of a backup, got ${manifest.version}`);
   const files = manifest.files ?? [];
-  // Names become paths: nothing outside of the folder is one.
+  // Names become paths, so reject any that could escape the directory.
   const foreign = files.find(({ name }) => basename(name) !== name || name === "..");
   if (foreign !== undefined || !files.some(({ name }) => name === STATE))
     throw broken(path, `${MANIFEST} does not name the files of a backup`);
@@ -247,7 +246,7 @@ async function toDisk(path: string): Promise<void> {
   }
 }
 
-/** A place that nobody has, and the folder beside it to write in, which is this backup's alone. */
+/** Reserves an unused backup name by creating its temporary `.part` directory. */
 async function newPlace(wanted: string): Promise<{ readonly path: string; readonly part: string }> {
   for (let number = 1; ; number++) {
     const path = number === 1 ? wanted : `${wanted}-${number}`;
@@ -258,7 +257,7 @@ async function newPlace(wanted: string): Promise<{ readonly path: string; readon
       if ((error as NodeJS.ErrnoException).code === "EEXIST") continue;
       throw error;
     }
-    // Only whoever has the folder beside it can have made it since.
+    // Only the holder of the `.part` directory can create the final path, so this check has no race.
     const found = await stat(path).catch(() => undefined);
     if (found === undefined) return { path, part };
     await rm(part, { recursive: true });
@@ -269,7 +268,7 @@ function broken(path: string, sentence: string): ConsoleError {
   return new ConsoleError("CONSOLE_BACKUP", `${path}: ${sentence}`);
 }
 
-/** Those that are there: places kept for growth are none. */
+/** Counts existing agents, without the vacant slots reserved for growth. */
 function agentsIn({ topology, registry }: Cut): number {
   const states = registry.columns.state;
   const { agents } = createTopology(topology);

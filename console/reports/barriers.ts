@@ -1,19 +1,19 @@
-/** What keeps work from a sector or a cluster, or from a part of it, on purpose: a freeze, a circuit. */
+/** Finds the freezes and circuit breakers that deliberately keep work from a sector, a cluster or a part of one. */
 import type { CircuitStatus } from "../../runtime/api/circuit-api.ts";
 import type { Frozen } from "../../runtime/api/freeze-api.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { formatMoment } from "../terminal/format.ts";
 
-/** Circuits of one place that are told. */
+/** Maximum breakers reported for one address. */
 const MOST_CIRCUITS = 10;
 
-/** What is frozen of a place, or has it in it. */
+/** The frozen scopes inside or around an address. */
 export function frozenAt(mesh: Mesh, place: string): readonly Frozen[] {
   const { frozen = [] } = mesh.status();
   return frozen.filter(({ scope }) => scope === "all" || isOneLine(scope, place));
 }
 
-/** The circuits that are not closed and keep traffic from a place, or from a part of it. */
+/** The open or half-open breakers that keep traffic from an address or a part of it. */
 export function circuitsAt(mesh: Mesh, place: string): readonly CircuitStatus[] {
   return mesh.circuits
     .list()

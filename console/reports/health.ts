@@ -1,6 +1,6 @@
 /**
- * The daily check of spec 10.1: what was looked at, how it is, and the command that does something about it. All is
- * read from shared memory, the log of conflicts and the data folder; nothing is asked of an agent.
+ * The daily health check: each line has a grade, a finding and a command that fixes it. It reads only shared memory,
+ * the conflict log and the data directory, and never queries an agent.
  */
 import type { RecordedConflict } from "../../runtime/api/conflict-api.ts";
 import { BY_OPERATOR } from "../../runtime/api/incident-api.ts";
@@ -18,10 +18,10 @@ import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { type KeptCopies, keptCopies } from "./kept-copies.ts";
 import { statusDocument } from "./status.ts";
 
-/** How a line, or a mesh, is: `attention` within the day, `critical` now. */
+/** Grade of a line or a mesh: `attention` needs action within the day, `critical` now. */
 export type HealthGrade = "ok" | "attention" | "critical";
 
-/** A line of the check; its cure is a command to type. */
+/** A line of the check. Its `cure` is a command to type. */
 export type HealthLine = CheckLine<HealthGrade>;
 
 /** What `health --json` prints. */
@@ -36,22 +36,22 @@ export interface HealthReport {
 
 const DAY_MS = 86_400_000;
 const HOUR_MS = 3_600_000;
-/** Spec 11: at most one answer in a hundred is a conflict. */
+/** Target conflict rate: at most one answer in a hundred. */
 const CONFLICT_TARGET = 0.01;
-/** A last hour with so many times the share of the day before it is a trend. */
+/** The rate counts as rising if the last hour exceeds this multiple of the previous day. */
 const RISING = 2;
-/** Answers below which an hour says nothing. */
+/** Minimum answers for a meaningful rate. */
 const ENOUGH_ANSWERS = 100;
-/** Conflicts of this priority are critical (spec 5.1). */
+/** Conflicts of this priority or higher are critical. */
 const CRITICAL_PRIORITY = 4;
-/** Unresolved conflicts that are counted one by one. */
+/** Maximum unresolved conflicts read per state. */
 const MOST_CONFLICTS = 1_000;
-/** Below this share of active agents the mesh is not available (spec 11). */
+/** Below this share of active agents the mesh counts as unavailable. */
 const AVAILABLE = 0.95;
-/** Days before the end of keys that cannot be renewed, in which somebody has to see to it at once. */
+/** Keys that cannot be renewed become critical this many days before they expire. */
 const LAST_DAYS_OF_KEYS = 3;
 const NAMED = 3;
-/** What figures of impedance are points of. */
+/** Suffix that names the scale of impedance figures. */
 const SCALE = " (impedance, 0 to 1,000)";
 
 /**
@@ -117,7 +117,7 @@ function sickestSector(mesh: Mesh): string | undefined {
   return worst?.sectorId;
 }
 
-/** A threat is open until a person has lifted it, however well the mesh has answered it. */
+/** A threat stays open until an operator lifts it, even if the mesh has contained it. */
 function threatLine(mesh: Mesh): HealthLine {
   const open = mesh.threats.list().filter(({ state }) => state === "open");
   if (open.length === 0) return line("threats", "ok", "none open", "");
@@ -136,7 +136,7 @@ function breakerLine(mesh: Mesh): HealthLine {
   return line("breakers", grade, found, `circuits show ${(wide ?? tripped[0]).target}`);
 }
 
-/** Nothing where the mesh is one process. */
+/** Empty for a single-process mesh. */
 function nodeLines(mesh: Mesh): readonly HealthLine[] {
   const { nodes: seen, sectors } = mesh.status();
   if (seen === undefined) return [];
@@ -187,7 +187,7 @@ function percentOf(share: number): string {
   return `${Number((share * 100).toFixed(2))}%`;
 }
 
-/** The last hour against the day before it. */
+/** Compares the last hour's conflict rate with the day before it. */
 function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   const { hourly } = mesh.kpis();
   const recent = hourly.filter(({ fromMs }) => fromMs > nowMs - DAY_MS - HOUR_MS);
@@ -211,7 +211,7 @@ function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   return line("conflict trend", grade, `${percent}, ${compared}`, cure);
 }
 
-/** Nothing while the journal can be written. */
+/** Empty while the journal is writable. */
 function journalLines(mesh: Mesh): readonly HealthLine[] {
   const { state, error = "cannot be written" } = mesh.status().journal ?? {};
   return state === "failing"
@@ -219,7 +219,7 @@ function journalLines(mesh: Mesh): readonly HealthLine[] {
     : [];
 }
 
-/** Nothing of a log that is the mesh's own, while it can be written. */
+/** Empty for a local conflict log that is writable. */
 function storeLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   const { store } = mesh.status();
   if (store === undefined || (store.reachable && store.kind !== "postgres")) return [];
@@ -231,7 +231,7 @@ function storeLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   return [line("store", "critical", found, "status --json")];
 }
 
-/** Nothing while every snapshot can be saved and restored. */
+/** Empty while every snapshot can be saved and restored. */
 function storedStateLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   const { unrestored } = mesh.status();
   if (unrestored !== undefined) {
@@ -248,7 +248,7 @@ function storedStateLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   return [line("stored states", "attention", found, `inspect ${subject}`)];
 }
 
-/** Nothing where the keys are not kept: those of a process are renewed as long as it lives. */
+/** Empty unless keys are stored. Ephemeral keys are renewed for as long as the process runs. */
 function keyLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   const { endMs, nextRotationMs = 0, rotationError } = mesh.status().trust ?? {};
   if (endMs === undefined) return [];
@@ -374,7 +374,7 @@ function copiesLine(copies: KeptCopies | undefined, uptimeMs: number, nowMs: num
     `newest of ${formatNumber(backups.count)} backups: ${age(backups)}; ` +
     `newest of ${formatNumber(frozen.count)} frozen files: ${age(frozen)}; ` +
     (logBytes === undefined ? "no log of conflicts" : `log of conflicts ${formatBytes(logBytes)}`);
-  // A mesh that began today has lost nothing yet that it had yesterday.
+  // Without any backup, measure from the start, so that a mesh under a day old gets no warning.
   const sinceMs = newestMs > 0 ? nowMs - newestMs : uptimeMs;
   return line("backups", sinceMs > DAY_MS ? "attention" : "ok", found, "backup");
 }

@@ -1,19 +1,19 @@
 /**
- * Who is slow for what they are: an agent against the middle of its class, a cluster against what its agents' classes
- * would make of it. A person is slower than a cache, and no trouble for being so; nor is who was far away for a moment:
- * what counts is the score that an agent has not been below for minutes.
+ * Finds agents and clusters that are slow for their class. An agent is compared with its class's median, and a cluster
+ * with the mean expected from its agents' classes, so a human is not flagged for being slower than a cache. Brief
+ * spikes are ignored by using each agent's minimum score over the last minutes.
  */
 import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 
-/** A cluster whose mean is far above what its agents' classes would make of it. */
+/** A cluster whose mean is far above the mean expected from its agents' classes. */
 export interface HighCluster {
   readonly cluster: string;
   readonly mean: number;
   readonly expected: number;
 }
 
-/** An agent that has been far above the middle of its class for minutes. */
+/** An agent that has been far above its class's median for minutes. */
 export interface SlowAgent {
   readonly agent: string;
   readonly score: number;
@@ -22,22 +22,22 @@ export interface SlowAgent {
 
 /** What was found, the worst first. */
 export interface ImpedanceSurvey {
-  /** Agents that were looked at: all, or those of sectors evenly spread over a very large mesh. */
+  /** Number of agents surveyed: all, or those of evenly spaced sectors in a very large mesh. */
   readonly looked: number;
   readonly clusters: readonly HighCluster[];
   readonly slow: readonly SlowAgent[];
 }
 
-/** Agents that are looked at in one check. */
+/** Approximate maximum of agents per survey. */
 const MOST_AGENTS = 200_000;
-/** Agents and clusters that are named. */
+/** Maximum agents and clusters reported. */
 const MOST_NAMED = 100;
-/** An agent is slow above so many times the middle of its class, a cluster high above so many times its due. */
+/** Multiples of the class median above which an agent is slow and a cluster is high. */
 const SLOW = 3;
 const HIGH = 1.5;
-/** And by at least so much, on the scale of 0–1000: three times next to nothing is nothing. */
+/** Minimum absolute excess on the 0–1000 scale, since a multiple of a tiny score is still tiny. */
 const MARGIN = 50;
-/** How many widths of its class, by ratios, above the upper quartile an agent may be: people differ widely. */
+/** Allowed distance above the upper quartile, in interquartile ratios. Classes such as humans vary widely. */
 const WIDTHS = 3;
 
 /**
@@ -51,7 +51,7 @@ export function surveyImpedance(mesh: Mesh): ImpedanceSurvey {
   const stride = Math.ceil(agents / MOST_AGENTS);
   const rows: AgentImpedance[] = [];
   for (let sector = 1; sector <= sectors; sector += stride)
-    // Who has not reported yet has no score.
+    // An agent that has not reported yet has no score.
     for (const row of mesh.agents({ within: `sector-${sector}`, limit: agents }))
       if (row.lastHeartbeat !== null) rows.push(row);
   const classes = classScores(rows);
@@ -68,7 +68,7 @@ export function surveyImpedance(mesh: Mesh): ImpedanceSurvey {
   };
 }
 
-/** By its middle agent: one that is slow alone is no drift of its cluster. */
+/** Judges a cluster by its median agent, so that one slow agent does not flag it. */
 function highClusters(
   rows: readonly AgentImpedance[],
   usual: (row: AgentImpedance) => number,
@@ -101,10 +101,10 @@ function medianOf(values: number[]): number {
   return values[Math.floor(values.length / 2)];
 }
 
-/** What is usual in a class. */
+/** The median and thresholds of a class. */
 interface ClassScores {
   readonly middle: number;
-  /** A cluster is high when its middle agent is above this. */
+  /** A cluster is high when its median agent is above this. */
   readonly highAbove: number;
   readonly slowAbove: number;
 }

@@ -1,11 +1,11 @@
 /**
- * The runbook of spec 10.3 for a sector that does not respond, step by step. It only looks and proposes: each step
- * looks anew, so that it finds what was done about the steps before.
+ * The runbook for an unresponsive sector. It only reads and proposes commands. Each step reads fresh state, so it sees
+ * the effects of the steps before.
  *
- *     1 is it the sector, or the way to it?  2 its coordinator  3 its clusters, one by one
- *     4 does the whole sector fail?          5 afterwards
+ *   1 is it the sector or the path to it?   2 its coordinator   3 its clusters, one by one
+ *   4 is the whole sector failing?          5 follow-up
  *
- * A sector that stands still because somebody froze it is no failure: the walk ends with that.
+ * A deliberately frozen sector is not a failure, so the runbook reports the freeze and ends.
  */
 import { clusterFails, isWidespread, SILENT_MS } from "../../coordination/failing-parts.ts";
 import type { Frozen } from "../../runtime/api/freeze-api.ts";
@@ -13,12 +13,12 @@ import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 
-/** A command that the runbook wants. */
+/** A command that the runbook recommends. */
 export interface Proposal {
   readonly command: string;
   readonly args: Readonly<Record<string, unknown>>;
   readonly why: string;
-  /** Only a person may run it: it depends on what the machine cannot see. */
+  /** True if only a person may run it, because it depends on facts that the mesh cannot see. */
   readonly person: boolean;
 }
 
@@ -32,7 +32,7 @@ export interface Finding {
 }
 
 const REACHED = "1 Is the sector unresponsive?";
-/** Clusters that are dealt with in one walk. */
+/** Maximum clusters handled in one run. */
 const MOST_CLUSTERS = 10;
 const MOST_CAUSES = 3;
 const HOUR_MS = 3_600_000;
@@ -84,11 +84,11 @@ class Walk {
     this.#mesh = mesh;
     this.#target = target;
     this.#nowMs = nowMs;
-    // Throws for a sector that is not there, before anything is looked at.
+    // Throws early for a sector that does not exist.
     mesh.clusters(target);
   }
 
-  /** What there is to say of a sector that is frozen as a whole; undefined when it is not. */
+  /** The finding for a wholly frozen sector; undefined if it is not frozen. */
   standing(): Finding | undefined {
     const frozen = frozenAt(this.#mesh, this.#target).filter(
       ({ scope }) => scope === "all" || scope === this.#target,
@@ -103,7 +103,7 @@ class Walk {
     };
   }
 
-  /** Two ways to it: its worker is asked, and what its agents last wrote into shared memory is read. */
+  /** Probes the sector in two ways: asks its worker, and reads what its agents last wrote to shared memory. */
   async verify(): Promise<Finding> {
     const target = this.#target;
     const { worker } = await this.#mesh.inspect(target);
@@ -302,7 +302,7 @@ class Walk {
   }
 }
 
-/** Whoever froze it had a reason, which the machine does not know. */
+/** Proposes a thaw for a person to run, because the mesh does not know the reason for the freeze. */
 function thawOf({ scope }: Frozen): Proposal {
   const args = scope === "all" ? {} : { scope };
   return { command: "thaw", args, why: "when whoever froze it agrees", person: true };

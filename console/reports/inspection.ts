@@ -19,7 +19,7 @@ import { tame, tameLines } from "../terminal/text-width.ts";
 /** An inspection as a page of facts. */
 export function renderInspection(found: Inspection, paint: Paint): string {
   const row = found.impedance;
-  // Leads and coordinators are the mesh's own: they have no row, only what is below them.
+  // Leads and coordinators are internal: they have no registry row, only a summary of their agents.
   const hasRow = found.kind === "agent" || found.kind === "spawned";
   const kind = hasRow ? `${found.kind}, ${row.agentClass}` : found.kind;
   const pairs: [string, string][] = [

@@ -1,4 +1,4 @@
-/** What a data folder keeps of its mesh: backups, frozen files, the log of conflicts, with their ages. */
+/** Counts a data directory's backups and frozen files, with their ages, and measures its conflict log. */
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { logFiles } from "../../runtime/conflicts/sqlite-log.ts";
@@ -11,14 +11,14 @@ export interface Copies {
   readonly newestMs: number | undefined;
 }
 
-/** All kinds. */
+/** The backups, frozen files and conflict log size of a data directory. */
 export interface KeptCopies {
   readonly backups: Copies;
   readonly frozen: Copies;
   readonly logBytes: number | undefined;
 }
 
-/** Looks into a data folder; undefined when there is none to look into. */
+/** Scans a data directory; undefined if the mesh has none. */
 export async function keptCopies(dataDir: string | undefined): Promise<KeptCopies | undefined> {
   if (dataDir === undefined) return undefined;
   const { size: logBytes } = (await stat(logFiles(dataDir).log).catch(() => undefined)) ?? {};
@@ -29,7 +29,7 @@ export async function keptCopies(dataDir: string | undefined): Promise<KeptCopie
   };
 }
 
-/** By their names, which are moments: the time of a file is that of its copying. */
+/** Takes the times from the file names, because a file's mtime changes when it is copied. */
 async function copiesIn(folder: string, pattern: RegExp): Promise<Copies> {
   const names = (await readdir(folder).catch(() => [])).filter((name) => pattern.test(name));
   const moments = names

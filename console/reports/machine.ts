@@ -1,4 +1,4 @@
-/** What `doctor` asks of the machine: numbers and facts, with nothing said about them yet. */
+/** Collects the raw facts about the machine that `doctor` grades. */
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import {
@@ -20,21 +20,21 @@ import type { Face } from "../command/face.ts";
 import { socketPath } from "../command/socket-path.ts";
 import { sentenceOf } from "../terminal/exit.ts";
 
-/** A machine as far as a mesh cares. */
+/** The properties of a machine that matter to a mesh. */
 export interface Machine {
   readonly cores: number;
-  /** Bytes of memory that this process may come to: those of the machine, or of its container. */
+  /** Bytes of memory available to this process: the machine's total, or its container's limit. */
   readonly memoryBytes: number;
   readonly freeBytes: number;
   /** `20.20.2` */
   readonly node: string;
-  /** Files that may be open at once; undefined where there is no shell to ask. */
+  /** The open file limit; undefined if there is no shell to query it. */
   readonly openFiles: number | undefined;
-  /** Smallest step of the mesh clock that was seen, ms. */
+  /** Smallest observed step of the mesh clock, ms. */
   readonly clockStepMs: number;
   readonly sharedMemory: boolean;
   readonly waitAsync: boolean;
-  /** Whether the compiled part of the codec was found. */
+  /** Whether the codec's native addon was found. */
   readonly nativeCodec: boolean;
   /** `node:sqlite`, `libsql`, or undefined when there is neither. */
   readonly sqlite: string | undefined;
@@ -44,20 +44,20 @@ export interface Machine {
   readonly socket: { readonly path: string } | { readonly trouble: string };
 }
 
-/** The folder of what outlives a mesh. */
+/** The state of the data directory. */
 export interface DataFolder {
   readonly path: string;
   readonly exists: boolean;
-  /** Why it, or the folder in which it would be made, cannot be written; undefined when it can. */
+  /** Why the directory (or its nearest existing parent) is not writable; undefined if it is. */
   readonly trouble: string | undefined;
-  /** Bytes free on its disk; undefined when nobody can say. */
+  /** Free bytes on its disk; undefined if unknown. */
   readonly freeBytes: number | undefined;
 }
 
-/** Where the dashboard listens unless told otherwise. */
+/** The dashboard's default port. */
 export const STANDARD_PORT = 7_300;
 
-/** Looks at the machine; changes nothing but for a file that is written into the data folder and removed. */
+/** Probes the machine. Changes nothing, except for briefly creating a file in the data directory. */
 export async function lookAtMachine(face: Face, data: string, port: number): Promise<Machine> {
   return {
     cores: availableParallelism(),
@@ -76,7 +76,7 @@ export async function lookAtMachine(face: Face, data: string, port: number): Pro
   };
 }
 
-/** A container is given less than its machine has; Node says 0, or more than there is, where nothing limits it. */
+/** Uses the container's limit if there is one. Without a limit, Node reports 0 or more than the total. */
 function memoryBytes(): number {
   const allowed = (
     process as { constrainedMemory?: () => number | undefined }
@@ -97,7 +97,7 @@ async function openFiles(): Promise<number | undefined> {
   }
 }
 
-/** Reads the clock until it has moved on a few times. */
+/** Measures the clock's resolution by reading it until it has advanced several times. */
 function clockStepMs(): number {
   let step = Number.POSITIVE_INFINITY;
   let last = systemClock.nowMs();
@@ -111,7 +111,7 @@ function clockStepMs(): number {
   return step;
 }
 
-/** The codec takes its compiled part where it finds it, and says nothing where not. */
+/** The codec silently falls back to JavaScript without its native addon, so probe for the addon directly. */
 function hasNativeCodec(): boolean {
   try {
     const load = createRequire(import.meta.url);
@@ -125,7 +125,7 @@ function hasNativeCodec(): boolean {
 
 function sqliteDriver(): string | undefined {
   const [major, minor] = process.versions.node.split(".").map(Number);
-  // First Node whose SQLite needs no flag.
+  // Node 22.13 is the first version whose SQLite needs no flag.
   if (major > 22 || (major === 22 && minor >= 13)) return "node:sqlite";
   try {
     createRequire(import.meta.url)("libsql");
@@ -137,7 +137,7 @@ function sqliteDriver(): string | undefined {
 
 function dataFolderAt(path: string): DataFolder {
   const exists = existsSync(path);
-  // What is not there yet is made in the nearest folder above that is.
+  // A missing directory would be created in its nearest existing parent.
   let folder = path;
   while (!existsSync(folder) && dirname(folder) !== folder) folder = dirname(folder);
   return { path, exists, trouble: writeTrouble(folder, exists), freeBytes: freeBytes(folder) };
@@ -150,7 +150,7 @@ function writeTrouble(folder: string, isData: boolean): string | undefined {
       accessSync(folder, constants.W_OK | constants.X_OK);
       return undefined;
     }
-    // Permissions do not tell of a disk that is full or mounted to be read only: a file does.
+    // Permissions do not reveal a full or read-only disk, but creating a file does.
     const probe = join(folder, `.doctor-${process.pid}-${randomBytes(4).toString("hex")}`);
     writeFileSync(probe, "", { flag: "wx", mode: 0o600 });
     unlinkSync(probe);

@@ -1,9 +1,9 @@
-/** The text format of Prometheus (0.0.4): families of samples, each with its help and its type. */
+/** Writer for the Prometheus text format (0.0.4). */
 
 /** Labels of a sample. */
 export type Labels = Readonly<Record<string, string>>;
 
-/** Writes metrics, family after family. Names and labels are the writer's own; values may be any number. */
+/** Writes metric families. Metric and label names are trusted and not escaped; values may be any number. */
 export class MetricsText {
   readonly #lines: string[] = [];
 
@@ -26,7 +26,7 @@ export class MetricsText {
     this.family(name, type, help, [[{}, value]]);
   }
 
-  /** A histogram: how many values are below each of the rising bounds, how many there are, and their sum. */
+  /** A histogram: cumulative counts for the ascending bounds, the total count, and the sum. */
   histogram(
     name: string,
     help: string,
@@ -46,7 +46,7 @@ export class MetricsText {
     );
   }
 
-  /** All of it. */
+  /** The complete exposition text. */
   toString(): string {
     return `${this.#lines.join("\n")}\n`;
   }

@@ -1,13 +1,13 @@
-/** Figures of a mesh for Prometheus. By sector at the finest, so that their number does not grow with the agents. */
+/** Prometheus metrics of a mesh. The finest label is the sector, so cardinality does not grow with the agents. */
 import type { Kpi } from "../../coordination/kpi.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import type { Gate } from "../operator/gate.ts";
 import { MetricsText } from "./metrics-text.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 
-/** Of a mesh with more sectors there are no figures by sector. */
+/** Per-sector metrics are omitted for a mesh with more sectors than this. */
 export const MAX_SECTORS = 1_000;
-/** Where the buckets of arrival errors end, ms: each of them is exact (`Histogram.countsBelow`). */
+/** Upper bounds of the arrival error buckets, ms. `Histogram.countsBelow` is exact for these values. */
 const ERROR_BOUNDS_MS = [1, 2.5, 5, 10, 25, 50, 100, 200, 400, 800, 1_600, 3_200, 6_400];
 const LEVELS = ["cluster", "sector", "global"] as const;
 const STATES = ["OPEN", "HALF_OPEN"] as const;
@@ -30,7 +30,7 @@ export function metricsOf(mesh: Mesh): string {
   return text.toString();
 }
 
-/** What the gate counts: refusals, sessions, entries of the audit log. */
+/** Access control metrics: refusals, sessions and audit log entries. */
 export function gateMetrics(gate: Gate): string {
   const text = new MetricsText();
   text.family(
@@ -54,7 +54,7 @@ export function gateMetrics(gate: Gate): string {
 }
 
 function writeStatus(text: MetricsText, mesh: Mesh): void {
-  // Whoever scrapes every node adds up what they count.
+  // Report only this node's counts, because a scraper sums them over all nodes.
   const status = statusDocument(mesh.status("node"));
   const { agents, sectors, messages, restarts } = status;
   const { total, ...states } = agents;

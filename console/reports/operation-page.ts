@@ -1,4 +1,4 @@
-/** What became of an operation, and what will probably become of one, for people. */
+/** Renders operation results and forecasts. */
 import type { AgentPlan, Forecast, SkipCounts } from "../../runtime/api/operation-api.ts";
 import { describeSkips } from "../../runtime/operations/skips.ts";
 import {
@@ -70,7 +70,7 @@ export function renderForecast(forecast: Forecast, paint: Paint): string {
   const { arrivalMs, availableMs, earliestQuorumMs, selected, scheduled, skipped } = forecast;
   const share = formatShare(forecast.expectedReady, scheduled);
   const ready = `${formatNumber(forecast.expectedReady)} (${share} of those scheduled)`;
-  // Both are times of the mesh clock: what is left until the one says when the other is.
+  // Both times are on the mesh clock, so derive the time left until the quorum from the time left until T.
   const earliestInMs = earliestQuorumMs - arrivalMs + availableMs;
   const page = facts(
     [
@@ -107,7 +107,7 @@ function headline(document: OperationDocument, paint: Paint): string {
   ].join("\n");
 }
 
-/** Of a wave whose sectors did not confirm: to wait longer for its agents is of no use, for none was asked. */
+/** Explains a wave whose sectors did not confirm. Waiting longer would not help, because no agent was asked. */
 function unconfirmed({ status, count, tiers }: OperationDocument): string | undefined {
   if (status !== "FAILED_AT_SECTOR" || count !== 1 || tiers === undefined) return undefined;
   const { reached, expected } = tiers.sectors;
@@ -127,7 +127,7 @@ function times(count: number, { p50, p95, p99 }: OperationDocument["elapsedMs"])
   return `p50 ${formatMs(p50)}, p95 ${formatMs(p95)}, p99 ${formatMs(p99)}`;
 }
 
-/** A line, or none where there was nothing to be wrong about. */
+/** A line of error quantiles, or none if there were no samples. */
 function errors(name: string, quantiles: ErrorQuantiles, within50?: number): [string, string][] {
   const { p50, p90, p99 } = quantiles;
   if (!known(p50)) return [];
@@ -155,7 +155,7 @@ function skipTable(skips: Forecast["skips"], paint: Paint): string {
   return table(SKIP_COLUMNS, rows, "none of them listed", paint);
 }
 
-/** Figures that are none travel as null. */
+/** NaN and infinite figures arrive as null after JSON. */
 function known(figure: number | null): boolean {
   return figure !== null && Number.isFinite(figure);
 }

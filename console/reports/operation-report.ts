@@ -1,7 +1,7 @@
 /**
- * What became of one operation, or of several one after another, as one document: counts are totals, times
- * of whole operations have quantiles over the operations. Quantiles over agents are those of the one
- * operation, or the medians of what they were in each.
+ * Aggregates one operation, or several in sequence, into one document. Counts are totals, and operation times are
+ * quantiles over the operations. For several operations, a quantile over agents is the median of the per-operation
+ * values.
  */
 import type { Verb } from "../../actors/message.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
@@ -18,7 +18,7 @@ import type {
 } from "../../runtime/api/operation-api.ts";
 import { addSkipCounts } from "../../runtime/operations/skips.ts";
 
-/** Conflicts, and refusals, that a document names; all of them are counted. */
+/** Maximum conflicts, and refusals, listed in a document. All of them are counted. */
 const MAX_CONFLICTS = 20;
 const COUNTS = [
   "selected",
@@ -51,17 +51,17 @@ export interface PhaseDocument {
 export interface OperationDocument {
   readonly command: "scatter" | "cascade";
   readonly verb: Verb;
-  /** Of a cascade. */
+  /** Only for a cascade. */
   readonly strategy?: CascadeStrategy;
-  /** How many operations these figures are of. */
+  /** Number of operations aggregated. */
   readonly count: number;
   /** How many of them reached their quorum. */
   readonly achieved: number;
-  /** SUCCESS when all of them had it; else that of the last that had not. */
+  /** SUCCESS if all operations reached their quorum; otherwise the status of the last one that missed it. */
   readonly status: CascadeResult["status"];
-  /** Of the same operation as the quorum below; `trace` follows it. */
+  /** Id of the operation that `quorum` describes, for use with `trace`. */
   readonly operationId: string;
-  /** Of the last operation that missed its quorum, or of the last. */
+  /** The decision of the last operation that missed its quorum, or else of the last operation. */
   readonly quorum: QuorumDecision;
   readonly selected: number;
   readonly addressed: number;
@@ -75,13 +75,13 @@ export interface OperationDocument {
   /** READY ÷ addressed. */
   readonly responseRate: number;
   /**
-   * From the start until the quorum was READY and T had come, over operations; of one that missed it, until its
-   * end. What comes after is only to hear of stragglers.
+   * Quantiles over operations of the time until the quorum was READY and T had come, or until the end if the quorum was
+   * missed. Time after that is spent only on waiting for stragglers.
    */
   readonly p50Ms: number;
   readonly p95Ms: number;
   readonly p99Ms: number;
-  /** Until the last that was waited for, over operations. */
+  /** Quantiles over operations of the total time, including stragglers. */
   readonly elapsedMs: { readonly p50: number; readonly p95: number; readonly p99: number };
   /** |READY − T|. */
   readonly arrivalErrorMs: ErrorQuantiles;
@@ -92,20 +92,20 @@ export interface OperationDocument {
   /** Shares of the agents that were READY, and acted, within 50 ms of T. */
   readonly arrivalWithin50: number;
   readonly actWithin50: number;
-  /** Share of the agents that were READY within the window. */
+  /** Share of the agents that were READY within the arrival window. */
   readonly arrivalWithinWindow: number;
   /** Mean time that agents were READY before T, ms. */
   readonly idleMs: number;
   /** From sending to READY, over agents. */
   readonly latencyMs: { readonly p50: number; readonly p95: number; readonly p99: number };
-  /** Of a cascade: totals; `elapsedMs` is the median of when the last of a tier had confirmed. */
+  /** Totals per tier of a cascade. `elapsedMs` is the median time until a tier's last confirmation. */
   readonly tiers?: {
     readonly sectors: TierReceipt;
     readonly clusters: TierReceipt;
     readonly agents: TierReceipt;
   };
   readonly phases?: readonly PhaseDocument[];
-  /** The first of them. */
+  /** The first conflicts and refusals. */
   readonly conflicts: readonly ConflictReport[];
   readonly refusals: readonly RefusalReport[];
 }
@@ -113,7 +113,7 @@ export interface OperationDocument {
 /** What the operations have in common. */
 export type OperationHead = Pick<OperationDocument, "command" | "verb" | "strategy">;
 
-/** Sums operations up. */
+/** Accumulates operation results. */
 export class OperationTally {
   readonly #head: OperationHead;
   readonly #results: Columns = {
@@ -153,7 +153,7 @@ export class OperationTally {
     this.#head = head;
   }
 
-  /** Takes the next result. */
+  /** Adds a result. */
   add(result: GatherResult | CascadeResult): void {
     this.#last = result;
     if (result.quorum.achieved) this.#achieved++;
@@ -177,7 +177,7 @@ export class OperationTally {
     this.#refusals.push(...result.refusals.slice(0, MAX_CONFLICTS - this.#refusals.length));
   }
 
-  /** The document of all that were taken; RangeError when there was none. */
+  /** The document for all added results. Throws RangeError if there are none. */
   document(): OperationDocument {
     const last = this.#last;
     if (last === undefined) throw new RangeError("operations: expected at least one, got 0");
@@ -234,7 +234,7 @@ export class OperationTally {
   }
 }
 
-/** One entry an operation. */
+/** One entry per operation. */
 interface Columns {
   readonly elapsedMs: number[];
   readonly quorumMs: number[];
@@ -254,7 +254,7 @@ class ErrorTally {
   #withinWindow = 0;
 
   add({ count, p50, p90, p99, within50, withinWindow }: ErrorSummary): void {
-    // An operation without a T, or that nobody was READY for, says nothing of errors.
+    // An operation without a T, or with no READY agent, has no error samples.
     if (count === 0) return;
     this.#p50.push(p50);
     this.#p90.push(p90);
@@ -299,7 +299,7 @@ class TierTally {
   }
 }
 
-/** The nearest-rank quantile: the least figure that `share` of all do not exceed; NaN of none. */
+/** The nearest-rank quantile; NaN for an empty list. */
 function quantileOf(figures: readonly number[], share: number): number {
   const sorted = [...figures].sort((one, other) => one - other);
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? Number.NaN;

@@ -1,4 +1,4 @@
-/** How one sector, cluster or agent's cluster is: facts, what stands out, and what to do about it (spec 7.2). */
+/** Status report of one sector or cluster: figures, anomalies and a recommendation. */
 import { MeshError } from "../../actors/errors.ts";
 import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
 import type { ClusterSummary } from "../../coordination/summary.ts";
@@ -9,15 +9,15 @@ import { tame } from "../terminal/text-width.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 import { statusDocument } from "./status.ts";
 
-/** An agent with a higher score is slow, ms on the scale of 0–1000. */
+/** Agents with a higher impedance score (0–1000) count as slow. */
 const SLOW_SCORE = 500;
 /** A slow agent stands out only above this multiple of its usual score: some agents are always slow. */
 const UNUSUAL = 1.5;
-/** At most so many slow agents are looked at. */
+/** Maximum slow agents considered. */
 const MOST_SLOW = 50;
-/** Freezes and circuits that people are shown. */
+/** Maximum freezes and breakers shown in the text report. */
 const MOST_BARRIERS = 5;
-/** Above so many times the mean of the mesh a mean is slightly elevated, and elevated. */
+/** Multiples of the mesh's mean above which a mean is slightly elevated, and elevated. */
 const SLIGHTLY = 1.1;
 const ELEVATED = 1.5;
 
@@ -32,17 +32,17 @@ export interface PlaceReport {
   };
   readonly meanImpedance: number;
   readonly impedance: "normal" | "slightly elevated" | "elevated";
-  /** Why most of those in quarantine are there; null when nobody is, or nobody knows. */
+  /** The most common reason for quarantine; null if no agent is quarantined or the reason is unknown. */
   readonly quarantineReason: string | null;
   /** How long ago the last cascade ended, ms; null when there was none. */
   readonly lastCascadeMs: number | null;
-  /** Clusters with slow agents, most of them first. */
+  /** Clusters with slow agents, highest count first. */
   readonly notable: readonly { readonly cluster: string; readonly slow: number }[];
   /** The agents that are slow, and slower than they usually are; slowest first. */
   readonly slow: readonly { readonly address: string; readonly impedance: number }[];
-  /** Agents with delegated tasks that take longer than they should, and how long they have had them, ms. */
+  /** Agents with overdue delegated tasks, and the age of the oldest task, ms. */
   readonly overdue: readonly { readonly address: string; readonly sinceMs: number }[];
-  /** What keeps work from it or from a part of it, a freeze or a circuit, and the command that helps. */
+  /** Freezes and breakers that keep work from the target or a part of it, each with a command that helps. */
   readonly barriers: readonly Barrier[];
   readonly recommendation: string | null;
 }
@@ -50,12 +50,12 @@ export interface PlaceReport {
 interface Barrier {
   readonly target: string;
   readonly state: "FROZEN" | "OPEN" | "HALF_OPEN";
-  /** In a sentence, with its reason. */
+  /** A description, including the reason. */
   readonly what: string;
   readonly command: string;
 }
 
-/** Reads shared memory only. */
+/** Builds the report. Reads shared memory only. */
 export function placeReport(mesh: Mesh, target: string): PlaceReport {
   const summaries = clustersOf(mesh, target);
   const sum = (count: (of: ClusterSummary) => number): number =>
@@ -64,7 +64,7 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
   const meanImpedance =
     total === 0 ? 0 : sum(({ agentCount, meanImpedance: mean }) => agentCount * mean) / total;
   const slow = mesh
-    // Of those that work: who is in quarantine or away is told of by itself, and no traffic goes there.
+    // Active agents only: quarantined and offline ones get no traffic and are reported separately.
     .agents({ within: target, state: "active", slow: true, limit: total })
     .filter(
       ({ impedanceScore, usualScore }) =>
@@ -120,7 +120,7 @@ function barriersOf(mesh: Mesh, place: string): readonly Barrier[] {
   const circuits = circuitsAt(mesh, place).flatMap((circuit): readonly Barrier[] => {
     const { target, state } = circuit;
     if (state === "CLOSED") return [];
-    // On trial it closes by itself, unless something fails again.
+    // A half-open breaker closes automatically unless something fails again.
     const command = `${state === "OPEN" ? "heal" : "circuits show"} ${target}`;
     return [{ target, state, what: circuitLine(circuit), command }];
   });
@@ -151,7 +151,7 @@ function gradeOf(mean: number, meshMean: number): PlaceReport["impedance"] {
   return mean <= meshMean * ELEVATED ? "slightly elevated" : "elevated";
 }
 
-/** What most of them were quarantined for, from the incidents that are kept. */
+/** The most common quarantine reason in the retained incidents. */
 function reasonOf(mesh: Mesh, quarantined: readonly AgentImpedance[]): string | null {
   if (quarantined.length === 0) return null;
   const subjects = new Set(quarantined.map(({ agentId }) => agentId));
@@ -201,10 +201,7 @@ function titleOf(target: string): string {
     : `Sector ${target.slice("sector-".length)}`;
 }
 
-/**
- * Whom it would be well to look at first, and why: those of the most notable cluster, slow or with overdue tasks; at
- * most `most`.
- */
+/** The agents to investigate first, with reasons: at most `most` slow or overdue agents of the most notable cluster. */
 export function suspectsOf(
   { notable, slow, overdue }: PlaceReport,
   most: number,
@@ -222,7 +219,7 @@ export function suspectsOf(
     .map(([address, reason]) => ({ address, reason }));
 }
 
-/** As the conversation of spec 7.2 has it. */
+/** Renders the report as a short bulleted summary. */
 export function renderPlace(report: PlaceReport, paint: Paint): string {
   const { agents, notable, overdue, barriers } = report;
   const level = report.impedance === "normal" ? "" : ` (${paint.yellow(report.impedance)})`;

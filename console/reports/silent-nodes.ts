@@ -2,13 +2,13 @@ import type { NodesStatus } from "../../runtime/api/node-api.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 
-/** What is missing in an answer that several nodes give together; absent when nothing is. */
+/** The nodes missing from a multi-node answer. */
 export interface Silence {
-  /** Nodes that do not answer, each with since when, in words. */
+  /** One message per unresponsive or lost node; absent if all answered. */
   readonly silent?: readonly string[];
 }
 
-/** Who of the nodes does not answer; nothing where the mesh is one process. */
+/** Lists unresponsive and lost nodes. Empty for a single-process mesh. */
 export function silenceOf(nodes: NodesStatus | undefined): Silence {
   const silent = [
     ...(nodes?.nodes ?? []).flatMap(({ name, silentMs }) =>
@@ -21,7 +21,7 @@ export function silenceOf(nodes: NodesStatus | undefined): Silence {
   return silent.length === 0 ? {} : { silent };
 }
 
-/** A page, and below it whose part may be missing. */
+/** Appends to a page a warning about nodes whose data may be missing. */
 export function renderSilence(page: string, { silent }: Silence, paint: Paint): string {
   if (silent === undefined) return page;
   return `${page}\n${paint.red(`${silent.join("; ")}: what only they know is missing`)}`;

@@ -1,4 +1,4 @@
-/** How far a simulation is: a line that is written anew on a terminal, a line for each tenth in a log. */
+/** Simulation progress: a line updated in place on a terminal, or a line per 10% in a log. */
 
 import { formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Output } from "../terminal/streams.ts";
@@ -6,7 +6,7 @@ import { Ticker } from "../terminal/ticker.ts";
 
 const STEP = 10;
 
-/** Tells of a run, or of a sweep. */
+/** Shows the progress of a run or a seed sweep. */
 export class SimulationProgress {
   readonly #out: Output;
   readonly #ticker: Ticker;
@@ -17,13 +17,13 @@ export class SimulationProgress {
     this.#ticker = new Ticker(out);
   }
 
-  /** So much virtual time has passed. */
+  /** Reports the elapsed virtual time. */
   time(elapsedMs: number, forMs: number): void {
     const percent = Math.floor((100 * Math.min(elapsedMs, forMs)) / forMs);
     this.#show(percent, `simulated ${formatDuration(elapsedMs)} of ${formatDuration(forMs)}`);
   }
 
-  /** So many seeds have been run. */
+  /** Reports the number of seeds completed. */
   seeds(run: number, of: number): void {
     this.#show(Math.floor((100 * run) / of), `${formatNumber(run)} of ${formatNumber(of)} seeds`);
   }

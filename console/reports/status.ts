@@ -1,4 +1,4 @@
-/** What the mesh is at this moment: as the operator's box (spec 7.1), and as one JSON document. */
+/** The current status of a mesh, as a text box and as a JSON document. */
 import { modeOf, type OperatingMode } from "../../coordination/operating-mode.ts";
 import type { MeshStatus, WorkerStatus } from "../../runtime/api/mesh-api.ts";
 import { box } from "../terminal/box.ts";
@@ -11,12 +11,12 @@ export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascad
   readonly conflictsLastHour: number;
   /** How long ago the last cascade ended, ms; null when there was none. */
   readonly lastCascadeMs: number | null;
-  /** How many there are; who they are is in `workerDetails`. */
+  /** Number of workers; `workerDetails` lists them. */
   readonly workers: number;
   readonly workerDetails: readonly WorkerStatus[];
 }
 
-/** The document of a status; what the mesh does not count yet has the value of a mesh where it never was. */
+/** Builds the status document, with defaults for fields that the mesh has not reported. */
 export function statusDocument(status: MeshStatus): StatusDocument {
   const { agents, sectors, workers, ...rest } = status;
   return {
@@ -24,7 +24,7 @@ export function statusDocument(status: MeshStatus): StatusDocument {
     sectors,
     ...rest,
     mode: status.mode ?? modeOf(agents.active, agents.total),
-    // Until the mesh keeps conflicts by the hour, all since its start: too many rather than too few.
+    // Without an hourly count, use the total since the start, which can only overestimate.
     conflictsLastHour: status.conflictsLastHour ?? status.messages.conflicts ?? 0,
     lastCascadeMs: status.lastCascadeMs ?? null,
     workers: workers.length,
@@ -32,7 +32,7 @@ export function statusDocument(status: MeshStatus): StatusDocument {
   };
 }
 
-/** The box of spec 7.1, line by line. */
+/** Renders the status box. */
 export function renderStatus(status: StatusDocument, paint: Paint): string {
   const { agents, sectors } = status;
   const share = formatShare(agents.active, agents.total);
@@ -60,7 +60,7 @@ export function renderStatus(status: StatusDocument, paint: Paint): string {
   return box("MESH-30K STATUS", lines, paint);
 }
 
-/** Nothing while all are closed. */
+/** Empty while all breakers are closed. */
 function circuitLine(status: StatusDocument, paint: Paint): string[] {
   const { openCircuits, isolatedAgents, agents } = status;
   if (openCircuits === undefined) return [];
@@ -72,7 +72,7 @@ function circuitLine(status: StatusDocument, paint: Paint): string[] {
   return [line, `Refused by breakers: ${paint.red(refused)}`];
 }
 
-/** Nothing while the journal and the log can be written. */
+/** Empty while the journal and the log are writable. */
 function diskLines({ journal, droppedLogLines = 0 }: StatusDocument, paint: Paint): string[] {
   return [
     ...(journal?.state === "failing" ? [`Journal: ${paint.red("cannot be written")}`] : []),
@@ -82,7 +82,7 @@ function diskLines({ journal, droppedLogLines = 0 }: StatusDocument, paint: Pain
   ];
 }
 
-/** Nothing of a log that is the mesh's own, while it can be written. */
+/** Empty for a local conflict log that is writable. */
 function storeLine({ store }: StatusDocument, paint: Paint): string[] {
   if (store === undefined || (store.reachable && store.kind !== "postgres")) return [];
   const { kind, node, waiting, trouble } = store;
@@ -94,10 +94,10 @@ function storeLine({ store }: StatusDocument, paint: Paint): string[] {
   ];
 }
 
-/** Nodes of a mesh that are shown by name. */
+/** Maximum nodes listed by name. */
 const SHOWN_NODES = 8;
 
-/** Nothing where the mesh is one process. */
+/** Empty for a single-process mesh. */
 function nodeLines({ nodes, sectors }: StatusDocument, paint: Paint): string[] {
   if (nodes === undefined) return [];
   const { nodes: all, lost, unhosted, connected, copied } = nodes;
@@ -125,7 +125,7 @@ function nodeLines({ nodes, sectors }: StatusDocument, paint: Paint): string[] {
   return lines;
 }
 
-/** Nothing while no threat is open. */
+/** Empty while no threat is open. */
 function threatLine({ threats }: StatusDocument, paint: Paint): string[] {
   if (threats === undefined || threats.open === 0) return [];
   const { open, held, weightsLocked, suspended } = threats;
@@ -138,7 +138,7 @@ function threatLine({ threats }: StatusDocument, paint: Paint): string[] {
   return [`Threats: ${paint.red(what.join(", "))}`];
 }
 
-/** Nothing while all that is signed is believed: the box is then that of the specification. */
+/** Empty unless a signature check has refused something. */
 function trustLine({ trust }: StatusDocument, paint: Paint): string[] {
   if (trust === undefined) return [];
   const refused = Object.values(trust.refused).reduce((sum, count) => sum + count, 0);

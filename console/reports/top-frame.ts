@@ -1,4 +1,4 @@
-/** One picture of `top`: what the mesh and its workers do, and who is at the head of a column. */
+/** One frame of `top`: mesh and worker activity, and the top rows by a column. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { SHORTEST_RATE_MS } from "../../coordination/count-rates.ts";
 import type { Mesh, WorkerStatus } from "../../runtime/api/mesh-api.ts";
@@ -13,7 +13,7 @@ import { GROUP_SORTS, type GroupRow, groupCells, groupColumns, groupRows } from 
 /** What `top` lists. */
 export const TOP_LISTS = ["agent", "cluster", "sector"] as const;
 
-/** What `top` lists: agents one by one, or added up. */
+/** What `top` lists: single agents, or totals per cluster or sector. */
 export type TopList = (typeof TOP_LISTS)[number];
 
 const AGENT_SORTS = [
@@ -32,27 +32,27 @@ export type TopSort = (typeof AGENT_SORTS)[number] | (typeof GROUP_SORTS)[number
 /** All columns of all lists. */
 export const TOP_SORTS: readonly TopSort[] = [...new Set([...AGENT_SORTS, ...GROUP_SORTS])];
 
-/** What a list can be sorted by, the usual one first. */
+/** The sort columns of a list, default first. */
 export function sortsOf(per: TopList): readonly TopSort[] {
   return per === "agent" ? AGENT_SORTS : GROUP_SORTS;
 }
 
-/** What a picture is to show. */
+/** Options of a frame. */
 export interface TopArguments {
   readonly per?: TopList | undefined;
-  /** By total delay when the list has no such column. */
+  /** Falls back to total delay if the list has no such column. */
   readonly sort?: TopSort | undefined;
   readonly within?: string | undefined;
   readonly limit?: number | undefined;
 }
 
-/** The data of one picture. */
+/** The data of one frame. */
 export interface TopFrame {
   readonly status: StatusDocument;
   readonly per: TopList;
   readonly sort: TopSort;
   readonly within: string | undefined;
-  /** Empty when others are listed, as are the groups. */
+  /** Only one of `agents` and `groups` is filled, depending on `per`. */
   readonly agents: readonly AgentRow[];
   readonly groups: readonly GroupRow[];
 }
@@ -68,7 +68,7 @@ const RANK: Readonly<Record<(typeof AGENT_SORTS)[number], (row: AgentRow) => num
   drift: (row) => row.driftCoefficient,
 };
 
-/** Reads a picture out of shared memory. */
+/** Reads a frame from shared memory. */
 export function topFrame(mesh: Mesh, args: TopArguments): TopFrame {
   const { per = "agent", within, limit = 20 } = args;
   const status = statusDocument(mesh.status());
@@ -82,11 +82,11 @@ export function topFrame(mesh: Mesh, args: TopArguments): TopFrame {
   return { status, per, sort, within, agents: [], groups };
 }
 
-/** The same for who looks only once: rates are known from the second look on. */
+/** Like {@link topFrame}, for one-off callers. Samples twice if needed, because rates require two readings. */
 export async function measuredFrame(mesh: Mesh, args: TopArguments): Promise<TopFrame> {
   const frame = topFrame(mesh, args);
   const { groups } = frame;
-  // Of groups of other nodes they never are.
+  // Groups on other nodes never have a rate, so one known rate is enough.
   if (groups.length === 0 || groups.some((row) => row.handledPerS !== null)) return frame;
   await sleep(SHORTEST_RATE_MS + 50);
   return topFrame(mesh, args);
@@ -103,8 +103,8 @@ function agentRows(
   limit: number,
 ): readonly AgentRow[] {
   const place = within === undefined ? {} : { within };
-  // By total delay the mesh sorts by itself; for other columns all rows are read and sorted here, on the
-  // main thread, which no agent waits for.
+  // The mesh sorts by total delay itself. For other columns, all rows are read and sorted here on the main thread,
+  // which does not block agents.
   return sort === "total"
     ? mesh.agents({ ...place, slow: true, limit })
     : [...mesh.agents({ ...place, limit: mesh.topology.agents })]
@@ -112,7 +112,7 @@ function agentRows(
         .slice(0, limit);
 }
 
-/** The picture as lines. */
+/** Renders a frame. */
 export function renderFrame(frame: TopFrame, paint: Paint): string {
   const { per } = frame;
   const { workerDetails, nodes } = frame.status;

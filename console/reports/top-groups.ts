@@ -1,4 +1,4 @@
-/** The clusters or sectors of `top`: what their agents have to do, the worst at the head of a column first. */
+/** The cluster and sector lists of `top`: their agents' load, worst first. */
 import type { CircuitState } from "../../runtime/api/circuit-api.ts";
 import type { GroupLevel, GroupLoad } from "../../runtime/api/live-api.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
@@ -20,7 +20,7 @@ export const GROUP_SORTS = [
 
 type GroupSort = (typeof GROUP_SORTS)[number];
 
-/** A cluster or a sector, with how its own circuit stands. */
+/** The load of a cluster or sector, with the state of its own breaker. */
 export interface GroupRow extends GroupLoad {
   readonly circuit: CircuitState;
 }
@@ -39,7 +39,7 @@ const RANK: Readonly<Record<GroupSort, (row: GroupRow) => number>> = {
   circuit: (row) => URGENCY[row.circuit],
 };
 
-/** The clusters or sectors that have agents; with `within` those in that place, or the one that it is in. */
+/** The non-empty clusters or sectors. `within` limits them to those inside it, or the one that contains it. */
 export function groupRows(
   mesh: Mesh,
   level: GroupLevel,
@@ -47,7 +47,7 @@ export function groupRows(
   within: string | undefined,
   limit: number,
 ): readonly GroupRow[] {
-  // Throws, with the mesh's own words, for a place that does not exist.
+  // Throws the mesh's own error for an address that does not exist.
   if (within !== undefined) mesh.clusters(within);
   const circuits = new Map(mesh.circuits.list().map(({ target, state }) => [target, state]));
   return mesh.live
@@ -58,7 +58,7 @@ export function groupRows(
     .slice(0, limit);
 }
 
-/** Whether one is the other, or inside of it. */
+/** Whether either address equals or contains the other. */
 function isAlong(address: string, within: string | undefined): boolean {
   if (within === undefined) return true;
   const [one, other] = [`${address}/`, `${within}/`];

@@ -1,7 +1,6 @@
 /**
- * `top` on a terminal: the other screen buffer, drawn in place. A frame overwrites the one before and
- * clears only what is left over, in one write, so nothing flickers; whatever happens, the terminal is
- * given back as it was.
+ * The interactive `top` screen, drawn in the alternate buffer. Each frame overwrites the last in one write to avoid
+ * flicker. The terminal is restored on every exit path.
  */
 import { emitKeypressEvents } from "node:readline";
 import { type Face, paintOf, print, printJson } from "../command/face.ts";
@@ -20,10 +19,10 @@ import {
 } from "./top-frame.ts";
 
 const REFRESH_MS = 1_000;
-/** Lines of a frame that are not of its list, beside one for each worker: summary, headings, keys. */
+/** Lines of a frame taken by the summary, headings and key help. Each worker takes one more. */
 const OTHER_LINES = 8;
 
-/** Shows `top` until q or Ctrl-C; one picture as JSON, and where stdout is no terminal. */
+/** Shows `top` until q or Ctrl-C. Prints a single frame with `--json` or without a terminal. */
 export async function showTop(face: Face, line: MeshLine, args: TopArguments): Promise<number> {
   if (face.json || !face.stdout.isTTY || !face.stdin.isTTY) {
     const frame = (await line.call("top", { ...args })) as TopFrame;
@@ -35,12 +34,12 @@ export async function showTop(face: Face, line: MeshLine, args: TopArguments): P
   return screen.run();
 }
 
-/** The sort of a list that a key asks for. */
+/** The sort column that a key selects. */
 export function sortOfKey(per: TopList, key: string): TopSort | undefined {
   return sortsOf(per).find((sort) => keyOf(sort) === key);
 }
 
-/** Its first letter, but for the queue: q leaves. */
+/** The key of a column is its first letter, except for queue, because q quits. */
 function keyOf(sort: TopSort): string {
   return sort === "queue" ? "u" : sort[0];
 }
@@ -49,7 +48,7 @@ function listAfter(per: TopList): TopList {
   return TOP_LISTS[(TOP_LISTS.indexOf(per) + 1) % TOP_LISTS.length];
 }
 
-/** A narrow terminal cuts it: how to leave stands first. */
+/** The key help. Quit comes first, because a narrow terminal truncates the line. */
 function keyLine(per: TopList): string {
   const sorts = sortsOf(per).map((sort) => `${keyOf(sort)} ${sort}`);
   return ["q quit", "space hold", `g ${listAfter(per)}s`, ...sorts].join("  ");
@@ -84,7 +83,7 @@ class TopScreen {
     const onSignal = (): void => this.#end(EXIT.ok);
     const onResize = (): void => this.#watch();
     const onGone = (): void => this.#fail(this.#line.gone.reason);
-    // Even when something else ends the process, its last act gives the terminal back.
+    // Restore the terminal even if something else exits the process.
     const giveBack = (): unknown => stdout.write(LEAVE_SCREEN);
     emitKeypressEvents(stdin);
     stdin.setRawMode?.(true);
@@ -112,7 +111,7 @@ class TopScreen {
     }
   }
 
-  /** Asks for frames anew: for another list, another order, another size. */
+  /** Resubscribes to frames after a change of list, sort order or terminal size. */
   #watch(): void {
     this.#unwatch();
     const workers = this.#frame?.status.workers ?? 0;
@@ -142,7 +141,7 @@ class TopScreen {
   #draw(): void {
     if (this.#frame === undefined) return;
     const { stdout } = this.#face;
-    // A terminal that nobody has told its size says 0 (`docker exec -t`).
+    // A terminal of unknown size reports 0 (`docker exec -t`).
     const width = stdout.columns || 80;
     const height = stdout.rows || 24;
     const paint = paintOf(this.#face);
@@ -177,7 +176,7 @@ class TopScreen {
   }
 }
 
-/** What node:readline tells of a key. */
+/** A keypress as node:readline reports it. */
 interface Key {
   readonly name?: string;
   readonly ctrl?: boolean;

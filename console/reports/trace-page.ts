@@ -1,4 +1,4 @@
-/** The way of an operation for people: its slowest paths, one a line, each time after its beginning. */
+/** Renders an operation trace: its slowest paths, one per line, with times relative to the start. */
 import type { AgentPath, OperationTrace, PathOutcome } from "../../runtime/api/trace-api.ts";
 import { formatCount, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
@@ -72,7 +72,7 @@ function cellsOf(
   ];
 }
 
-/** Clocks of two threads may differ by some microseconds. */
+/** Allows negative times, because the clocks of two threads may differ by microseconds. */
 function signed(ms: number): string {
   return ms < 0 ? `-${formatMs(-ms)}` : formatMs(ms);
 }

@@ -6,14 +6,14 @@ import { type Branch, outline } from "../terminal/outline.ts";
 import { type Paint, paintState } from "../terminal/paint.ts";
 import { type AgentRow, className } from "../terminal/row.ts";
 
-/** A place in the tree, with the health of what is below it. */
+/** A node of the tree, with the health of its subtree. */
 export interface TreeNode {
   readonly address: string;
   /** Agents below, or 1 for an agent. */
   readonly agents: number;
   readonly active: number;
   readonly meanImpedance: number;
-  /** Of an agent. */
+  /** Only for an agent. */
   readonly agent?: AgentRow;
   readonly below: readonly TreeNode[];
 }
@@ -22,7 +22,7 @@ export interface TreeNode {
 export function treeOf(mesh: Mesh, address: string | undefined, depth: number): TreeNode {
   if (address === undefined) return wholeTree(mesh, depth);
   const [sector, cluster] = address.split("/") as [string, string | undefined];
-  // Throws, with the mesh's own words, for a sector that does not exist.
+  // Throws the mesh's own error for a sector that does not exist.
   const clusters = clusterNodes(mesh, sector, cluster === undefined ? depth : 1);
   if (cluster === undefined) {
     const found = sectorNodes(mesh, 1, sector)[0] ?? emptyNode(address);
@@ -84,7 +84,7 @@ function agentNodes(mesh: Mesh, cluster: string): TreeNode[] {
   }));
 }
 
-/** A place of which the mesh has no summary yet. */
+/** A node for an address that has no summary yet. */
 function emptyNode(address: string): TreeNode {
   return { address, agents: 0, active: 0, meanImpedance: 0, below: [] };
 }
