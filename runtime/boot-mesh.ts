@@ -25,7 +25,7 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
   const all = from === undefined ? options : { ...options, from };
   let mesh: ThreadedMesh;
   try {
-    // Behind the journal, whose lock says that no other mesh has them in use.
+    // After opening the journal, whose lock guarantees that no other mesh is using the keys.
     if (settings.trust !== "off" && settings.dataDir !== undefined)
       await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
     mesh = new ThreadedMesh(settings, all, { modules, capabilities: capabilities.names, journal });
@@ -36,7 +36,7 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
   try {
     await mesh.start(options.onProgress);
   } catch (error) {
-    // Why it did not start matters more than what its stop could not save.
+    // The start error matters more than a failure to save during this stop.
     await mesh.stop({ deadlineMs: 0 }).catch(() => {});
     throw error;
   }

@@ -18,7 +18,7 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
   options?.signal?.throwIfAborted();
   checkNotBundled();
   checkNotInAgentModule();
-  // The modules of agents come by the public door too, in every worker, and need nothing of what runs a mesh.
+  // Imported lazily: agent modules load the package entry point in every worker and need none of this code.
   const { bootMesh } = await import("./boot-mesh.ts");
   return bootMesh(options);
 }

@@ -10,7 +10,7 @@ import type { Incidents } from "./inspection/incidents.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "./inspection/stored-letters.ts";
 import { frameOfLetter, markOfLetter } from "./journal/letter-entries.ts";
 
-/** The parts of main that dead letters use. */
+/** The main-thread services that the dead-letter store uses. */
 export interface DeadLetterPorts {
   readonly dispatcher: Dispatcher;
   readonly incidents: Incidents;

@@ -1,10 +1,13 @@
 import type { Headquarters } from "./headquarters.ts";
 import { systemClock } from "./machine/clock.ts";
 
-/** Main's cycles after the shards have ended: far more than their lanes can hold. */
+/** Limit on main's cycles after the shards have ended; far more than needed to empty their lanes. */
 const LAST_CYCLES = 10_000;
 
-/** Waits until nothing is in flight, or the deadline. Twice in a row, for the threads are not read at one moment. */
+/**
+ * Waits until nothing is in flight or the deadline passes. The mesh must be idle twice in a row, because the threads
+ * are not sampled atomically.
+ */
 export async function drain(headquarters: Headquarters, deadlineMs: number): Promise<void> {
   const { dispatcher, statusReader } = headquarters;
   const { outbox, journal } = dispatcher;
@@ -19,7 +22,7 @@ export async function drain(headquarters: Headquarters, deadlineMs: number): Pro
   }
 }
 
-/** When the shards have ended: main takes what they said last, answers and dead letters, and waits for nothing more. */
+/** Call after the shards have ended: processes their last answers and dead letters, then abandons every wait. */
 export function haltMain(headquarters: Headquarters): void {
   const { dispatcher, gathers } = headquarters;
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);

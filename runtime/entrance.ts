@@ -23,10 +23,10 @@ import type { Orchestrator } from "./operations/orchestrator.ts";
 import type { Selector } from "./operations/selection.ts";
 import type { MeshModes, Wish } from "./recovery/modes.ts";
 
-/** Timeouts that nobody has chosen, ms; the mode makes them longer. */
+/** Default timeout, ms. The operating mode may extend it. */
 const USUAL_MS = 5_000;
 
-/** What stands behind the entrance. */
+/** The services that the entrance forwards work to. */
 export interface EntrancePorts {
   readonly modes: MeshModes;
   readonly selector: Selector;
@@ -36,7 +36,7 @@ export interface EntrancePorts {
   readonly spans: Spans;
 }
 
-/** Where work comes in from outside: the operating mode decides whether, when and how it begins (spec 6.3). */
+/** Entry point for work from outside the mesh. The operating mode decides whether, when and how the work starts. */
 export class Entrance {
   readonly #ports: EntrancePorts;
 
@@ -80,7 +80,7 @@ export class Entrance {
 
   cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
     const { modes, orchestrator } = this.#ports;
-    // To all at once, without a gate: that is a scatter-gather, whatever it is called.
+    // A parallel cascade reaches all agents at once with no gate, so the mode treats it as a scatter-gather.
     const scatters = options?.strategy === "parallel";
     const wish = { ...this.#operation("cascade", operation, options), scatters };
     return this.#run(
@@ -120,7 +120,7 @@ export class Entrance {
     );
   }
 
-  /** Runs it when the mode lets it, in a span that has the wait for that in it. */
+  /** Runs the task when the mode allows it, in a span that includes the wait. */
   #run<T>(
     name: string,
     wish: Wish,
@@ -147,7 +147,7 @@ export class Entrance {
   }
 
   #operation(name: string, operation: Operation, options: GatherOptions | undefined): Wish {
-    // What is no operation at all is for the orchestrator to say.
+    // The orchestrator reports an invalid operation.
     const { priority, requiresCapabilities = [] } = operation ?? {};
     const { select, signal } = options ?? {};
     const known = { ...(priority !== undefined && { priority }), ...(signal && { signal }) };

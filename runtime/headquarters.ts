@@ -71,19 +71,19 @@ import type { Session } from "./trust/trust-plan.ts";
 import { UnfinishedOperations } from "./unfinished-operations.ts";
 import { WorkerLosses } from "./workers/worker-losses.ts";
 
-/** Who hosts the shards: a pool of worker threads, or the simulator. */
+/** Hosts the shards: a pool of worker threads, or the simulator. */
 export interface WorkerHost {
   /** Times the worker of `thread` was replaced. */
   restartsOf(thread: number): number;
-  /** Ends a worker by order: nobody is to blame. */
+  /** Terminates a worker deliberately; no agent is blamed. */
   kill(thread: number, reason: string): void;
-  /** Starts a worker again that was given up; false when it was not. */
+  /** Restarts a worker that failed to start; false when it is in any other state. */
   revive(thread: number): boolean;
-  /** Ends a worker whatever it does; a successor takes over and looks for who is to blame. */
+  /** Terminates a worker; its successor takes over and identifies the agent at fault. */
   replace(thread: number, reason: string): void;
 }
 
-/** What main's side of a mesh needs from outside. */
+/** The dependencies of the main thread's services. */
 export interface HeadquartersPorts {
   readonly plan: MeshPlan;
   readonly capabilities: CapabilityTable;
@@ -91,30 +91,30 @@ export interface HeadquartersPorts {
   readonly later: Later;
   readonly log: Log;
   readonly workers: WorkerHost;
-  /** Opens main's session, where something is signed. */
+  /** Opens main's signing session; undefined when signing is off. */
   readonly openSession?: ((epoch: number) => Session) | undefined;
-  /** Folder of what outlives the process; undefined when nothing does. */
+  /** Directory for persistent data; undefined when nothing is persisted. */
   readonly dataDir?: string | undefined;
-  /** A database for the log of conflicts, that several nodes share. */
+  /** A database for the conflict log, shared by several nodes. */
   readonly store?: StorePlan | undefined;
-  /** Thresholds of the circuit breakers; those that are not given are the specification's. */
+  /** Circuit breaker thresholds; omitted ones take their defaults. */
   readonly breakers?: Partial<BreakerSettings>;
   readonly operators?: OperatorOptions | undefined;
-  /** Where conflicts are kept; by default in the folder, or in memory where there is none. */
+  /** Opens the conflict log. By default it is in the data directory, or in memory without one. */
   readonly openConflictLog?: (() => Promise<ConflictLog>) | undefined;
-  /** What of the mesh outlives the process, where something does. */
+  /** The journal; undefined when nothing is persisted. */
   readonly journal?: RunningJournal | undefined;
-  /** By module, for what main has to know of agents that it does not run. */
+  /** Behaviors by module. Main reads their settings but runs no agents. */
   readonly behaviors?: readonly Behavior[];
-  /** A frozen mesh to go on from. */
+  /** A cut to resume from. */
   readonly from?: Cut | undefined;
-  /** It shares its sectors with other nodes: at first it has none of them. */
+  /** The mesh shares its sectors with other nodes, and starts with none of them. */
   readonly hasNodes?: boolean;
 }
 
 /**
- * Main's side of a mesh, put together: its dispatcher, orchestrator, delegations, offices and scores. It knows no
- * threads, timers or event loop: `mesh.ts` gives it those of the machine, the simulator its own.
+ * Assembles the main thread's services: dispatcher, orchestrator, delegations, dead letters and KPIs. It uses no
+ * threads, timers or event loop directly: `mesh.ts` passes in the real ones, and the simulator its own.
  */
 export class Headquarters {
   readonly dispatcher: Dispatcher;
@@ -134,27 +134,27 @@ export class Headquarters {
   readonly reader: MeshReader;
   readonly interventions: Interventions;
   readonly freezer: Freezer;
-  /** Freezes the whole mesh: where there are several nodes, all of them. */
+  /** Freezes the whole mesh, on all nodes if there are several. */
   standstill: Pick<Freezer, "freeze" | "thaw" | "cut" | "liveCut" | "isFrozen">;
   readonly scale: Scaling;
   readonly tasks: MeshTasks;
   readonly conflicts: ConflictFacets;
   readonly guards: Safeguards;
-  /** Where other nodes are met; undefined where there are none. */
+  /** The endpoint for other nodes; undefined on a single node. */
   readonly nodes: NodeSide | undefined;
-  /** Where work comes in from outside, as the operating mode lets it. */
+  /** Entry point for outside work, subject to the operating mode. */
   readonly entrance: Entrance;
   readonly listeners: MeshListeners = new MeshListeners();
   readonly statusReader: StatusReader;
-  /** True from when main cycles no more. */
+  /** True once main's duty cycle has stopped. */
   halted = false;
   readonly #clock: Clock;
   readonly requests: ShardRequests;
   readonly #resends: Resends;
   #state: MeshStatus["state"] = "starting";
-  /** Until its operations have been gone on with. */
+  /** The cut to resume from; cleared once its operations have been resumed. */
   #from: Cut | undefined;
-  /** The cut that this node begins from together with others. */
+  /** The cut that this node starts from together with other nodes. */
   readonly sharedCut: Cut | undefined;
 
   constructor(outside: HeadquartersPorts) {
@@ -164,7 +164,7 @@ export class Headquarters {
     const isShared = outside.hasNodes === true && journal?.cut === undefined;
     if (isShared) this.sharedCut = from;
     if (from !== undefined) restoreCut(plan, from, clock.nowMs(), isShared);
-    // Main has one incarnation. Ids begin with the epoch, and 0 is no id.
+    // Main has a single incarnation. Ids start with the epoch, and 0 is not a valid id.
     const epoch = ++controlOf(plan.memory.control, 0)[CONTROL_EPOCH];
     const view = viewMemory(plan, 0, epoch);
     const random = seededRandom(plan.seed);
@@ -180,7 +180,7 @@ export class Headquarters {
     this.selector = new Selector(view.topology, view.registry, capabilities, view.routes);
     const routes = new RouteTable(view.routes, view.topology);
     this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());
-    // Of a mesh of several nodes the orders say so.
+    // With several nodes, the routes come from the shared configuration instead.
     if (from !== undefined && !isShared) this.route.adopt(from.routes);
     const ports = {
       dispatcher,
@@ -249,7 +249,7 @@ export class Headquarters {
     });
   }
 
-  /** After `live`, of which it takes how one went. */
+  /** Must run after `live` is created, because it reads each operation's result from there. */
   #watchOperations({ store }: HeadquartersPorts): PastOperations {
     const { spans, view } = this.dispatcher;
     const past = new PastOperations(this.live, () => this.conflicts, store !== undefined);
@@ -317,7 +317,7 @@ export class Headquarters {
     });
   }
 
-  /** What people do to agents, roles and workers. */
+  /** Administrative actions on agents, roles and workers. */
   #intervene({ capabilities, workers }: HeadquartersPorts): Interventions {
     return new Interventions({
       dispatcher: this.dispatcher,
@@ -349,7 +349,7 @@ export class Headquarters {
       usual: outside.dataDir === undefined ? undefined : new UsualActsFile(outside.dataDir),
       operators: {
         approve: (request) => approvalFrom(this.conflicts.inbox, request),
-        // Without a folder there is nothing to preserve it in, and the mode says so.
+        // Without a data directory the state cannot be preserved, and the mode reports that.
         ...(outside.dataDir !== undefined && { preserve: preserverIn(outside.dataDir, this) }),
         ...outside.operators,
       },
@@ -411,7 +411,7 @@ export class Headquarters {
     };
   }
 
-  /** Goes on with operations: those of the cut that the mesh began from, and those of the journal. */
+  /** Resumes the unfinished operations of the starting cut and of the journal. */
   goOn(): void {
     const from = this.#from;
     this.#from = undefined;
@@ -419,11 +419,14 @@ export class Headquarters {
     this.unfinished.goOn(isFirst ? from : undefined, this.#clock.nowMs());
     if (this.sharedCut === undefined) return;
     this.#guardAsIn(this.sharedCut);
-    // One node takes them, or each could be replayed once on every node.
+    // Only one node restores them; otherwise each letter could be replayed once per node.
     if (isFirst) this.office.restore(this.sharedCut.deadLetters ?? [], true);
   }
 
-  /** Each node opens its own circuits; threats are the orchestrator's, but for what the orders isolate. */
+  /**
+   * Restores the cut's safeguards. Each node opens its own circuit breakers. The orchestrator's node takes the threats,
+   * except isolations, which come from the shared configuration.
+   */
   #guardAsIn(cut: Cut): void {
     const { guards } = cut;
     if (guards === undefined) return;
@@ -442,7 +445,7 @@ export class Headquarters {
     return this.#state;
   }
 
-  /** Whether it takes orders: it does until it begins to stop. */
+  /** Whether the mesh accepts commands: true until it begins to stop. */
   get isRunning(): boolean {
     return this.#state !== "stopping" && this.#state !== "stopped";
   }
@@ -458,7 +461,7 @@ export class Headquarters {
     if (state === "running") this.conflicts.goOn();
   }
 
-  /** Looks after the house; called about once a second. */
+  /** Periodic housekeeping; called about once a second. */
   tick(): void {
     this.office.tick();
     this.conflicts.tick();

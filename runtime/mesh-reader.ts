@@ -17,7 +17,7 @@ import type { StatusReader } from "./inspection/status.ts";
 import type { Selector } from "./operations/selection.ts";
 import type { ThreadView } from "./plan/memory.ts";
 
-/** The registry as main reads it for people and programs: shared memory only, so it costs the agents nothing. */
+/** Read-only registry queries on main. They use shared memory only, so they do not slow the agents. */
 export class MeshReader {
   readonly #view: ThreadView;
   readonly #capabilities: CapabilityTable;
@@ -49,10 +49,7 @@ export class MeshReader {
     );
   }
 
-  /**
-   * The summaries of a sector's clusters, without those nobody is in; UnknownActorError when `sector` is not in the
-   * mesh.
-   */
+  /** Summaries of a sector's non-empty clusters. Throws UnknownActorError when `sector` is not in the mesh. */
   clusters(sector: string): readonly ClusterSummary[] {
     const { topology, clusters } = this.#view;
     const index = indexOfAddress(topology, sector);
@@ -74,7 +71,7 @@ export class MeshReader {
     );
   }
 
-  /** Addresses, best first (spec 4.3); InvalidOptionError when the mesh has no such capability. */
+  /** Addresses, best first. Throws InvalidOptionError when the mesh has no such capability. */
   findBestAgents(capability: string, count: number, maxImpedance = 500): readonly string[] {
     const { registry, topology, routes } = this.#view;
     const bit = this.#capabilities.bitOf(capability);

@@ -85,19 +85,19 @@ import { Reloads } from "./workers/reloads.ts";
 import { ShardPool } from "./workers/shard-pool.ts";
 import { Watchdog } from "./workers/watchdog.ts";
 
-/** How often the house is looked after: dead letters, the score, ms. */
+/** Interval of housekeeping (dead letters, KPIs), ms. */
 const TICK_MS = 1000;
-/** What shards get to stop their agents after the drain, ms. */
+/** Time that shards get to stop their agents after the drain, ms. */
 const STOP_GRACE_MS = 2000;
 
-/** What a mesh is made of, besides its options. */
+/** What `ThreadedMesh` needs in addition to its options. */
 export interface MeshParts {
   readonly modules: readonly MainModule[];
   readonly capabilities: readonly string[];
   readonly journal: MeshJournal | undefined;
 }
 
-/** The mesh on threads; `createMesh` makes it. */
+/** The `Mesh` implementation on worker threads, created by `createMesh`. */
 export class ThreadedMesh implements Mesh {
   readonly topology: Topology;
   readonly dataDir: string | undefined;
@@ -118,8 +118,7 @@ export class ThreadedMesh implements Mesh {
   readonly nodes: MeshNodes | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #watch: ReloadOptions | undefined;
-  /** Nobody awaits this stop: a failure to save is in the log, and a later `stop()` rejects with it. */
-  /** The agents that had a snapshot at the start, until it is known that their modules restore them. */
+  /** The agents that had a snapshot at the start; emptied once their restore has been checked. */
   readonly #snapshotAgents: number[];
   readonly #abort = (): unknown => this.stop({ deadlineMs: 0 }).catch(() => {});
   readonly #droppedLines = droppedLinesCounter();
@@ -298,7 +297,7 @@ export class ThreadedMesh implements Mesh {
     return this.nodes?.route ?? this.#headquarters.route;
   }
 
-  /** Brings up main's duty and all shards; resolves when every agent is ready. */
+  /** Starts main's duty cycle and all shards; resolves when every agent is ready. */
   async start(onProgress: MeshOptions["onProgress"]): Promise<void> {
     const telemetry = await openTelemetry();
     this.#headquarters.dispatcher.spans.telemetry = telemetry;
@@ -308,7 +307,7 @@ export class ThreadedMesh implements Mesh {
   async #start(onProgress: MeshOptions["onProgress"]): Promise<void> {
     await this.nodes?.open();
     const logOpen = this.#headquarters.conflicts.open();
-    // It is waited for below; until then its failure is nobody's surprise.
+    // `logOpen` is awaited below; the catch avoids an unhandled rejection until then.
     logOpen.then(() => withdrawConsents(this.#headquarters.conflicts.inbox)).catch(() => {});
     this.#duty = runDuty(this.#headquarters.dispatcher, () => this.#headquarters.halted);
     const { incidents, dispatcher } = this.#headquarters;
@@ -515,10 +514,10 @@ export class ThreadedMesh implements Mesh {
     this.#headquarters.become("stopping");
     this.#headquarters.guards.close();
     await this.nodes?.leave(deadlineMs);
-    // Who stands still finishes nothing: what is in flight is in the file.
+    // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
     if (!this.#headquarters.freezer.standsStill)
       await drain(this.#headquarters, systemClock.nowMs() + deadlineMs);
-    // Before the shards are told: what found room now would be accepted, and handled by nobody.
+    // Before the shards stop: a waiting message that found capacity now would be accepted but never handled.
     this.#headquarters.dispatcher.outbox.abandon();
     this.#signal?.removeEventListener("abort", this.#abort);
     this.#watchdog.stop();

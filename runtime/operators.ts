@@ -4,14 +4,14 @@ import type { ApprovalRequest } from "./api/mode-api.ts";
 import { frozenFile, writeCut } from "./freeze/cut-file.ts";
 import type { Freezer } from "./freeze/freezer.ts";
 
-/** How long a person may take to consent to an operation, ms; then it is refused. */
+/** Time that a person has to approve an operation before it is refused, ms. */
 const APPROVAL_MS = 600_000;
-/** How the ids of these questions begin: whoever waits for an answer lives no longer than its process. */
+/** Id prefix of these approval requests, which are void once the process that asked has ended. */
 const CONSENT = "consent-";
 
 /**
- * Asks people for their consent through the inbox (spec 6.3): true when it was approved, false when it was denied, when
- * nobody decided within ten minutes, and when whoever wanted it has given up. The question is closed with the wait.
+ * Requests human approval through the inbox. Resolves to true if approved, and to false if denied, undecided after ten
+ * minutes, or aborted by the caller. The inbox item is closed when the wait ends.
  */
 export async function approvalFrom(inbox: HumanInbox, request: ApprovalRequest): Promise<boolean> {
   const { operation, agents, priority, mode, signal } = request;
@@ -30,7 +30,7 @@ export async function approvalFrom(inbox: HumanInbox, request: ApprovalRequest):
     };
     const forget = inbox.on("overdue", (item) => item.itemId === itemId && giveUp());
     signal.addEventListener("abort", giveUp, { once: true });
-    // While the question was written nobody listened.
+    // The signal may have fired while the item was being written, before the listener was added.
     if (signal.aborted) giveUp();
     decided.then(resolve, reject).finally(() => {
       forget();
@@ -39,7 +39,7 @@ export async function approvalFrom(inbox: HumanInbox, request: ApprovalRequest):
   });
 }
 
-/** Closes what a process that has ended asked for: nobody waits for the answer. */
+/** Closes the approval requests of an earlier process, since no caller waits for them. */
 export async function withdrawConsents(inbox: HumanInbox): Promise<void> {
   for (const { itemId } of await inbox.list())
     if (itemId.startsWith(CONSENT)) withdraw(inbox, itemId);
@@ -47,23 +47,23 @@ export async function withdrawConsents(inbox: HumanInbox): Promise<void> {
 
 function withdraw(inbox: HumanInbox, itemId: string): void {
   const decision = { by: "mesh", comment: "nobody waits for it any more" };
-  // Somebody may decide at this very moment, or the log be away: the next start closes it.
+  // This fails if a person is deciding right now or the log is down. The next start closes any item left open.
   inbox.close(itemId, decision).catch(() => {});
 }
 
-/** A mesh that can be preserved. */
+/** A mesh whose state can be saved. */
 export interface Preservable {
   readonly standstill: Pick<Freezer, "isFrozen" | "liveCut">;
 }
 
 /**
- * Writes the state of the mesh to a data folder whenever it is called. The mesh goes on before it is written: in
- * trouble people intervene.
+ * Returns a function that saves the mesh's state to the data directory. The mesh resumes before the file is written, so
+ * that operators can intervene meanwhile.
  */
 export function preserverIn(dataDir: string, mesh: Preservable): () => Promise<void> {
   return async () => {
     const { standstill } = mesh;
-    // What somebody has frozen is in a file already.
+    // A frozen mesh has already been saved.
     if (standstill.isFrozen) return;
     const { cut } = await standstill.liveCut();
     await writeCut(frozenFile(dataDir, cut.takenMs), cut);

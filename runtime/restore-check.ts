@@ -5,10 +5,10 @@ import type { Incident } from "./api/incident-api.ts";
 import type { MeshStatus } from "./api/mesh-api.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 
-/** How long a worker's report of the error is waited for, and how often it is looked for, ms. */
+/** Timeout and polling interval for a worker's error report, ms. */
 const REPORT_MS = 2000;
 const LOOK_MS = 10;
-/** Unrestored agents that the status names. */
+/** Maximum number of unrestored agents listed in the status. */
 const NAMED = 3;
 
 /** The `unrestored` part of the status, read from shared memory; empty when every snapshot was restored. */
@@ -35,7 +35,7 @@ export async function checkRestored(
   const failed = new Map<number, number[]>();
   const restored = new Set<number>();
   for (const agent of snapshotAgents) {
-    // Children, and agents of other nodes.
+    // Skip children and agents on other nodes.
     if (agent >= view.topology.agents || view.placement[agent] === 0) continue;
     const module = plan.moduleOf?.[agent] ?? 0;
     if (!isUnrestored(view.registry, agent)) restored.add(module);

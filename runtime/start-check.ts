@@ -4,9 +4,9 @@ import { ACTIVE, DEGRADED, isOver, VACANT_SEAT } from "../coordination/agent-sta
 import type { Incident } from "./api/incident-api.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 
-/** How long restarts may go on without one agent coming up, ms. The default policy gives up after about 2 s. */
+/** How long restarts may continue without any agent starting, ms. The default policy gives up after about 2 s. */
 const RESTARTS_MS = 10_000;
-/** How long a worker's report of the error is waited for once no restart is left, ms. */
+/** How long to wait for a worker's error report once no restart is left, ms. */
 const REPORT_MS = 2_000;
 const LOOK_MS = 10;
 
@@ -40,7 +40,7 @@ export async function checkStarted(
   }
 }
 
-/** This node's agents, when none runs or has stopped of its own will; otherwise undefined. */
+/** This node's agents, if none of them is running or has stopped itself; otherwise undefined. */
 function downAgents({ view }: Dispatcher): number[] | undefined {
   const { registry, topology, placement } = view;
   const down: number[] = [];

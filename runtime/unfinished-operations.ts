@@ -5,12 +5,12 @@ import type { SectorShare } from "./operations/gather.ts";
 import type { OperationJournal, UnfinishedOperation } from "./operations/operation-journal.ts";
 import type { Orchestrator } from "./operations/orchestrator.ts";
 
-/** Goes on with operations that another process has begun; the log tells how they end. */
+/** Resumes operations that another process started, and logs their results. */
 export class UnfinishedOperations {
   readonly #dispatcher: Dispatcher;
   readonly #orchestrator: Orchestrator;
   readonly #journal: OperationJournal | undefined;
-  /** Whether another node knows an operation by its id; undefined where there are none. */
+  /** Whether another node has the operation with this id; undefined on a single node. */
   isElsewhere: ((messageId: string) => Promise<boolean>) | undefined;
 
   constructor(
@@ -23,7 +23,7 @@ export class UnfinishedOperations {
     this.#journal = journal;
   }
 
-  /** With those of the cut that the mesh began from, and those of its journal. */
+  /** Resumes the operations of the starting cut and of the journal. */
   goOn(from: Cut | undefined, nowMs: number): void {
     const { topology } = this.#dispatcher.view;
     if (from !== undefined)
@@ -32,14 +32,14 @@ export class UnfinishedOperations {
     this.#journal?.goOn(nowMs, (each) => this.#goOnWith(each));
   }
 
-  /** Unless another node has gone on with it since. */
+  /** Resumes a journaled operation, unless another node has already done so. */
   async #goOnWith(journaled: UnfinishedOperation): Promise<void> {
     if ((await this.isElsewhere?.(journaled.messageId)) === true)
       this.#journal?.forget(journaled.operation);
     else await this.#orchestrator.goOn(journaled);
   }
 
-  /** With one whose times are by a clock that is `shiftMs` behind. */
+  /** Resumes an operation whose timestamps come from a clock that is `shiftMs` behind. */
   carryOn(gather: CutGather, shares: ReadonlyMap<number, SectorShare>, shiftMs: number): void {
     const { log } = this.#dispatcher.ports;
     const { operation, kind } = gather;

@@ -11,11 +11,11 @@ import { stackOfThread } from "./machine/worker-stack.ts";
 import type { MeshPlan, ThreadView } from "./plan/memory.ts";
 import type { Interventions } from "./recovery/interventions.ts";
 
-/** Agents that wait for each other, one after the other, named at most. */
+/** Maximum length of a reported chain of waiting agents. */
 const MAX_CHAIN = 20;
 
 /**
- * Finds out what an agent is at, and what keeps it.
+ * Reports what an agent is processing and what is blocking it.
  *
  * It follows a chain of at most 20 waiting agents. The stack of a worker that does not answer is sampled through the
  * inspector, which pauses that thread for some milliseconds.
@@ -38,7 +38,7 @@ export class WhyReader {
     this.#interventions = interventions;
   }
 
-  /** UnknownActorError for what is no agent. Answers within two seconds, also when the agent's worker hangs. */
+  /** Answers within two seconds, even if the worker hangs. Rejects with UnknownActorError for a non-agent address. */
   async read(address: string): Promise<Why> {
     const { topology, registry, placement } = this.#view;
     const index = indexOfAddress(topology, address);
@@ -85,7 +85,7 @@ export class WhyReader {
     return id === 0 ? Promise.resolve(undefined) : stackOfThread(id);
   }
 
-  /** Whom it waits for, whom that one waits for, and so on. */
+  /** The agent that this one waits for, then the agent that one waits for, and so on. */
   #chain(index: number): readonly string[] {
     const { registry, topology } = this.#view;
     const chain: number[] = [];

@@ -11,10 +11,10 @@ import type { Topology } from "../../coordination/topology.ts";
 import type { AgentSource, AgentsByClass } from "../api/agent-api.ts";
 import type { MeshOptions } from "../api/mesh-api.ts";
 
-/** Kinds of agents that are ready made: `remote/` has a module for each. */
+/** Built-in agent kinds; `remote/` has a module for each. */
 const KINDS: readonly string[] = ["a2a", "http", "human", "llm", "nats", "trace"];
 
-/** The names of {@link AgentsByClass}. */
+/** The keys of {@link AgentsByClass}. */
 const CLASSES: ReadonlySet<string> = new Set([
   ...IMPEDANCE_CLASSES.map(({ name }) => name),
   "default",
@@ -24,12 +24,12 @@ const EXPECTED =
   `the URL or path of a module, ${KINDS.map((kind) => `{ ${kind}: … }`).join(", ")}, { module: … }, ` +
   "one of these by class, or a function from address to one";
 
-/** The distinct modules of a mesh, each with its options, and which agent has which. */
+/** The distinct modules of a mesh, their options, and the module of each agent. */
 export interface AgentModules {
   readonly modules: readonly string[];
   /** By module. */
   readonly moduleOptions: readonly unknown[];
-  /** Absent when there is one. */
+  /** Module index by agent; undefined when there is only one module. */
   readonly moduleOf: Uint16Array | undefined;
 }
 
@@ -38,7 +38,7 @@ interface Module {
   readonly options: unknown;
 }
 
-/** Reads `agent`; InvalidOptionError when it names no module. */
+/** Parses the `agent` option. Throws InvalidOptionError when it names no module. */
 export function readModules(options: MeshOptions, topology: Topology): AgentModules {
   const { agent, agentOptions } = options;
   if (isSource(agent)) {
@@ -55,7 +55,7 @@ export function readModules(options: MeshOptions, topology: Topology): AgentModu
       impedanceClassName(topology.classOf[index]),
     );
     const module = moduleOf(source, options);
-    // Of paths there may be thousands, and they have no options of their own to be told apart by.
+    // Plain paths can number thousands and all share `agentOptions`, so the URL alone is the key.
     const key = module.options === agentOptions ? module.url : keyOf(module);
     let place = places.get(key);
     if (place === undefined) {
@@ -79,7 +79,7 @@ function keyOf({ url, options }: Module): string {
 
 type SourceOf = (address: string, impedanceClass: ImpedanceClass) => AgentSource;
 
-/** A map by class as a function; every class that the mesh has must be in it. */
+/** Turns a map by class into a function. The map must cover every class in the mesh. */
 function byClass(agents: AgentsByClass, topology: Topology): SourceOf {
   if (typeof agents !== "object" || agents === null || Object.keys(agents).length === 0)
     throw new InvalidOptionError("agent", agents, EXPECTED);
@@ -125,25 +125,25 @@ function moduleOf(source: AgentSource, meshOptions: MeshOptions): Module {
   return { url: kindUrl(kind), options: named[kind] };
 }
 
-/** The module of a kind. By URL: the runtime does not import what stands on it. */
+/** The URL of a built-in kind's module. It is not imported, because `remote/` is a layer above the runtime. */
 function kindUrl(kind: string): string {
-  // Workers load what we are ourselves: the built package, or the source.
+  // Workers load the same form as this file: the built package or the source.
   const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
   const module = `../../remote/${kind}-agent.${extension}`;
   return new URL(module, import.meta.url).href;
 }
 
-/** Whether a module is a file of the user's, and not that of a kind. */
+/** Whether a module is a user's file rather than a built-in kind. */
 export function isUsersFile(url: string): boolean {
   return url.startsWith("file:") && !isReadyMade(url);
 }
 
-/** Whether a module is the package's own. */
+/** Whether a module is built into the package. */
 export function isReadyMade(url: string): boolean {
   return [...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
 }
 
-/** Whether a module is that of a kind whose agents may be people, or replay them. */
+/** Whether a module is a built-in kind whose agents may be people, or replay people's timing. */
 export function canBePeople(url: string): boolean {
   return url === kindUrl("human") || url === kindUrl("trace");
 }

@@ -7,8 +7,8 @@ const LANE_BYTES = 65_536;
 const MAX_PAYLOAD_BYTES = 65_536;
 
 /**
- * The plan of a mesh that has nothing but its agents: no modules to load, no journal, no keys. For dispatchers that
- * one thread makes and runs itself.
+ * A minimal plan with agents only: no modules to load, no journal and no keys. It is for dispatchers that a single
+ * thread creates and runs itself.
  */
 export function barePlan(
   topology: TopologyOptions,

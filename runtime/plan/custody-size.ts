@@ -7,14 +7,17 @@ import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import { CUSTODY_CHUNK_BYTES, SLOT_HEADER_BYTES } from "../../mailbox/layout.ts";
 import type { Cut } from "../api/cut.ts";
 
-/** The largest custody of one thread, bytes. */
+/** Maximum custody size of one thread, bytes. */
 export const MAX_CUSTODY_BYTES: number = 1024 ** 3;
 /** Restored data gets twice its size: a new snapshot is written before the old one is freed, and messages need room. */
 const HEADROOM = 2;
-/** In the largest custody it may fill this share, which leaves an eighth for messages beside the urgent reserve. */
+/**
+ * Share of the maximum custody that restored data may fill. This leaves an eighth for messages, plus the urgent
+ * reserve.
+ */
 const MOST_RESTORED = 3 / 4;
 
-/** What decides how much of a cut each worker restores. */
+/** The settings that determine how much of a cut each worker restores. */
 interface Workers {
   readonly topology: Topology;
   readonly workers: number;
@@ -51,7 +54,7 @@ export function custodyBytesFor(
   return Math.min(MAX_CUSTODY_BYTES, Math.max(custodyBytes, HEADROOM * restored));
 }
 
-/** Of the thread that restores most. Slots are powers of two, and each chunk holds slots of one size. */
+/** Custody bytes needed by the thread that restores most. Slot sizes are powers of two, one size per chunk. */
 function mostRestoredBytes(cut: Cut, threadOf: Uint8Array): number {
   const threads = new Map<number, Map<number, number>>();
   const add = (agent: number, payloadBytes: number): void => {

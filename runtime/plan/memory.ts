@@ -44,20 +44,20 @@ import { Seats, seatsBytes } from "../../supervisors/seats.ts";
 import { gatesBytes, WaveGates } from "../../supervisors/wave-gate.ts";
 import type { TrustPlan } from "../trust/trust-plan.ts";
 
-/** What the threads of a mesh know of its journal; cloneable. */
+/** The journal settings that every thread receives; cloneable. */
 export interface JournalPlan {
-  /** Number of this run of the mesh, unlike that of any other run of any other journal. */
+  /** Identifies this run of the mesh; unique across runs and journals. */
   readonly run: number;
   /** Bytes of the ring from each thread to the writer. */
   readonly ringBytes: number;
-  /** What the mesh began with is in the journal. */
+  /** True if the mesh's initial state is already in the journal. */
   readonly restored: boolean;
-  /** How often changed states that nobody waits for are handed over, ms. */
+  /** Interval at which changed states that nothing waits for are passed to the writer, ms. */
   readonly checkpointMs: number;
   readonly memory: SharedArrayBuffer;
 }
 
-/** What every thread of a mesh is told when it starts; cloneable. */
+/** The configuration that every thread receives at its start; cloneable. */
 export interface MeshPlan {
   readonly topology: TopologyOptions;
   /** Threads, main included. */
@@ -68,33 +68,33 @@ export interface MeshPlan {
   readonly maxDeliveries: number;
   readonly heartbeatMs: number;
   readonly supervision: Supervision;
-  /** Whether agents that end are started again. */
+  /** Whether agents that stop are restarted. */
   readonly restart: RestartType;
   /** Distinct behavior modules, as URLs. */
   readonly modules: readonly string[];
   /** Module of each agent: an index into `modules`; all 0 when absent. */
   readonly moduleOf?: Uint16Array;
-  /** By module: what its makers are told, and the memory that its agents share on all threads. */
+  /** By module: its options, and the memory that its agents share across threads. */
   readonly moduleOptions: readonly unknown[];
   readonly moduleMemory: readonly SharedArrayBuffer[];
   readonly capabilities: readonly string[];
-  /** Spawned children that it begins with, each behind its parent; none when absent. */
+  /** Spawned children present at the start, each listed after its parent. */
   readonly children?: readonly PlacedChild[];
   readonly seed: number;
   /** How messages, answers and snapshots are copied; `convert` when absent. */
   readonly values?: ValueMode;
-  /** Its agents are on several nodes. */
+  /** True if the agents are spread over several nodes. */
   readonly hasNodes?: boolean;
   /** How arrivals are predicted. */
   readonly predictor: PredictorKind;
   readonly memory: MeshMemory;
-  /** Absent without a data folder. */
+  /** Absent without a data directory. */
   readonly journal?: JournalPlan;
-  /** Absent where nothing is signed. */
+  /** Absent when signing is off. */
   readonly trust?: TrustPlan;
 }
 
-/** All shared memory of a mesh. Made once, by main; it outlives every worker. */
+/** All shared memory of a mesh. Main allocates it once, and it outlives every worker. */
 export interface MeshMemory {
   readonly control: SharedArrayBuffer;
   readonly lanes: SharedArrayBuffer;
@@ -108,21 +108,21 @@ export interface MeshMemory {
   readonly shapes: SharedArrayBuffer;
   /** Thread of every index (Uint8). */
   readonly placement: SharedArrayBuffer;
-  /** What operations that are out agree on: see `wave-gate.ts`. */
+  /** The gates of operations in flight: see `wave-gate.ts`. */
   readonly gates: SharedArrayBuffer;
-  /** Who holds which role: see `supervisors/seats.ts`. */
+  /** The holder of each role: see `supervisors/seats.ts`. */
   readonly seats: SharedArrayBuffer;
-  /** Whom traffic goes around: see `coordination/routes.ts`. */
+  /** The targets that traffic is routed around: see `coordination/routes.ts`. */
   readonly routes: SharedArrayBuffer;
-  /** What agents have said of their own timing: see `coordination/report-counts.ts`. */
+  /** Agents' self-reported timing: see `coordination/report-counts.ts`. */
   readonly reports: SharedArrayBuffer;
-  /** By thread: what it has learned of its agents' arrivals; main has none. */
+  /** By thread: the arrival predictor's state for its agents; empty for main. */
   readonly arrivals: readonly SharedArrayBuffer[];
-  /** By thread: what it has sent lately, and why. See `message-trace.ts`. */
+  /** By thread: recently sent messages and their causes. See `message-trace.ts`. */
   readonly traces: readonly SharedArrayBuffer[];
 }
 
-/** Longest payload that can be asked for: a frame must fit in the largest slot. */
+/** Upper limit of the `maxPayloadBytes` option: a frame must fit in the largest slot. */
 export const MAX_PAYLOAD_BYTES: number = MAX_CUSTODY_FRAME_BYTES - FRAME_BYTES - 1024;
 
 /** Allocates the memory of a mesh; pages are touched only when used. */
@@ -140,7 +140,7 @@ export function createMemory(
   const registry = new SharedArrayBuffer(registryBytes(topology.rows));
   const { state, waitsOn } = createRegistry(registry, topology.rows);
   waitsOn.fill(-1);
-  // Nobody is in the reserve for growth: that is known before any worker looks for its agents.
+  // Mark the growth reserve as vacant before any worker starts its agents.
   for (let agent = 0; topology.growth > 0 && agent < topology.agents; agent++)
     if (!isSeatedAtStart(topology, agent)) state[agent] = VACANT_SEAT;
   const seats = new SharedArrayBuffer(seatsBytes(topology));
@@ -175,7 +175,7 @@ function agentsOfShard(topology: Topology, threads: number, thread: number): num
   return (to - from) * topology.agentsPerSector;
 }
 
-/** Asks of one thread's agents that can be watched for circles at once; further ones are not. */
+/** Maximum concurrent asks per thread that deadlock detection tracks; further asks are not tracked. */
 const WATCHED_ASKS = 65_536;
 
 function waitGraphSize(topology: Topology, threads: number): WaitGraphSize {
@@ -209,7 +209,7 @@ export interface ThreadView {
   readonly routes: RouteMarks;
   readonly reports: ReportCounts;
   readonly traces: MessageTrace;
-  /** Every thread's Lamport clock, among its other doubles. */
+  /** Every thread's Float64 control block, which includes its Lamport clock. */
   readonly threadDoubles: readonly Float64Array[];
 }
 

@@ -7,14 +7,14 @@ import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "./memo
 import type { Settings } from "./options.ts";
 import { markPrograms } from "./programs.ts";
 
-/** What main has found in the agents' modules. */
+/** What main read from the agent modules. */
 export interface ModuleFacts {
   readonly capabilities: readonly string[];
-  /** By module: what its agents share on all threads. */
+  /** By module: the memory that its agents share across threads. */
   readonly memory: readonly SharedArrayBuffer[];
 }
 
-/** What every thread is told, and the memory they share. */
+/** Builds the plan that every thread receives, and allocates the shared memory. */
 export function planMesh(
   settings: Settings,
   options: MeshOptions,
@@ -28,7 +28,7 @@ export function planMesh(
     each.kind === "child" ? [{ child: each.child, parent: each.parent }] : [],
   );
   const plan: MeshPlan = {
-    // Dealt once: a thread that takes over for a lost one has no time for it.
+    // Classes are assigned once, here, so that a replacement worker does not spend time on it.
     topology: { ...topologyFrom(options), classOf: settings.topology.classOf },
     threads,
     lanes,
@@ -64,7 +64,7 @@ export function planMesh(
   return plan;
 }
 
-/** What the options say of the topology, or else the cut from which the mesh starts. */
+/** The topology from the options, or else from the cut that the mesh starts from. */
 export function topologyFrom({ topology, from }: MeshOptions): TopologyOptions {
   return topology ?? from?.topology ?? {};
 }

@@ -3,20 +3,20 @@ import type { Topology } from "../../coordination/topology.ts";
 import type { TracedMessage } from "../../mailbox/message-trace.ts";
 import type { ThreadView } from "./memory.ts";
 
-/** Sender of what comes from outside the mesh, in message ids. */
+/** The sender name in the ids of messages from outside the mesh. */
 const OUTSIDE = "outside";
 
-/** The id of a message: its sender, and the number that the sender's thread gave it. */
+/** A message id: the sender's address and the sequence number assigned by the sender's thread. */
 export function messageIdOf(topology: Topology, source: number, sequence: number): string {
   return `${isOutside(topology, source) ? OUTSIDE : addressOf(topology, source)}#${sequence}`;
 }
 
-/** Whether a frame's source is nobody in the mesh. */
+/** Whether a frame was sent from outside the mesh. */
 export function isOutside(topology: Topology, source: number): boolean {
   return source < 0 || source === topology.orchestrator;
 }
 
-/** What is still known of the message of this id; undefined when it is forgotten or the id is none. */
+/** The trace record of a message; undefined if it has been overwritten or the id is invalid. */
 export function findMessage(view: ThreadView, messageId: string): TracedMessage | undefined {
   const at = messageId.lastIndexOf("#");
   const sequence = Number(messageId.slice(at + 1));
@@ -29,7 +29,7 @@ export function findMessage(view: ThreadView, messageId: string): TracedMessage 
   return found?.source === source ? found : undefined;
 }
 
-/** The id of the message that brought this one about; undefined when nothing did, or it is forgotten. */
+/** The id of the message that caused this one; undefined if there is none or its record has been overwritten. */
 export function causationIdOf(
   view: ThreadView,
   source: number,

@@ -34,7 +34,7 @@ export interface Settings extends AgentModules {
   readonly supervision: Supervision;
   readonly restart: RestartType;
   readonly predictor: PredictorKind;
-  /** Absolute; undefined when nothing is to outlive the process. */
+  /** Absolute path; undefined when nothing is persisted. */
   readonly dataDir: string | undefined;
   readonly store: StorePlan | undefined;
   readonly breakers: Partial<BreakerSettings>;
@@ -113,10 +113,10 @@ export function readOptions(options: MeshOptions): Settings {
   };
 }
 
-/** What a mesh of several nodes cannot have; its own options are read where it joins. */
+/** Checks only that `nodes` is an object. Its fields are validated when the node joins. */
 function checkNodes({ nodes }: MeshOptions): void {
   if (typeof nodes !== "object" || nodes === null)
-    // Of what type it is, and not what it says: a URL may hold a password.
+    // Report the type, not the value: a URL may contain a password.
     throw new InvalidOptionError("nodes", typeof nodes, '{ join: "nats://host:4222" }');
 }
 
@@ -155,7 +155,7 @@ function oneOf<T extends string | boolean>(field: string, value: T, allowed: rea
   throw new InvalidOptionError(field, value, `one of ${allowed.join(", ")}`);
 }
 
-/** Runs a check of the pure folders below, whose RangeErrors say `field: expected …, got …`. */
+/** Runs a lower layer's validation and turns its RangeError (`field: expected …, got …`) into InvalidOptionError. */
 function named<T>(prefix: string, options: object | undefined, check: () => T): T {
   try {
     return check();

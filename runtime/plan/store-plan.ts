@@ -1,26 +1,26 @@
 import { InvalidOptionError } from "../../actors/errors.ts";
 import type { StoreOptions } from "../api/store-api.ts";
 
-/** The variable that the password of the store is taken from, where the options have none. */
+/** The environment variable that supplies the store's password when the options do not. */
 export const STORE_PASSWORD = "MESH_STORE_PASSWORD";
 const EXPECTED = "postgres://user@host[:port]/database";
 const NODE_NAME = /^[a-zA-Z0-9._-]{1,64}$/;
 const CONNECTIONS = 4;
 const MOST_CONNECTIONS = 100;
 
-/** A store, read and checked. Plain data: it goes to the thread of the log. */
+/** Validated store settings. Plain data, because it is sent to the conflict log's thread. */
 export interface StorePlan {
-  /** With the password. */
+  /** Includes the password. */
   readonly url: string;
-  /** The same for people: without any password. */
+  /** The URL for display, with any password masked. */
   readonly shown: string;
   readonly hasPassword: boolean;
-  /** Undefined: the one that is kept in the data folder. */
+  /** When undefined, the name stored in the data directory is used. */
   readonly node: string | undefined;
   readonly connections: number;
 }
 
-/** Checks the option `store`; InvalidOptionError names what is wrong, never a password. */
+/** Validates the `store` option. Throws InvalidOptionError, whose message never contains a password. */
 export function readStore(
   option: string | StoreOptions | undefined,
   env: Readonly<Record<string, string | undefined>>,
@@ -74,7 +74,7 @@ function readUrl(text: unknown): URL {
   return url;
 }
 
-/** An address as it may be printed. */
+/** Masks the password in a URL so that it can be printed. */
 export function withoutPassword(text: string): string {
   return text
     .replace(/^([a-z]+:\/\/[^:/?#]*):.*@/i, "$1:***@")

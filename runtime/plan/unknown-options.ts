@@ -1,4 +1,4 @@
-/** Finds misspelled options of `createMesh`, which would otherwise be ignored without a word. */
+/** Finds misspelled options of `createMesh`, which would otherwise be ignored silently. */
 import { nearest } from "../../coordination/nearest.ts";
 import type { MeshOptions } from "../api/mesh-api.ts";
 
@@ -74,7 +74,7 @@ const NAMES: Names<MeshOptions> = {
   onProgress: true,
 };
 
-/** Names that are no misspelling of the option that they mean. */
+/** Wrong names that spelling distance would not match, mapped to the intended option. */
 const MEANT: ReadonlyMap<string, string> = new Map([
   ["agents", "topology.total"],
   ["topology.agents", "topology.total"],
@@ -82,7 +82,7 @@ const MEANT: ReadonlyMap<string, string> = new Map([
   ["data", "dataDir"],
 ]);
 
-/** One sentence for each option that `createMesh` does not know, with the nearest known name. Values are left out. */
+/** One warning for each option that `createMesh` does not know, with the nearest known name. Values are left out. */
 export function unknownOptions(options: object): string[] {
   return unknownIn(options, NAMES as NameTree, "");
 }
@@ -103,7 +103,7 @@ function unknownIn(options: unknown, known: NameTree, prefix: string): string[] 
   });
 }
 
-/** A near name beside it, the same name one level down, or a name that it begins (`heartbeat`) or that begins it. */
+/** Suggests a similar sibling name, the same name one level down, or a prefix match in either direction. */
 function guess(name: string, known: NameTree, prefix: string): string | undefined {
   const names = Object.keys(known);
   const parent = names.find((each) => Object.hasOwn(Object(known[each]), name));

@@ -3,9 +3,9 @@ import type { AgentDesk } from "../api/agent-api.ts";
 import type { Mesh } from "../api/mesh-api.ts";
 import type { MainModule } from "./behavior-modules.ts";
 
-/** Main's side of the agents: a desk for each module that has one, from when the mesh runs until it has stopped. */
+/** The main-thread services of the agent modules, one per module. They are open while the mesh runs. */
 export class AgentDesks {
-  /** By module; calls that agents make before wait for it. */
+  /** The services by module. Calls that agents make before they open wait for this promise. */
   readonly opened: Promise<readonly AgentDesk[]>;
   readonly #modules: readonly MainModule[];
   readonly #options: readonly unknown[];

@@ -11,7 +11,7 @@ import { exportsOf } from "../machine/module-exports.ts";
 import { loadTypeScript } from "../machine/source-loader.ts";
 import type { AgentModules } from "../plan/agent-modules.ts";
 
-/** Makes the behaviors of a thread; MeshError when a module cannot be imported or makes no behavior. */
+/** Creates a thread's behaviors. Rejects with MeshError when a module cannot be imported or has no behavior. */
 export async function loadBehaviors(
   { modules, moduleOptions }: Omit<AgentModules, "moduleOf">,
   hostOf: (place: number) => AgentHost,
@@ -21,7 +21,7 @@ export async function loadBehaviors(
   );
 }
 
-/** A module as main needs it: what its agents can do, what they share, and main's side of them. */
+/** A module as main sees it: its exports, its behavior's settings and its shared memory. */
 export interface MainModule {
   readonly module: AgentModule;
   readonly behavior: Behavior;
@@ -38,7 +38,7 @@ export async function readBehavior(
   const module = await importModule(url);
   const shared = new SharedArrayBuffer(module.sharedBytes?.(options, topology, threads) ?? 0);
   const call = (): Promise<never> => Promise.reject(new MeshError("MESH_NO_DESK", NO_DESK));
-  // What its agents would log they log on their own threads.
+  // Silent, because the agents log the same lines on their own threads.
   const log = createLog({ level: "silent", file: undefined, thread: "main" });
   const host = { thread: 0, topology, clock: systemClock, log, shared, call };
   return { module, behavior: behaviorOf(url, module, options, host), shared };
@@ -46,7 +46,7 @@ export async function readBehavior(
 
 const NO_DESK = "main runs no agents, and answers none of its own calls";
 
-/** Makes one behavior. */
+/** Imports and configures a module, and creates its behavior. */
 export async function loadBehavior(
   url: string,
   options: unknown,
@@ -65,7 +65,7 @@ export async function loadBehavior(
   return behaviorOf(url, module, options, host);
 }
 
-/** What agents can spawn that is to be had elsewhere too: all behaviors that the modules, once loaded, export. */
+/** Catalogs every behavior that the modules export, so that a child can be recreated on another thread. */
 export async function loadBreeds(urls: readonly string[]): Promise<Breeds> {
   const origins = new Map<Behavior, Origin>();
   const behaviors = new Map<string, Behavior>();
@@ -73,20 +73,20 @@ export async function loadBreeds(urls: readonly string[]): Promise<Breeds> {
     for (const [name, value] of Object.entries(await importModule(url))) {
       if (!isBehavior(value)) continue;
       behaviors.set(breedKey({ module, name }), value);
-      // A behavior that several modules export is to be had at any of them.
+      // A behavior that several modules export can be loaded from any of them.
       if (!origins.has(value)) origins.set(value, { module, name });
     }
   }
   return { origins, behaviors };
 }
 
-/** Imports modules before their behaviors are wanted. Of one that cannot be imported {@link loadBehaviors} tells. */
+/** Preloads modules. Import errors are ignored here; {@link loadBehaviors} reports them. */
 export async function importAhead(urls: readonly string[]): Promise<void> {
   await Promise.allSettled(urls.map(importModule));
 }
 
 async function importModule(url: string): Promise<AgentModule> {
-  // Not on main: how the program's own stacks read is the program's choice.
+  // Not on main, where the host program decides how its stack traces look.
   if (!isMainThread) enableSourceMaps();
   try {
     if (/\.[mc]?ts$/.test(new URL(url).pathname)) await loadTypeScript();
@@ -100,10 +100,10 @@ async function importModule(url: string): Promise<AgentModule> {
   }
 }
 
-/** What Node says of `import`, `export` and `import.meta` where it expects CommonJS. */
+/** Node's errors for `import`, `export` and `import.meta` in a file that it treats as CommonJS. */
 const ES_SYNTAX = /outside a module$|^Unexpected token 'export'$/;
 
-/** What to do about a module in a package of CommonJS, which `npm init` makes. */
+/** A hint for an ES module inside a CommonJS package, which is what `npm init` creates. */
 function cureOf(cause: unknown): string {
   if (!(cause instanceof SyntaxError) || !ES_SYNTAX.test(cause.message)) return "";
   return '; its package.json does not say "type": "module": npm pkg set type=module';

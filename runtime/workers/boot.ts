@@ -1,18 +1,18 @@
-/** The time between the start of the workers and the moment when all agents are ready. */
+/** Waits from the start of the workers until all agents are ready. */
 import type { MeshOptions } from "../api/mesh-api.ts";
 import type { ShardPool } from "./shard-pool.ts";
 
-/** What ends the wait before its time. */
+/** The conditions that end the wait early. */
 export interface BootEnds {
   readonly signal: AbortSignal | undefined;
-  /** Why it cannot succeed any more; undefined while it can. */
+  /** The reason why the start can no longer succeed; undefined while it can. */
   readonly hopeless: () => Error | undefined;
 }
 
-/** Between two looks, ms. */
+/** Polling interval, ms. */
 const LOOK_MS = 5;
 
-/** Resolves when all workers run; tells of each that more agents of `total` are ready. Rejects with what ends it. */
+/** Resolves when all workers run, and reports progress towards `total` agents. Rejects if the wait ends early. */
 export async function untilBooted(
   pool: ShardPool,
   total: number,

@@ -2,8 +2,8 @@ import type { Registry } from "../../coordination/registry.ts";
 import type { Hang } from "./watchdog.ts";
 
 /**
- * In whose turn a thread hangs. In a continuation that is not certain: then it is the agent resumed last, if
- * its turn still goes on, or else the only one of its thread whose turn does; −1 when neither.
+ * The agent whose turn hangs a thread, or −1 if unknown. A hang in a continuation cannot be attributed with certainty.
+ * It is blamed on the agent resumed last if that turn is still open, or else on the thread's only open turn.
  */
 export function culpritOf(hang: Hang, registry: Registry, placement: Uint8Array): number {
   const { currentSinceMs } = registry;

@@ -1,22 +1,21 @@
 /**
- * The line between agents and main's side of them: an agent of a worker calls, main's desk for its module answers. At
- * most once, over the port whose end says that the thread is gone: who waits for an answer does not outlive its thread,
- * and what main says after it nobody hears.
+ * RPC from agents on a worker to their module's main-thread service. Calls are at-most-once and use the port that
+ * closes when the thread exits: the caller dies with its thread, and later replies are dropped.
  */
 import type { MessagePort } from "node:worker_threads";
 import { MeshError } from "../../actors/errors.ts";
 import type { AgentDesk } from "../api/agent-api.ts";
 
-/** What a worker sends. */
+/** A request from a worker. */
 interface Call {
   readonly kind: "call";
   readonly id: number;
-  /** Place of the module among the mesh's; {@link MAIN_DESK} for main's own. */
+  /** The module's index, or {@link MAIN_DESK} for the mesh's own service. */
   readonly module: number;
   readonly request: unknown;
 }
 
-/** What main answers; an error loses its class on the way, so it goes as a code and a sentence. */
+/** Main's reply. An error loses its class between threads, so it is sent as a code and a message. */
 interface Reply {
   readonly kind: "reply";
   readonly id: number;
@@ -24,7 +23,7 @@ interface Reply {
   readonly error?: { readonly code: string; readonly sentence: string };
 }
 
-/** Where main itself is called. */
+/** The module index that addresses the mesh's own service. */
 export const MAIN_DESK = -1;
 
 interface Waiter {
@@ -32,7 +31,7 @@ interface Waiter {
   readonly reject: (error: Error) => void;
 }
 
-/** The worker's end. Calls that wait are bounded by those who make them: turns, and what they stash. */
+/** The worker's end. Pending calls are bounded by their callers: open turns and their stashes. */
 export class DeskLine {
   readonly #port: MessagePort;
   readonly #waiting = new Map<number, Waiter>();
@@ -43,7 +42,7 @@ export class DeskLine {
     port.on("message", (reply: Reply) => {
       if (reply.kind === "reply") this.#hear(reply);
     });
-    // A thread that ends does not stay for an answer.
+    // A pending call must not keep the thread alive.
     port.unref();
   }
 
@@ -63,7 +62,7 @@ export class DeskLine {
   }
 }
 
-/** Main's end: answers the calls of one incarnation of a thread when the desks are there. */
+/** Main's end: answers the calls of one incarnation of a thread, once the services are open. */
 export function serveDesks(
   port: MessagePort,
   desks: Promise<readonly AgentDesk[]>,

@@ -2,38 +2,38 @@ import { lieDown, napUntilRing, nextRing, standUp, wakeUp } from "../../mailbox/
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { emptyNursery } from "../machine/nursery.ts";
 
-/** How long cycles may follow each other before the event loop (I/O, timers of others) gets its turn, ms. */
+/** How long cycles may run back to back before yielding to the event loop (I/O, other timers), ms. */
 const LOOP_SHARE_MS = 1;
 /** Microtask turns given to awaiting handlers after a cycle, so that their next sends join the next one. */
 export const SETTLE_TURNS = 4;
 
 /** A sleep shorter than this is not worth its two system calls, ms. */
 const SHORT_SLEEP_MS = 0.15;
-/** How long to look for work before a sleep that is expected to be short, ms. */
+/** How long to spin before a sleep that is expected to be short, ms. */
 const LOOK_MS = 0.06;
-/** Looks at the lanes between two readings of the clock. */
+/** Lane polls between two clock readings. */
 const LOOKS = 16;
 
 /**
- * A release due within this time is waited for with the event loop standing still, ms: its timers are a
- * millisecond late or two, which is what a release may not be.
+ * For a release due within this time the thread blocks instead of yielding, ms. Event loop timers fire a millisecond or
+ * two late, which is too late for a release.
  */
 const NAP_MS = 2;
 
-/** So many releases are a burst. */
+/** Minimum number of pending releases that counts as a burst. */
 const BURST = 1_000;
-/** A collection of what is young is over within this time, ms. */
+/** Time to allow for a minor garbage collection, ms. */
 const COLLECTION_MS = 12;
 
 /**
- * Collects what is young before a burst of releases, while the thread has nothing else to do: in the midst of it a
- * collection would copy thousands of turns that are under way, and hold up whatever is due then. Idle-time scheduling,
- * after Degenbaev et al., "Idle time garbage collection scheduling", PLDI 2016.
+ * Runs a minor garbage collection while the thread is idle before a burst of releases. During the burst, a collection
+ * would copy thousands of open turns and delay the releases due then. Idle-time scheduling, after Degenbaev et al.,
+ * "Idle time garbage collection scheduling", PLDI 2016.
  */
 class Housekeeping {
   #isDone = false;
 
-  /** With so many releases to come, the next one in so many ms. True when it has taken some time. */
+  /** Collects if a burst is pending and `nextMs`, the time to the next release, allows it. True if it collected. */
   idle(releases: number, nextMs: number): boolean {
     if (releases < BURST) this.#isDone = false;
     if (releases < BURST || this.#isDone || nextMs < COLLECTION_MS) return false;
@@ -44,9 +44,9 @@ class Housekeeping {
 }
 
 /**
- * Whether it pays to look for work a moment longer instead of sleeping: it does while threads talk to each
- * other, when a sleep would end before it has begun, and not when they wait for time or the world. Learned
- * from the last sleeps, so an idle thread never looks and one that shares its core soon stops to.
+ * Adaptive spinning: decides whether to poll briefly before sleeping. Spinning pays while threads exchange messages,
+ * but not while they wait for timers or I/O. It learns from recent sleeps, so an idle thread never spins and a thread
+ * that shares its core soon stops.
  */
 class Patience {
   #credit = 0;
@@ -55,13 +55,13 @@ class Patience {
     return this.#credit > 0;
   }
 
-  /** A sleep, or a look, has ended: was there work within a short sleep's time? */
+  /** Records whether work arrived within `SHORT_SLEEP_MS` of the last sleep or spin. */
   learn(soon: boolean): void {
     this.#credit = soon ? Math.min(8, this.#credit + 1) : Math.max(-4, this.#credit - 3);
   }
 }
 
-/** Looks for work for a moment; true when there was some. */
+/** Spins briefly; true if work arrived. */
 function lookLonger(dispatcher: Dispatcher): boolean {
   const { clock } = dispatcher.ports;
   const untilMs = clock.nowMs() + LOOK_MS;
@@ -72,8 +72,8 @@ function lookLonger(dispatcher: Dispatcher): boolean {
 }
 
 /**
- * Runs a thread's duty cycle until `done` says so: cycle while there is work, let promises settle in
- * between, give the event loop its share, and sleep when there is nothing, without stopping the event loop.
+ * Runs a thread's duty cycle until `done` returns true. It cycles while there is work, lets promises settle between
+ * cycles and yields to the event loop regularly. When idle, it sleeps without blocking the event loop.
  */
 export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Promise<void> {
   const { view, wheel, releases, ports } = dispatcher;
@@ -85,7 +85,7 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
   let sharedMs = ports.clock.nowMs();
   const patience = new Patience();
   const housekeeping = new Housekeeping();
-  /** Gives the event loop its turn if it has had none for a while. */
+  /** Yields to the event loop if it has not run for a while. */
   const share = async (): Promise<void> => {
     if (ports.clock.nowMs() - sharedMs <= LOOP_SHARE_MS) return;
     await new Promise(setImmediate);
@@ -111,7 +111,7 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
       lieDown(control);
       if (dispatcher.busy || done()) {
         standUp(control);
-        // What is on a lane may find no room until something comes in by the event loop.
+        // A frame on a lane may be blocked until an event-loop callback frees capacity.
         await share();
         continue;
       }
@@ -121,7 +121,7 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
         const leftMs = dispatcher.nowMs + soonMs - ports.clock.nowMs();
         if (leftMs > 0) napUntilRing(control, leftMs);
         standUp(control);
-        // What the wheel shows may be due a turn of it later: naps in a row must not starve the event loop.
+        // The wheel's next timer may be a whole rotation away, so consecutive naps could starve the event loop.
         await share();
         continue;
       }

@@ -5,43 +5,43 @@ import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { mirrorFile } from "../machine/mirrored-file.ts";
 
-/** Modules that are kept, to be gone back to; of further ones the first version is what their file says. */
+/** Maximum number of modules whose original source is kept for rollback. The others fall back to their file. */
 const MAX_KEPT = 256;
 
 /**
- * Versions of modules as files of their own: a worker that is replaced must find the version that holds, whatever the
- * module's file says by then. They lie in the data folder, for that of a module is often not to be written to.
+ * Stores module versions as separate files, so that a replacement worker loads the active version even if the module's
+ * file has changed. The copies go in the data directory, because a module's directory is often read-only.
  */
 export class ModuleCopies {
-  /** What the first versions were, by URL. */
+  /** The original source of each module, by URL. */
   readonly #first = new Map<string, string>();
-  /** Folders of the copies, by URL. */
+  /** The directory of each copy, by URL. */
   readonly #folders = new Map<string, string>();
-  /** Without a data folder it is made with the first copy. */
+  /** Without a data directory, a temporary one is created for the first copy. */
   #home: string | undefined;
   #count = 0;
 
-  /** Of `urls`, which are files. */
+  /** `urls` must be file URLs. */
   constructor(urls: readonly string[], dataDir: string | undefined) {
     for (const url of urls.slice(0, MAX_KEPT))
       this.#first.set(url, readFileSync(fileURLToPath(url), "utf8"));
     this.#home = dataDir && join(dataDir, ".reloaded");
-    // What a process left there that was killed.
+    // Remove copies left by a killed process.
     this.close();
   }
 
-  /** A copy of what the module's file says now; its URL. Rejects when it cannot be read or written. */
+  /** Copies the module's current file and returns the copy's URL. Rejects when it cannot be read or written. */
   async now(url: string): Promise<string> {
     return this.#write(url, readFileSync(fileURLToPath(url), "utf8"));
   }
 
-  /** A copy of what it said when the mesh was made; the module itself where that is not known. */
+  /** Copies the source as it was when the mesh was created. Returns `url` itself if that source was not kept. */
   async first(url: string): Promise<string> {
     const text = this.#first.get(url);
     return text === undefined ? url : this.#write(url, text);
   }
 
-  /** Whether the file is known to say something else than when the mesh was made, or nothing any more. */
+  /** Whether the file is known to have changed or disappeared since the mesh was created. */
   hasChanged(url: string): boolean {
     const text = this.#first.get(url);
     try {
@@ -51,7 +51,7 @@ export class ModuleCopies {
     }
   }
 
-  /** The version is needed no more; a module's own file is left alone. */
+  /** Deletes a copy that is no longer needed. A module's own file is never deleted. */
   async drop(url: string): Promise<void> {
     const folder = this.#folders.get(url);
     this.#folders.delete(url);
@@ -66,8 +66,8 @@ export class ModuleCopies {
     this.#home ??= mkdtempSync(join(tmpdir(), "mesh-reloaded-"));
     const folder = join(this.#home, String(++this.#count));
     const file = fileURLToPath(url);
-    // What it imports lies where its folder really is. A link to the file itself may lead elsewhere by now, and what it
-    // led to be gone: so Kubernetes changes files.
+    // Resolve the directory, where the imports are, but not the file: Kubernetes updates files by swapping symlinks, so
+    // the link may have a new target and the old one may be gone.
     const place = join(realpathSync(dirname(file)), basename(file));
     const copy = await mirrorFile(folder, place, text);
     const copied = pathToFileURL(copy).href;

@@ -13,10 +13,10 @@ import type { Settings } from "../plan/options.ts";
 import { type MainModule, readBehavior } from "./behavior-modules.ts";
 import { type ModuleOutline, tryModules } from "./version-trial.ts";
 
-/** The program's own file has run as far as `createMesh`; if it has not ended after this long, it awaits the mesh, ms. */
+/** If the program's own file has not finished evaluating after this long, it is awaiting the mesh, ms. */
 const PROGRAM_MS = 2_000;
 
-/** The modules by place. MeshError when one cannot be loaded or makes no behavior. */
+/** The modules by index. Rejects with MeshError when one cannot be loaded or has no behavior. */
 export async function surveyModules(
   { modules, moduleOptions, topology, workers }: Settings,
   shape: TopologyOptions,
@@ -45,7 +45,7 @@ export async function surveyModules(
   );
 }
 
-/** A module with the outline's settings, whose hooks can be seen but run on workers only. */
+/** A stub with the outline's settings. Its hooks are present but throw, because they run on workers only. */
 function standIn({ settings, hooks, sharedBytes }: ModuleOutline): MainModule {
   const elsewhere = (name: string) => (): never => {
     throw new Error(`the hook ${name} of an agent cannot run on the main thread`);
@@ -65,7 +65,7 @@ function isProgramFile(url: string): boolean {
   try {
     return realpathSync(fileURLToPath(url)) === realpathSync(process.argv[1]);
   } catch {
-    // Not a file, or the program is none.
+    // The module or the program is not a file.
     return false;
   }
 }

@@ -3,11 +3,11 @@ import type { SavedState } from "../dispatch/requests.ts";
 import { isUsersFile } from "../plan/agent-modules.ts";
 import { ModuleCopies } from "./module-copies.ts";
 
-/** What workers begin with: the version of each module that holds, whatever its file says by then. */
+/** The active version of each module, which new workers load even if the module's file has changed. */
 export class ModuleVersions {
-  /** By module: the URL of the version that holds; its own until its file changes. */
+  /** By module: the URL of the active version. It is the module's own URL until its file changes. */
   readonly sources: string[];
-  /** By thread: states of agents that count more than what its predecessor has left. */
+  /** By thread: agent states that override those left by the thread's predecessor. */
   readonly states: Map<number, readonly SavedState[]> = new Map();
   readonly copies: ModuleCopies;
   readonly #modules: readonly string[];
@@ -20,7 +20,7 @@ export class ModuleVersions {
     this.#log = log;
   }
 
-  /** The URL of a copy of the version that holds, which is its source from now on. Rejects when none can be written. */
+  /** Makes a copy of the active version the module's source, and returns its URL. Rejects if it cannot be written. */
   async pin(place: number): Promise<string> {
     const module = this.#modules[place];
     if (this.sources[place] === module) {
@@ -31,7 +31,7 @@ export class ModuleVersions {
     return this.sources[place];
   }
 
-  /** Before a thread loads the {@link sources}: pins those whose files say something else by now. Never rejects. */
+  /** Pins the modules whose files have changed. Call it before a thread loads {@link sources}. Never rejects. */
   async pinChanged(): Promise<void> {
     for (const [place, module] of this.#modules.entries()) {
       if (this.sources[place] !== module || !this.copies.hasChanged(module)) continue;

@@ -3,10 +3,10 @@ import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Log } from "../../actors/ports.ts";
 
-/** Editors write a file in several steps: it counts as changed when it has been quiet for this long, ms. */
+/** Debounce time, ms. Editors write a file in several steps. */
 const QUIET_MS = 150;
 
-/** Says when the files of modules change, until it is closed. Of a folder that cannot be watched the log tells. */
+/** Reports changes to module files until closed. Logs a warning for a directory that cannot be watched. */
 export class ModuleWatch {
   readonly #watchers: FSWatcher[] = [];
   readonly #timers = new Map<string, NodeJS.Timeout>();
@@ -22,7 +22,7 @@ export class ModuleWatch {
       const failed = (error: Error): void =>
         log.warn({ folder, error: error.message }, "modules are not watched");
       try {
-        // The folder, for a file that is replaced by another one is not the one that was watched.
+        // Watch the directory, because a watch on the file is lost when the file is replaced.
         const watcher = watch(folder, { persistent: false }, (_event, name) => {
           const url = name === null ? undefined : files.get(name);
           if (url !== undefined) this.#later(url, changed);

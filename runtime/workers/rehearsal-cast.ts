@@ -2,18 +2,19 @@ import { type Behavior, defineAgent } from "../../actors/behavior.ts";
 import type { ActorContext } from "../../actors/context.ts";
 import { type Result, ready } from "../../actors/result.ts";
 
-/** What the agents of a rehearsal need who do not answer at once, ms. */
+/** Range of work times of the warm-up agents that answer asynchronously, ms. */
 const LEAST_WORK_MS = 5;
 const MOST_WORK_MS = 50;
 
 /**
- * Who plays the agents of a rehearsal, in turn. V8 compiles for the functions and the objects that it has seen, and
- * again for the first that differs: who has seen several kinds is ready for those of the mesh, which are none of these.
- * Nor have their fields such names as others have: what V8 has seen in a field counts for all objects that begin alike,
- * and an agent whose numbers it took for fractions would have each of its states made over at its first message.
+ * The behaviors that the JIT warm-up uses in turn. V8 optimizes for the functions and object shapes it has seen and
+ * deoptimizes on the first that differs, so several kinds prepare the code for the user's behaviors.
+ *
+ * The field names are deliberately unusual. V8 shares a field's representation among objects that start with the same
+ * fields, so a field seen here as a double would force a user's states to migrate on their first message.
  */
 export const CAST: readonly Behavior[] = [
-  /** Every other agent answers at once, the others take another time with each message, as whoever is asked does. */
+  /** Even-numbered agents answer at once. The others take a different time for each message. */
   defineAgent({
     init: () => ({ asked: 0 }),
     receive(state, _message: unknown, ctx: ActorContext) {
@@ -24,7 +25,7 @@ export const CAST: readonly Behavior[] = [
     snapshot: ({ asked }: { asked: number }) => [asked],
     restore: (snapshot) => ({ asked: first(snapshot) }),
   }),
-  /** Its state is an object, as most are. */
+  /** An object as state, the common case. */
   defineAgent({
     init: () => ({ cues: 0, applause: 0.5, last: "" }),
     receive(state, message: unknown) {
@@ -36,7 +37,7 @@ export const CAST: readonly Behavior[] = [
     snapshot: (state: { cues: number; applause: number; last: string }) => state,
     restore: () => ({ cues: 1, applause: 0.5, last: "" }),
   }),
-  /** Says nothing, and acts. */
+  /** Returns no answer, and has an `act` hook. */
   defineAgent({
     capabilities: [],
     init: () => new Map<string, number>(),
@@ -47,7 +48,7 @@ export const CAST: readonly Behavior[] = [
     snapshot: (state: Map<string, number>) => state.size * 1e10,
     restore: () => new Map<string, number>(),
   }),
-  /** Begins anew after each loss. */
+  /** No snapshot, so it starts from scratch after each worker loss. */
   defineAgent({
     init: () => [0],
     receive(state, _message: unknown) {
@@ -56,7 +57,7 @@ export const CAST: readonly Behavior[] = [
     },
     signal() {},
   }),
-  /** A state that is no object, and answers of another make. */
+  /** A primitive state, and answers of a different shape. */
   defineAgent({
     restore: (snapshot) => String(snapshot),
     snapshot: (state: string) => state,
@@ -65,7 +66,7 @@ export const CAST: readonly Behavior[] = [
   }),
 ] as unknown as Behavior[];
 
-/** What they are told: what V8 knows of values comes from here as well. */
+/** The warm-up messages, varied so that V8 sees many value types. */
 export const LINES: readonly unknown[] = [
   { cue: 1 },
   { cue: 70_000 },
@@ -83,7 +84,7 @@ export const LINES: readonly unknown[] = [
   true,
 ];
 
-/** An agent may have been restored from what another of the cast has left. */
+/** The snapshot may have been written by a different warm-up behavior. */
 function first(snapshot: unknown): number {
   return Array.isArray(snapshot) ? (snapshot[0] as number) : 0;
 }

@@ -15,32 +15,32 @@ import { type MeshPlan, viewMemory } from "../plan/memory.ts";
 import { CAST, LINES } from "./rehearsal-cast.ts";
 import { bootShard } from "./shard-boot.ts";
 
-/** Operations with a T after which V8 has compiled what they go through. */
+/** Number of timed operations after which V8 has compiled their code path. */
 const OPERATIONS = 40;
-/** Successions after which the same is true of what a successor does until all its agents have answered. */
+/** Number of takeovers after which V8 has compiled the recovery path, up to the answers of all agents. */
 const SUCCESSIONS = 12;
-/** The same before with a handful of agents: all that can happen has happened then, and nothing is compiled yet. */
+/** Earlier takeovers with only a few agents. They exercise every branch before anything is compiled. */
 const WALKS = 10;
-/** Of each of two workers. The other is there in name only, for a mesh has agents that are not this thread's. */
+/** Sectors per worker. The second worker never runs; it exists so that some agents are on another thread. */
 const SECTORS = 2;
 const WORKERS = 2;
 const CLUSTERS = 5;
 const AGENTS_A_CLUSTER = 30;
 const SPAWNS = 100;
-/** Times that each cluster is summed up at a succession. */
+/** Times that each cluster's summary is refreshed per takeover. */
 const FOLDS = 3;
 const CUSTODY_BYTES = 4 * 1024 * 1024;
 
-/** Of the mesh's own time: how far it goes on with each cycle, and how long its operations take. */
+/** In virtual time: the step per cycle, the lead time and the duration of an operation. */
 const STEP_MS = 1.25;
 const ARRIVAL_MS = 200;
 const OPERATION_MS = 400;
-/** Messages that wait for each agent at a loss where there are many: more than queues have room for at first. */
+/** Messages waiting per agent in a takeover with a backlog: more than a queue's initial capacity. */
 const MANY = 5;
 
-/** Real time for which it may hold up the thread, ms. */
+/** Real time for which the warm-up may block the thread, ms. */
 const SLICE_MS = 1;
-/** Microtask turns that a handler needs to go on after its timer. */
+/** Microtask turns that a handler needs to resume after its timer. */
 const SETTLE_TURNS = 4;
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
@@ -54,13 +54,14 @@ const deaf: MainSink = {
 };
 
 /**
- * Lets a new thread practise: its first operation would find nothing compiled, take three times as long as the second,
- * and have thousands of agents be late for T. So the thread makes a small mesh of its own, in memory and under a clock
- * of its own, and asks its agents again and again, a millisecond at a time, until `isOver` says that there is real
- * work. With `takesOver` it has the agents come back as after a loss too, again and again: whoever waits for those of a
- * lost thread would wait for the compiler otherwise. What is compiled holds for objects that are laid out like those
- * that it was tried on: hence `plan`, that of the thread's own mesh, and many kinds of agents and messages. Resolves to
- * how many agents were READY in the last mesh that it made.
+ * Warms up the JIT on a new thread. Without it, the first operation takes three times as long as the second, and
+ * thousands of agents miss T. The thread builds a small in-memory mesh with a virtual clock and runs operations on it,
+ * a millisecond at a time, until `isOver` reports real work. With `takesOver` it also repeats crash recovery, so that a
+ * real recovery does not wait for the compiler.
+ *
+ * Optimized code is valid only for the object shapes it has seen. That is why this takes `plan`, the plan of the
+ * thread's real mesh, and uses many kinds of agents and messages. Resolves to the number of READY answers in the last
+ * mesh that it built.
  */
 export async function rehearse(
   plan: MeshPlan,
@@ -68,7 +69,7 @@ export async function rehearse(
   takesOver = false,
 ): Promise<number> {
   let sinceMs = systemClock.nowMs();
-  /** Lets others have the thread, when it is time; true when the rehearsal is over. */
+  /** Yields the thread when the time slice is used up; true when the warm-up should end. */
   const pause = async (): Promise<boolean> => {
     if (systemClock.nowMs() - sinceMs < SLICE_MS) return false;
     await new Promise(setImmediate);
@@ -88,11 +89,11 @@ export async function rehearse(
   return stage.readyCount;
 }
 
-/** Main and a worker of the small mesh. */
+/** The main dispatcher and one worker of the warm-up mesh. */
 class Stage {
-  /** As of day, with a fraction: compiled for whole numbers, all would be compiled anew at the first real time. */
+  /** A realistic time with a fraction: code optimized for integers would deoptimize on the first real time. */
   readonly clock = { ms: Math.floor(systemClock.nowMs()) + 0.5 };
-  /** Agents that were READY, in all operations. */
+  /** READY answers, summed over all operations. */
   readyCount = 0;
   readonly #plan: MeshPlan;
   readonly #gathers: Gathers;
@@ -121,13 +122,13 @@ class Stage {
     this.#gathers = new Gathers(this.#main);
   }
 
-  /** The worker's next incarnation takes over, and has its agents ready. */
+  /** Starts the worker's next incarnation and makes its agents ready. */
   async succeed(behavior: Behavior): Promise<void> {
     const view = viewMemory(this.#plan, 1, ++this.#epoch);
     view.control[CONTROL_EPOCH] = this.#epoch;
     const clock = this.#epoch % 2 === 0 ? this.#clock : this.#otherClock;
     const [random, call] = [seededRandom(1), answerNothing];
-    // In the order in which `shard.ts` has them.
+    // Same field order as in `shard.ts`, so that the object shape matches.
     const ports = {
       clock,
       random,
@@ -142,29 +143,29 @@ class Stage {
     await bootShard(this.#shard, [behavior], { blameless: true, current: 0 });
   }
 
-  /** What a worker that takes over meets: messages that wait, more of them, and who asks all. True when it is over. */
+  /** Exercises a takeover: a backlog, an operation, then more messages. True when the warm-up should end. */
   async takeOver(told: number): Promise<boolean> {
     this.#tellAll(told);
-    // As who stands in for a lost worker does.
+    // Read the custody, as main does for a lost worker.
     new Estate(this.#plan, this.#main.view.topology, 1).parts();
     await this.succeed(CAST[this.#epoch % CAST.length]);
-    // Every other one has been there for long, and is slower than it was.
+    // Make every other agent look long-running and slower than its baseline.
     const { registry } = this.#main.view;
     for (let agent = 0; agent < this.#everybody.length; agent += 2) {
       registry.handled[agent] = 1_000;
       registry.baselineScore[agent] = 1e-3;
     }
-    // The heartbeats of all, which a worker of thousands sends before anyone has a turn.
+    // A real worker sends the heartbeats of thousands of agents before any turn runs.
     for (let i = 0; i < SECTORS * CLUSTERS * FOLDS; i++)
       this.#shard?.heart.refresh(i % (SECTORS * CLUSTERS));
     if (await this.ask(0)) return true;
     this.#tellAll(told);
-    // Into custody, and no agent has its turn yet.
+    // Move the messages into custody without running any turn.
     while ((this.#shard?.drainLanes() ?? 0) > 0) this.#main.cycle();
     return false;
   }
 
-  /** Asks all agents once, to be READY in so many ms or, with 0, as soon as they can. True when it is over. */
+  /** Asks all agents to be READY in `inMs`, or as soon as possible for 0. True when the warm-up should end. */
   async ask(inMs: number): Promise<boolean> {
     let isDone = false;
     const gathers = this.#gathers;
@@ -182,7 +183,7 @@ class Stage {
     return false;
   }
 
-  /** Main tells each agent a few things. */
+  /** Sends `told` messages from main to each agent. */
   #tellAll(told: number): void {
     const { outbox, view } = this.#main;
     const { orchestrator } = view.topology;
@@ -192,11 +193,11 @@ class Stage {
     this.#main.cycle();
   }
 
-  /** Goes on by a moment of the stage's own time. */
+  /** Advances virtual time by one step. */
   async #step(): Promise<void> {
     this.clock.ms += STEP_MS;
     this.#main.cycle();
-    // As it does where there is nothing to do: who publishes has somebody to wake.
+    // Mark main as sleeping, as when idle, so that the wake-up path runs too.
     lieDown(this.#main.view.control);
     this.#shard?.cycle();
     for (let turn = 0; turn < SETTLE_TURNS; turn++) await undefined;
@@ -206,7 +207,7 @@ class Stage {
     return { nowMs: () => this.clock.ms };
   }
 
-  /** Shows the same. What is compiled for one clock is compiled again for that of the mesh, for two it is not. */
+  /** The same time through a second clock. Code optimized for one clock would deoptimize on the real one. */
   get #otherClock(): Clock {
     const { clock } = this;
     return {
@@ -217,13 +218,13 @@ class Stage {
   }
 }
 
-/** The same plan with its fields in the order of `model`, which this thread was sent. */
+/** Copies `plan` with the field order of `model`, the thread's real plan, so that the object shapes match. */
 function laidOutLike(model: MeshPlan, plan: MeshPlan): MeshPlan {
   const fields = Object.keys(model).map((name) => [name, plan[name as keyof MeshPlan]]);
   return structuredClone(Object.fromEntries(fields));
 }
 
-/** An operation as `sync` is one: all READY by T, and acting then; without a T as soon as they can. */
+/** The plan of an operation like `sync`: all READY by T, then act. Without a T, READY as soon as possible. */
 function planAt(nowMs: number, inMs: number): GatherPlan {
   return {
     payload: { type: "sync" },

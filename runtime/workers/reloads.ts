@@ -14,42 +14,42 @@ import { orderVersion, type VersionOrder, type VersionReply } from "./version-li
 import { tryVersion } from "./version-trial.ts";
 import { type Failures, VersionWatch } from "./version-watch.ts";
 
-/** A version that is not loaded within this time is refused, ms. */
+/** A version that does not load within this time is refused, ms. */
 const LOAD_MS = 20_000;
-/** A worker that has not changed over within this time has failed to, ms. */
+/** A worker that has not switched versions within this time has failed, ms. */
 const ORDER_MS = 10_000;
 const WINDOW_MS = 2000;
 const MAX_WINDOW_MS = 3_600_000;
 
-/** What reloads need of their mesh. */
+/** The parts of the mesh that reloads use. */
 export interface ReloadPorts {
   readonly plan: MeshPlan;
   readonly log: Log;
   readonly workers: {
-    /** Lines to those that run now, by thread. */
+    /** The ports of the running workers, by thread. */
     readonly lines: ReadonlyMap<number, MessagePort>;
-    /** Ends one, whose successor begins with the versions that hold. */
+    /** Terminates a worker; its successor starts with the active versions. */
     kill(thread: number, reason: string): void;
   };
   readonly failures: Failures;
   readonly onResult: (result: ReloadResult) => void;
-  /** Throws while the mesh stands still. */
+  /** Throws while the mesh is frozen. */
   readonly mustGo: (what: string) => void;
 }
 
-/** Why a version may not stay that has got through its window here, or has not (`why`); undefined when it may. */
+/** Decides whether a new version stays. Takes the local failure, if any; resolves to a reason to roll back, if any. */
 export type Agree = (why: string | undefined) => Promise<string | undefined>;
 
 /**
- * Changes agents over to new versions of their modules: a new version is loaded apart first, all workers change over
- * or none does, and for a while a failure of its agents or their workers takes it back.
+ * Hot-reloads agent modules. A new version is first loaded on a separate thread, then all workers switch or none does.
+ * During a window after that, a failure of its agents or their workers rolls it back.
  */
 export class Reloads {
   readonly #versions: ModuleVersions;
   readonly #ports: ReloadPorts;
   readonly #topology: Topology;
   #watch: ModuleWatch | undefined;
-  /** One at a time. */
+  /** Serializes reloads. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(ports: ReloadPorts, versions: ModuleVersions) {
@@ -58,7 +58,7 @@ export class Reloads {
     this.#versions = versions;
   }
 
-  /** Reloads the modules that `name` fits, as {@link placesOf} has it. */
+  /** Reloads the modules that match `name`; see {@link placesOf}. */
   reload(
     name: string | undefined,
     options: ReloadOptions = {},
@@ -78,7 +78,7 @@ export class Reloads {
     return turn;
   }
 
-  /** Reloads what changes on disk from now on. */
+  /** Starts reloading modules whenever their files change. */
   watch(options: ReloadOptions): void {
     const { plan, log } = this.#ports;
     const files = this.placesOf(undefined).map((place) => plan.modules[place]);
@@ -93,12 +93,15 @@ export class Reloads {
     this.#watch?.close();
   }
 
-  /** Paths of the modules that `name` fits. */
+  /** Paths of the modules that match `name`. */
   filesOf(name: string | undefined): readonly string[] {
     return this.placesOf(name).map((place) => fileURLToPath(this.#ports.plan.modules[place]));
   }
 
-  /** Places of the modules with this URL, path or file name, or of all that are files; InvalidOptionError when none. */
+  /**
+   * Indexes of the modules with this URL, path or file name; without a name, of all user files. Throws
+   * InvalidOptionError when none matches.
+   */
   placesOf(name: string | undefined): readonly number[] {
     const { modules } = this.#ports.plan;
     const files = modules.map((url) => (isUsersFile(url) ? fileURLToPath(url) : undefined));
@@ -157,7 +160,7 @@ export class Reloads {
       : { outcome: "reverted", agents, why };
   }
 
-  /** Changes all workers over to `next`, and back to `old` when it may not stay: `why`. */
+  /** Switches all workers to `next`. On failure it rolls back to `old` and returns the reason as `why`. */
   async #change(
     place: number,
     next: string,
@@ -169,13 +172,13 @@ export class Reloads {
     const { sources, states } = this.#versions;
     const unreadable = new Map<number, readonly SavedState[]>();
     const goBack = (): void => {
-      // Once: a successor may have gone on from those states since.
+      // Only once: a successor may already have resumed from those states.
       if (sources[place] === old) return;
       sources[place] = old;
       for (const [thread, of] of unreadable) states.set(thread, of);
     };
     const watch = new VersionWatch(place, next, plan, this.#topology, failures, goBack);
-    // Before the order: a worker that begins meanwhile begins with it.
+    // Set before the command, so that a worker that starts meanwhile loads the new version.
     sources[place] = next;
     const forward = (): VersionOrder => ({ step: "forward", module: place, url: next });
     const back = (thread: number): VersionOrder => {
@@ -188,7 +191,7 @@ export class Reloads {
       else {
         agents += reply.agents;
         unreadable.set(thread, reply.unreadable);
-        // Another one has failed before this one had answered.
+        // Another worker failed before this one answered.
         if (sources[place] === old) states.set(thread, reply.unreadable);
         watch.changed(thread);
       }
@@ -202,15 +205,15 @@ export class Reloads {
     }
     goBack();
     await this.#order(back, (thread, reply) => {
-      // Its successor begins with the old version.
+      // Its successor starts with the old version.
       if ("why" in reply) workers.kill(thread, `it did not change back: ${reply.why}`);
-      // From now on what it leaves counts.
+      // From now on the worker's own snapshots apply.
       else states.delete(thread);
     });
     return { agents, why };
   }
 
-  /** Why the version cannot be loaded, or the mesh may not have it; undefined when all is well. */
+  /** The reason why the version cannot be loaded or is not allowed in this mesh; undefined if it is fine. */
   async #look(place: number, url: string): Promise<string | undefined> {
     const { topology, threads, moduleOptions, capabilities } = this.#ports.plan;
     const trial = { url, options: moduleOptions[place], topology, threads };
@@ -222,7 +225,7 @@ export class Reloads {
     return new InvalidOptionError("capabilities", unknown, known).message;
   }
 
-  /** Gives an order to all workers; `hear` has the answers of those that live to give one. */
+  /** Sends a command to all workers. `hear` receives the replies of those that survive to answer. */
   async #order(
     orderOf: (thread: number) => VersionOrder,
     hear: (thread: number, reply: VersionReply) => void = () => {},

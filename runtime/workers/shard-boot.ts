@@ -6,8 +6,8 @@ import type { SavedState } from "../dispatch/requests.ts";
 import { type Death, succeed } from "../dispatch/succession.ts";
 
 /**
- * Brings a shard up on its dispatcher: takes over what a predecessor left, makes the agents ready and hands the
- * surviving messages out. Once it has resolved, the duty cycle can begin.
+ * Starts a shard on its dispatcher: recovers what a predecessor left, makes the agents ready and redelivers the
+ * surviving messages. The duty cycle can begin once it resolves.
  */
 export async function bootShard(
   dispatcher: Dispatcher,
@@ -27,7 +27,7 @@ export async function bootShard(
   };
   dispatcher.arrivals.begin();
   await dispatcher.agents.boot(behaviors, range);
-  // Before anything is delivered: who reports of it must hold the seat.
+  // Before any delivery: a coordinator must hold its role before it reports.
   dispatcher.roles.begin(sectors.from, sectors.to - sectors.from);
   estate.redeliver();
   const clusters = topology.clustersPerSector;

@@ -27,31 +27,31 @@ import type { ModuleVersions } from "./module-versions.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
 
 /**
- * The nursery of a worker's heap, three semi-spaces, MiB; it grows to that only where so much lives at once. Each small
- * collection copies what lives in it while the thread stands still. With 96 what 15,000 turns make in half a second has
- * room, so that none comes between the releases of an operation (`duty.ts` collects before them): they are late by
- * 0.4 ms at the 99th percentile, with 48 by 8.2 and with 12 by 4.3 (bench `release`).
+ * Limit of a worker's young generation (three semi-spaces), MiB. V8 grows to it only when needed. Each minor collection
+ * pauses the thread to copy the live objects. 96 MiB holds what 15,000 turns allocate in half a second, so no
+ * collection falls between an operation's releases (`duty.ts` collects before them). At the 99th percentile, releases
+ * are 0.4 ms late with 96 MiB, 8.2 ms with 48 and 4.3 ms with 12 (bench `release`).
  */
 const YOUNG_GENERATION_MB = 96;
 
-/** Until a thread is made that is not needed yet, ms: after the start of a mesh, and after a worker was replaced. */
+/** Delay from the start of a mesh until the spare thread is created, ms. */
 const SPARE_AFTER_MS = 1_000;
-/** The same after the start of a small mesh: many of those have ended by then, and needed none. */
+/** The same for a small mesh, which has often stopped by then without needing a spare. */
 const SMALL_SPARE_AFTER_MS = 5_000;
 const SPARE_AGAIN_MS = 500;
 
-/** A thread with fewer agents is through with its first operation before anything would have been compiled. */
+/** Minimum agents per thread for JIT warm-up. With fewer, the first operation ends before anything is compiled. */
 const PRACTISING_AGENTS = 1_000;
 
-/** What the pool tells of its workers. */
+/** Receives the pool's worker events. */
 export interface PoolListener {
   onLost(thread: number, reason: string): void;
   onBack(thread: number, afterMs: number): void;
-  /** A shard could not be brought up, several times in a row. It is retried in `retryMs`, or never when undefined. */
+  /** A shard failed to start several times in a row. It is retried in `retryMs`, or never when undefined. */
   onHopeless(thread: number, error: Error, retryMs?: number): void;
 }
 
-/** Hears which worker was lost, and why. */
+/** Called with the thread of a lost worker and the reason. */
 export type LossListener = (thread: number, reason: string) => void;
 
 /** Opens the session of a thread's new incarnation. */
@@ -64,29 +64,29 @@ interface Shard {
   restarts: number;
   /** Ended, and not retried. */
   ended: boolean;
-  /** Ends the wait before the next attempt to start; undefined unless it waits. */
+  /** Ends the back-off before the next start attempt; undefined unless the shard is backing off. */
   retryNow: (() => void) | undefined;
   failures: number;
-  /** Its incarnation is being ended by an order. */
+  /** The incarnation is being terminated deliberately. */
   blameless: boolean;
   running: Promise<void>;
-  /** Main's end of the line to the incarnation that runs; undefined between two. */
+  /** Main's port to the running incarnation; undefined between incarnations. */
   port: MessagePort | undefined;
 }
 
 /** A worker that dies this often in a row before its agents are ready is retried with back-off from then on. */
 const MAX_BOOT_FAILURES = 5;
-/** The first of those waits, which double, and the longest, ms. */
+/** The first and the longest back-off delay, ms. The delay doubles each time. */
 const FIRST_RETRY_MS = 2_000;
 const LONGEST_RETRY_MS = 10_000;
 
-/** Main's own desk: what agents of a thread ask of the mesh itself. */
+/** Handles the requests that a thread's agents make to the mesh itself. */
 export type OwnDesk = (thread: number, request: unknown) => Promise<unknown>;
 
 /**
- * Hosts the shards on a piscina pool: one endless task for each thread. A task that rejects (crash) or is
- * aborted (hang, kill) is run again on another worker with the same memory, in the next epoch, after the old
- * thread's exit was seen. One thread more than there are shards has loaded all that it takes, and waits for that.
+ * Hosts the shards on a piscina pool, with one endless task per thread. A task that rejects (crash) or is aborted
+ * (hang, kill) runs again on another worker, with the same memory and the next epoch, once the old thread has exited.
+ * One spare thread has its modules preloaded and waits to take over.
  */
 export class ShardPool {
   readonly #plan: MeshPlan;
@@ -95,18 +95,18 @@ export class ShardPool {
   readonly #log: Log;
   readonly #logOptions: Omit<LogOptions, "thread">;
   readonly #listener: PoolListener;
-  /** Main's side of the agents, by module. */
+  /** The main-thread services, by module. */
   readonly #desks: Promise<readonly AgentDesk[]>;
-  /** As reloads have them: what a worker begins with. */
+  /** The module versions that a new worker starts with. */
   readonly #versions: ModuleVersions;
-  /** Its threads rehearse. */
+  /** Whether the threads warm up the JIT. */
   readonly #practises: boolean;
   readonly #shards: Shard[] = [];
   readonly #lossListeners = new Set<LossListener>();
   readonly #openSession: SessionOpener | undefined;
   readonly #call: OwnDesk | undefined;
   #spare: NodeJS.Timeout | undefined;
-  /** Resolves when the spare thread has loaded what it takes. */
+  /** Resolves when the spare thread has loaded its modules. */
   #loading: Promise<unknown> = Promise.resolve();
   #stopping = false;
 
@@ -150,7 +150,7 @@ export class ShardPool {
     this.#pool.on("error", (error: Error) => log.error({ error: error.message }, "worker pool"));
   }
 
-  /** Starts every shard; agents are ready when {@link booted} says so. */
+  /** Starts every shard; {@link booted} counts the agents that are ready. */
   start(): void {
     for (let thread = 1; thread < this.#plan.threads; thread++) {
       const shard: Shard = {
@@ -171,14 +171,14 @@ export class ShardPool {
     this.#keepSpare(this.#practises ? SPARE_AFTER_MS : SMALL_SPARE_AFTER_MS);
   }
 
-  /** Makes a thread for the next worker that is lost. */
+  /** Schedules a spare thread to replace the next lost worker. */
   #keepSpare(afterMs: number): void {
     clearTimeout(this.#spare);
     const make = async (): Promise<void> => {
       await this.#versions.pinChanged();
       const [plan, sources, practises] = [this.#plan, [...this.#versions.sources], this.#practises];
       const task: SpareTask = { spare: true, plan, sources, practises };
-      // A pool that ends meanwhile, or whose thread dies, has none, and needs none until the next is lost.
+      // If the pool stops or the spare dies meanwhile, there is no spare until the next worker is lost.
       if (!this.#stopping) await this.#pool.run(task).catch(() => {});
     };
     this.#spare = setTimeout(() => {
@@ -187,14 +187,14 @@ export class ShardPool {
     this.#spare.unref();
   }
 
-  /** Lines to the workers that run now, by thread. */
+  /** The ports of the running workers, by thread. */
   get lines(): ReadonlyMap<number, MessagePort> {
     return new Map(
       this.#shards.flatMap(({ thread, port }) => (port === undefined ? [] : [[thread, port]])),
     );
   }
 
-  /** Tells of workers that are lost by no order, before they have a successor; returns what ends that. */
+  /** Reports workers lost other than by `kill`, before their successor starts. Returns an unsubscribe function. */
   onLost(listener: LossListener): () => void {
     this.#lossListeners.add(listener);
     return () => this.#lossListeners.delete(listener);
@@ -212,19 +212,19 @@ export class ShardPool {
     return booted;
   }
 
-  /** True when every worker has its agents ready and serves. */
+  /** True when every worker has its agents ready and is running. */
   get running(): boolean {
     return this.#shards.every(
       (shard) => Atomics.load(shard.control, CONTROL_STATE) === ThreadState.RUNNING,
     );
   }
 
-  /** Ends a worker at once, whatever it does; a successor takes over and looks for who is to blame. */
+  /** Terminates a worker immediately. Its successor takes over and identifies the agent at fault. */
   replace(thread: number, reason: string): void {
     this.#shards[thread - 1]?.abort.abort(new Error(reason));
   }
 
-  /** The same by order: nobody is to blame. */
+  /** Like {@link replace}, but deliberate: no agent is blamed. */
   kill(thread: number, reason: string): void {
     const shard = this.#shards[thread - 1];
     if (shard === undefined || shard.abort.signal.aborted) return;
@@ -232,12 +232,12 @@ export class ShardPool {
     shard.abort.abort(new Error(reason));
   }
 
-  /** Has a worker sign with another session's key. */
+  /** Gives a worker a new signing session. */
   renew(thread: number, session: Session): void {
     this.#shards[thread - 1]?.port?.postMessage({ kind: "session", session });
   }
 
-  /** Retries a worker that cannot start at once, and resets its back-off; false when it is not waiting for a retry. */
+  /** Immediately retries a worker that failed to start, and resets its back-off; false if it is not backing off. */
   revive(thread: number): boolean {
     const shard = this.#shards[thread - 1];
     if (shard?.retryNow === undefined || this.#stopping) return false;
@@ -262,7 +262,7 @@ export class ShardPool {
     }, graceMs);
     await Promise.all(this.#shards.map((shard) => shard.running));
     clearTimeout(timer);
-    // Node 20 may abort the whole process when a thread is ended that still loads its modules.
+    // Node 20 may abort the whole process if a thread is terminated while it loads modules.
     await this.#loading;
     await this.#pool.destroy();
     this.#versions.copies.close();
@@ -276,12 +276,12 @@ export class ShardPool {
       if (end === undefined || this.#stopping) break;
       Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
       await this.#versions.pinChanged();
-      // An error of main's own class is one that the shard has reported: its modules cannot be loaded.
+      // A MeshError here was reported by the shard: its modules cannot be loaded.
       if (end instanceof MeshError) {
         this.#listener.onHopeless(shard.thread, end);
         break;
       }
-      // The agent that happened to run is not to blame for an order.
+      // The agent that happened to be running is not to blame for a deliberate kill.
       if (shard.blameless) Atomics.store(shard.control, CONTROL_CURRENT, 0);
       if (shard.failures >= MAX_BOOT_FAILURES) {
         await this.#backOff(shard, end);
@@ -323,7 +323,7 @@ export class ShardPool {
     });
   }
 
-  /** One incarnation: resolves when its thread is really gone; to the error, or undefined for a good end. */
+  /** Runs one incarnation. Resolves once its thread has exited: to the error, or undefined for a clean stop. */
   async #runOnce(shard: Shard, lostMs: number): Promise<Error | undefined> {
     const { port1, port2 } = new MessageChannel();
     const exited = new Promise<void>((resolve) => port1.once("close", () => resolve()));
@@ -333,11 +333,11 @@ export class ShardPool {
       if (said.kind === "converted") warnOfConversion(this.#plan, said.text);
     });
     shard.port = port1;
-    // The successor is told, not left to read it: what stands there from now on is its own doing.
+    // Pass the value to the successor and clear the word, so that any later value is the successor's own.
     const current = Atomics.exchange(shard.control, CONTROL_CURRENT, 0);
     const epoch = Atomics.add(shard.control, CONTROL_EPOCH, 1) + 1;
     Atomics.store(shard.control, CONTROL_STATE, ThreadState.STARTING);
-    // A predecessor may have stood still; this one has not been told yet.
+    // The predecessor may have been frozen, but this incarnation has not been told to freeze.
     Atomics.store(shard.control, CONTROL_FROZEN, 0);
     Atomics.store(shard.control, CONTROL_QUIET, 0);
     const session = this.#openSession?.(shard.thread, epoch);
@@ -366,7 +366,7 @@ export class ShardPool {
       if (Atomics.load(shard.control, CONTROL_STATE) === ThreadState.STARTING) shard.failures++;
       else {
         shard.failures = 0;
-        // It had gone on from them: what it has left is newer.
+        // The worker resumed from these states, so the ones it left are newer.
         const { states } = this.#versions;
         if (states.get(shard.thread) === task.states) states.delete(shard.thread);
       }

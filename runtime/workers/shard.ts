@@ -29,10 +29,10 @@ import { rehearse } from "./rehearsal.ts";
 import { bootShard } from "./shard-boot.ts";
 import { type Changed, serveVersions, type VersionOrder } from "./version-line.ts";
 
-/** Cycles after the agents have stopped: far more than the lanes can hold. */
+/** Limit on cycles after the agents have stopped; far more than needed to empty the lanes. */
 const LAST_CYCLES = 10_000;
 
-/** After this time a successor has answered those who waited for it, and a series of deaths is over. */
+/** A successor delays its warm-up this long, ms: by then it has cleared its backlog and repeated crashes are over. */
 const SETTLED_MS = 3_000;
 
 /** What the pool passes to a shard. */
@@ -40,27 +40,27 @@ export interface ShardTask {
   readonly plan: MeshPlan;
   readonly thread: number;
   readonly epoch: number;
-  /** By module: the URL of the version that holds. */
+  /** By module: the URL of the active version. */
   readonly sources: readonly string[];
-  /** It is the first of this process, not the successor of one that died. */
+  /** True for the thread's first incarnation in this process, false for a successor. */
   readonly first: boolean;
-  /** What it signs with; where nothing is signed, absent. Another comes by the lifeline when this is half over. */
+  /** The signing session; absent when signing is off. A renewal arrives over `lifeline` halfway through its life. */
   readonly session?: Session;
   /** How the previous incarnation ended. */
   readonly death: Death;
-  /** Count more than what it has left: that is of a version of their module that was taken back. */
+  /** Agent states that override the predecessor's, which came from a module version that was rolled back. */
   readonly states: readonly SavedState[];
   readonly log: Omit<LogOptions, "thread">;
-  /** Enough agents to be rehearsed for. */
+  /** Whether the thread has enough agents for JIT warm-up. */
   readonly practises: boolean;
-  /** Closes when the thread has really ended, however it ended: main waits for that. Agents call main over it. */
+  /** Closes when the thread has exited for any reason; main waits for that. Agents also call main over it. */
   readonly lifeline: MessagePort;
 }
 
-/** What a shard says when it has ended in good order. */
+/** The result of a shard that ended without crashing. */
 export interface ShardEnd {
   readonly epoch: number;
-  /** It has not even begun: its modules could not be loaded, which trying again does not heal. */
+  /** Set if the shard never started because its modules could not be loaded. Retrying would not help. */
   readonly unloadable?: {
     readonly code: string;
     readonly sentence: string;
@@ -68,28 +68,28 @@ export interface ShardEnd {
   };
 }
 
-/** A task that is none: when it is done its thread has loaded all that it takes, and waits to be needed. */
+/** The spare thread's task: load the modules, then stay idle until needed. */
 export interface SpareTask {
   readonly spare: true;
   readonly plan: MeshPlan;
-  /** As in {@link ShardTask}: imported ahead, as main has them imported, which runs no agent either. */
+  /** As in {@link ShardTask}. They are imported ahead of time, but no agent runs. */
   readonly sources: readonly string[];
-  /** As in {@link ShardTask}: it rehearses until it is needed. */
+  /** As in {@link ShardTask}. The spare warms up until it is needed. */
   readonly practises: boolean;
 }
 
-/** This thread has its one task; until then it may practise. */
+/** True once this thread has its shard task; until then it may warm up. */
 let isNeeded = false;
-/** It has done so to the end. */
+/** True if the warm-up ran to completion. */
 let isPractised = false;
 
 /**
- * The one task of a worker thread: take over what a predecessor left, make the agents ready, and run the
- * duty cycle until main says stop.
+ * The task of a worker thread: recover what a predecessor left, make the agents ready, and run the duty cycle until
+ * main says stop.
  */
 export default async function runShard(task: ShardTask | SpareTask): Promise<ShardEnd | undefined> {
   if ("spare" in task) {
-    // The workers that serve have loaded the same modules, and report the same errors.
+    // The running workers have loaded the same modules and report the same errors.
     if (!isNeeded) catchStrayErrors(() => {});
     await importAhead(task.sources);
     if (task.practises) practise(task.plan);
@@ -103,13 +103,13 @@ function practise(plan: MeshPlan): void {
   const done = (): void => {
     isPractised = !isNeeded;
   };
-  // Who fails here tries again when it serves, and has a log then.
+  // A failed warm-up is retried when the thread gets its shard, and is logged then.
   rehearse(plan, () => isNeeded, true).then(done, () => {});
 }
 
 /**
- * A task that fails would leave its thread alive, and with it the timers and sockets of agents that write
- * to memory which is the successor's by then. So the thread goes down with it.
+ * Crashes the thread when its task fails. Otherwise the thread would stay alive, and its agents' timers and sockets
+ * would write to memory that the successor now owns.
  */
 function endThread(error: unknown): Promise<never> {
   crashThread(error);
@@ -125,14 +125,14 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   const random = seededRandom(plan.seed + thread * 7919 + epoch * 104_729);
   const { session, lifeline } = task;
   const line = new DeskLine(lifeline);
-  // With the line: what is ordered while the agents are made ready waits, and is not lost.
+  // Listen from the start, so that commands sent while the agents start are queued, not lost.
   const changeVersions = serveVersions(lifeline);
   const call = (request: unknown): Promise<unknown> => line.call(MAIN_DESK, request);
   const overhear = (actor: string, message: unknown): void =>
     log.info({ actor, message }, "message received");
   const isLoud = task.log.bodies === true;
   const warn = (text: string): void => lifeline.postMessage({ kind: "converted", text });
-  // All of them, in the order in which a thread that practises has them: see `rehearsal.ts`.
+  // Keep the same fields in the same order as in `rehearsal.ts`, so that the object shape matches.
   const ports = {
     clock,
     random,
@@ -167,7 +167,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   } catch (error) {
     if (!task.first || !(error instanceof MeshError)) throw error;
     task.lifeline.close();
-    // As a value, because a thrown error loses its class, and here its code is wanted, on the way to main.
+    // Returned rather than thrown, because a thrown error loses its class and code on the way to main.
     const cause = error.cause === undefined ? undefined : describeError(error.cause);
     return { epoch, unloadable: { code: error.code, sentence: error.message, cause } };
   }
@@ -188,7 +188,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   await dispatcher.journal?.flushAll();
   await dispatcher.agents.stopAll();
   dispatcher.agents.failures.report();
-  // What still comes in finds its agent stopped, and what waited for room finds none: dead letters, all counted.
+  // Messages that still arrive, and those waiting for capacity, become dead letters and are counted.
   dispatcher.outbox.abandon();
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
   dispatcher.commit();
@@ -197,14 +197,14 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   return { epoch };
 }
 
-/** Carries out what main orders: on this thread between two cycles, which the event loop is given. */
+/** Executes a version command from main. It runs between two cycles, when the thread yields to the event loop. */
 async function changeVersion(
   { agents, belongings, plan }: Dispatcher,
   order: VersionOrder,
   sources: string[],
   hostOf: (place: number) => AgentHost,
 ): Promise<Changed> {
-  // A successor may have begun with the version of before already, and with the states of then.
+  // A successor may already have started with the previous version and its states.
   if (order.step === "settle" || (order.step === "back" && sources[order.module] === order.url)) {
     agents.swap.settle();
     return { agents: 0, unreadable: [] };
@@ -213,7 +213,7 @@ async function changeVersion(
   const behavior = await loadBehavior(url, plan.moduleOptions[module], hostOf(module));
   const versions = sources.map((source, place) => (place === module ? url : source));
   const { origins, behaviors } = await loadBreeds(versions);
-  // Nothing is waited for from here on: main has the answer before the new version can end this thread.
+  // No await from here on, so that main gets the reply before the new version can crash this thread.
   const changed = agents.change(module, behavior, (own) =>
     order.step === "back"
       ? agents.swap.back(own, behavior, order.unreadable)
@@ -221,7 +221,7 @@ async function changeVersion(
   );
   const { unreadable } = agents.swap;
   sources[module] = url;
-  // Children that live are of the version that spawned them.
+  // Live children keep the version that spawned them.
   const known = belongings.breeds.origins;
   belongings.breeds = { origins: new Map([...known, ...origins]), behaviors };
   return { agents: changed, unreadable };

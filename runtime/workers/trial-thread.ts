@@ -1,4 +1,4 @@
-/** The thread on which a module is loaded first: whatever it does there affects no other thread. */
+/** The thread on which a module is loaded first, so that its side effects reach no other thread. */
 import { parentPort, workerData } from "node:worker_threads";
 import type { Behavior } from "../../actors/behavior.ts";
 import { describeError } from "../../actors/error-details.ts";
@@ -16,7 +16,7 @@ async function load({ modules, topology: shape, threads }: Trial): Promise<Trial
     const loaded = await Promise.all(
       modules.map(({ url, options }) => readBehavior(url, options, topology, threads)),
     );
-    // An unhandled rejection of the module's ends the thread only now.
+    // Let an unhandled rejection in the module end the thread.
     await turnOfEventLoop();
     const registersTelemetry = !hadTelemetry && (await openTelemetry()) !== undefined;
     const outlines = loaded.map(({ module, behavior, shared }) => ({
@@ -33,7 +33,7 @@ async function load({ modules, topology: shape, threads }: Trial): Promise<Trial
   }
 }
 
-/** Also those that a behavior inherits from its class. */
+/** A behavior's settings and hooks, including those inherited from its class. */
 function membersOf(behavior: Behavior): Pick<ModuleOutline, "settings" | "hooks"> {
   const names = new Set<string>();
   for (

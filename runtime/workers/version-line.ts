@@ -1,33 +1,32 @@
 /**
- * Orders to change a module's agents over to another version, from main to the worker that runs them, over the port
- * whose end says that the thread is gone: a thread that ends answers nothing, and its successor begins with the version
- * that holds then.
+ * Commands from main that switch a worker's agents to another version of their module. They use the port that closes
+ * when the thread exits: a dead thread does not reply, and its successor starts with the active version.
  */
 import type { MessagePort } from "node:worker_threads";
 import type { SavedState } from "../dispatch/requests.ts";
 
-/** What is ordered; `module` is the place of one among the mesh's. */
+/** A version command; `module` is the module's index. */
 export type VersionOrder =
-  /** All of its agents change over, or none. */
+  /** Switches all of the module's agents, or none. */
   | { readonly step: "forward"; readonly module: number; readonly url: string }
-  /** To the version of before, whatever that costs; `unreadable` is what this thread had said of the way forward. */
+  /** Rolls back unconditionally. `unreadable` comes from this thread's reply to the forward step. */
   | {
       readonly step: "back";
       readonly module: number;
       readonly url: string;
       readonly unreadable: readonly SavedState[];
     }
-  /** The version that runs stays: nothing is kept any more to go back to. */
+  /** Keeps the running version and discards the rollback data. */
   | { readonly step: "settle" };
 
-/** What has changed over. */
+/** The result of a switch. */
 export interface Changed {
   readonly agents: number;
-  /** As they were, where the older version cannot read what the newer one writes. */
+  /** The states from before the switch, for agents whose new snapshots the old version cannot read. */
   readonly unreadable: readonly SavedState[];
 }
 
-/** What came of it, or why nothing did. */
+/** The result of a command, or the reason it failed. */
 export type VersionReply = Changed | { readonly why: string };
 
 interface Order {
@@ -44,7 +43,7 @@ interface Ordered {
 
 let lastId = 0;
 
-/** Gives the order; undefined when the thread has ended without an answer. A worker that is too slow has failed. */
+/** Sends a command. Resolves to undefined if the thread exits without replying; a timeout counts as a failure. */
 export function orderVersion(
   port: MessagePort,
   order: VersionOrder,
@@ -70,10 +69,10 @@ export function orderVersion(
   });
 }
 
-/** Carries out an order. */
+/** Executes a version command. */
 export type ChangeVersion = (order: VersionOrder) => Promise<Changed>;
 
-/** Hears orders from now on; they are carried out, one after the other, once what it returns is told how. */
+/** Starts queuing commands. They run one at a time once the returned function has been given a handler. */
 export function serveVersions(port: MessagePort): (change: ChangeVersion) => void {
   let begin: (change: ChangeVersion) => void = () => {};
   const begun = new Promise<ChangeVersion>((resolve) => {

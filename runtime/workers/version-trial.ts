@@ -11,7 +11,7 @@ export interface TrialModule {
   readonly options: unknown;
 }
 
-/** Modules that are to be loaded as a mesh would load them. */
+/** Modules to load as a mesh would load them. */
 export interface Trial extends Pick<MeshPlan, "topology" | "threads"> {
   readonly modules: readonly TrialModule[];
 }
@@ -29,7 +29,7 @@ export interface ModuleOutline {
   readonly registersTelemetry: boolean;
 }
 
-/** What the trial thread answers. An error loses its class between threads, so what rebuilds it travels beside it. */
+/** The trial thread's reply. An error loses its class between threads, so the fields to rebuild it are included. */
 export type TrialAnswer =
   | { readonly outlines: readonly ModuleOutline[] }
   | {
@@ -39,7 +39,7 @@ export type TrialAnswer =
       readonly field: string | undefined;
     };
 
-/** What a version's agents can do, or why it cannot be loaded. */
+/** A version's capabilities, or the reason it cannot be loaded. */
 export type TrialEnd = { readonly capabilities: readonly string[] } | { readonly why: string };
 
 /**

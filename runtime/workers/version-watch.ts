@@ -6,14 +6,14 @@ import type { Topology } from "../../coordination/topology.ts";
 import type { Incident } from "../api/incident-api.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 
-/** What fails in a mesh; each returns what ends the listening. */
+/** Subscriptions to a mesh's failures; each returns an unsubscribe function. */
 export interface Failures {
   readonly onIncident: (listener: (incident: Incident) => void) => () => void;
-  /** Of a worker that nobody has ended by order. */
+  /** Reports workers that were lost other than by a deliberate kill. */
   readonly onLost: (listener: (thread: number, reason: string) => void) => () => void;
 }
 
-/** Looks out for the first failure of a new version of a module: of one of its agents, or of a worker that runs it. */
+/** Watches a new module version for its first failure, in one of its agents or in a worker that runs it. */
 export class VersionWatch {
   readonly #place: number;
   readonly #plan: MeshPlan;
@@ -23,7 +23,7 @@ export class VersionWatch {
   readonly #failed: Promise<string>;
   readonly #ends: readonly (() => void)[];
 
-  /** `onFailure` is called at once, before a worker that was lost has a successor. */
+  /** `onFailure` is called synchronously, before a lost worker has a successor. */
   constructor(
     place: number,
     url: string,
@@ -49,19 +49,19 @@ export class VersionWatch {
       }),
       onLost((thread, reason) => {
         if (!this.#runsAt(thread)) return;
-        // One that had not changed over was lost with the old version, and its successor begins with the new one.
+        // A worker that had not switched died with the old version, and its successor starts with the new one.
         if (this.#changed.has(thread)) fail(`worker-${thread} was lost: ${reason}`);
         this.#changed.add(thread);
       }),
     ];
   }
 
-  /** A thread has changed over. */
+  /** Records that a thread has switched versions. */
   changed(thread: number): void {
     this.#changed.add(thread);
   }
 
-  /** The first failure until `windowMs` from now; undefined when there is none. */
+  /** The first failure within `windowMs` from now; undefined when there is none. */
   async first(windowMs: number): Promise<string | undefined> {
     let timer: NodeJS.Timeout | undefined;
     const over = new Promise<undefined>((resolve) => {
