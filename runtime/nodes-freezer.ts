@@ -19,17 +19,17 @@ import type { NodeAnswers, OtherNodes } from "./nodes/node-questions.ts";
 import type { NodeSide } from "./nodes/node-side.ts";
 
 const ALL = "all";
-/** How long a freeze waits for the workers of all nodes, and a thaw, ms. */
+/** How long a freeze or thaw waits for the workers of all nodes, ms. */
 const PATIENCE_MS = 10_000;
-/** What a node has besides that to answer, ms. */
+/** Extra time for a node to reply, ms. */
 const MORE_MS = 2_000;
-/** How long nodes may take to tell each other what was on its way when all stood, ms. */
+/** Time allowed for messages in flight between nodes to arrive after all have paused, ms. */
 const SETTLE_MS = 5_000;
 const LOOK_MS = 5;
-/** A node's cut goes to the one that writes the file in pieces of so many bytes. */
+/** Chunk size for sending a node's cut to the node that writes the file, bytes. */
 const PIECE_BYTES = 256 * 1024;
 
-/** What freezing several nodes takes. */
+/** Dependencies of {@link NodesFreezer}. */
 export interface NodesFreezerPorts {
   readonly freezer: Freezer;
   readonly side: NodeSide;
@@ -40,17 +40,17 @@ export interface NodesFreezerPorts {
 }
 
 /**
- * Freezes and thaws all nodes as one: each stands still as the orders say, whoever gave them, and goes on when they say
- * so. Once all stand and nothing is on its way between them, their cuts are that of the mesh.
+ * Freezes and thaws all nodes together. Each node pauses and resumes according to the shared configuration, whichever
+ * node changed it. Once all are paused with nothing in flight between them, their cuts form a consistent mesh snapshot.
  */
 export class NodesFreezer {
   readonly #ports: NodesFreezerPorts;
-  /** How this node has come to stand still, by the number of the order. */
+  /** This node's freeze, with the configuration number that requested it. */
   #standing: { readonly number: number; readonly result: Promise<FreezeResult> } | undefined;
   #going: Promise<unknown> = Promise.resolve();
-  /** Cuts on the way that this node takes, or ends, by now. */
+  /** Number of live cuts that this node is taking or finishing. */
   #passing = 0;
-  /** Of this node, while another asks for it. */
+  /** This node's encoded cut, while another node fetches it. */
   #bytes: Buffer = Buffer.alloc(0);
   #cut: Cut | undefined;
 
@@ -58,7 +58,7 @@ export class NodesFreezer {
     this.#ports = ports;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     return {
       "freeze.stands": (number: number) => this.#stands(number),
@@ -66,7 +66,7 @@ export class NodesFreezer {
       "freeze.cut": () => this.#encode(),
       "freeze.piece": async (piece: number) => this.#piece(piece),
       "freeze.may-thaw": async () => this.#ports.freezer.mayThaw(),
-      // Its sector may be another node's again by now.
+      // Route again, because the sector may have moved to another node.
       "freeze.part": (scope: string, options: FreezeOptions) => this.freeze(scope, options),
       "freeze.thaw-part": (scope: string) => this.thaw(scope),
       "freeze.thaw-parts": () => this.#ports.freezer.thaw(),
@@ -80,12 +80,12 @@ export class NodesFreezer {
     return frozen !== null && !passing;
   }
 
-  /** Called about once a second: whoever leads lets the mesh go on that stands for the cut of a node that is gone. */
+  /** Called about once a second. The leading node resumes a mesh that is paused for the live cut of a lost node. */
   tick(): void {
     const { joined } = this.#ports.nodes;
     const { frozen, passing } = joined.orders;
     if (frozen === null || !passing || this.#passing > 0) return;
-    // Its own, too, when it could not tell the others to go on.
+    // A node also retries for its own cut if it could not tell the others to resume.
     const isOwn = passing === joined.key;
     const isLeft = joined.leads && ![...joined.others.values()].includes(passing);
     if (!isOwn && !isLeft) return;
@@ -99,20 +99,20 @@ export class NodesFreezer {
       });
   }
 
-  /** Does what the orders say; called with each change of them, and about once a second. */
+  /** Applies the shared configuration. Called on each change, and about once a second. */
   obey({ frozen }: MeshOrders): void {
     const { freezer, log } = this.#ports;
     if (frozen !== null && this.#standing === undefined) {
-      // It may still be on its way to go on.
+      // A previous thaw may still be in progress.
       const result = this.#going.catch(() => {}).then(() => freezer.stand());
       this.#standing = { number: frozen, result };
       result.catch((error) => {
-        // Tried again with the next look: a mesh that starts, for one, cannot stand still yet.
+        // Retry on the next tick. A mesh that is still starting, for example, cannot pause yet.
         if (!freezer.standsStill && this.#standing?.result === result) this.#standing = undefined;
         log.warn({ error: String(error) }, "this node does not stand still as it should");
       });
     }
-    // It was thawed and frozen again before this node had read it.
+    // The mesh may have been thawed and frozen again before this node saw the thaw.
     if (frozen !== null && this.#standing !== undefined)
       this.#standing = { ...this.#standing, number: frozen };
     if (frozen === null && this.#standing !== undefined) {
@@ -125,7 +125,7 @@ export class NodesFreezer {
     }
   }
 
-  /** The same, and waits for a standstill; of one that fails the log tells. */
+  /** Like `obey`, but waits for the pause. A failure is only logged. */
   async obeyed(orders: MeshOrders): Promise<void> {
     this.obey(orders);
     await this.#standing?.result.catch(() => {});
@@ -143,10 +143,10 @@ export class NodesFreezer {
     if (typeof options.file === "string") await mustBeFree(options.file);
     if (this.isFrozen) freezer.mustGo("freeze");
     const timeoutMs = options.timeoutMs ?? PATIENCE_MS;
-    // Of two who freeze it at once both wait for the one standstill.
+    // Two concurrent freezes wait for the same pause.
     const { frozen } = await nodes.joined.order(({ number, frozen: by }) => ({
       frozen: by ?? number + 1,
-      // Who takes a cut on the way finds that it is to stand on.
+      // Tells a live cut in progress not to resume the mesh.
       passing: null,
     }));
     const result = await this.#allStand(frozen as number, timeoutMs);
@@ -183,12 +183,12 @@ export class NodesFreezer {
     }
     if (nodes.joined.orders.frozen === null) return this.#thawParts();
     await this.#mayThaw();
-    // Also what is frozen of sectors that nobody runs yet.
+    // Also clears partial freezes in sectors that have no host yet.
     const all = { frozen: null, passing: null, paused: [] };
     return this.#allGo(await nodes.joined.order(() => all));
   }
 
-  /** The cut of all nodes, whether they stand still or not; see `Mesh.liveCut`. */
+  /** A cut of all nodes, whether or not they are frozen; see `Mesh.liveCut`. */
   async liveCut(): Promise<LiveCut> {
     const { freezer, nodes } = this.#ports;
     await this.#passed();
@@ -224,18 +224,18 @@ export class NodesFreezer {
   }
 
   /**
-   * Lets all nodes go on that stood for a cut, and says how long this one did, ms: 0 when they stand on. Rejects when
-   * they have gone on before.
+   * Resumes all nodes after a live cut. Returns how long this node was paused, ms, or 0 if the mesh stays frozen.
+   * Rejects if the mesh had already resumed.
    */
   async #passOn(frozen: number): Promise<number> {
     const mayGo = await this.#mayThaw().then(
       () => true,
-      // Whoever had a reason has frozen them by an order of its own.
+      // Ignore silent nodes: one with a reason to stay frozen would have requested its own freeze.
       ({ code }) => code === "MESH_NODE_SILENT",
     );
     let goes = false;
     const orders = await this.#ports.nodes.joined.order((now) => {
-      // Somebody may have frozen them meanwhile.
+      // Another caller may have frozen the mesh in the meantime.
       goes = mayGo && Boolean(now.passing) && now.frozen === frozen;
       return now.frozen === frozen ? { frozen: goes ? null : frozen, passing: null } : undefined;
     });
@@ -247,7 +247,7 @@ export class NodesFreezer {
     );
   }
 
-  /** Whoever has a reason to keep the mesh frozen keeps all of it so, but for who is gone meanwhile. */
+  /** Rejects if any live node has a reason to keep the mesh frozen. */
   async #mayThaw(): Promise<void> {
     const { freezer, nodes } = this.#ports;
     freezer.mayThaw();
@@ -256,7 +256,7 @@ export class NodesFreezer {
         throw new MeshError(error.code, `${name}: ${error.message}`);
   }
 
-  /** Resolves when no node takes a cut on the way; one that has died over it is not waited for. */
+  /** Resolves when no node is taking a live cut, or after a timeout in case that node has died. */
   async #passed(): Promise<void> {
     const { joined } = this.#ports.nodes;
     await this.#until(() => !joined.orders.passing, 2 * PATIENCE_MS).catch(() => {});
@@ -265,7 +265,7 @@ export class NodesFreezer {
   async #allStand(frozen: number, timeoutMs: number): Promise<FreezeResult> {
     const own = await this.#stands(frozen);
     const told = await this.#askAll("freeze.stands", [frozen], timeoutMs + MORE_MS);
-    // Whoever has gone meanwhile, and had nothing to freeze, is not late.
+    // A node that has left in the meantime, and had nothing to freeze, is not late.
     const { nodes, unhosted } = this.#ports.nodes.joined.status();
     const hasSome = (name: string): boolean =>
       unhosted > 0 || nodes.some((one) => one.name === name && one.sectors > 0);
@@ -285,8 +285,8 @@ export class NodesFreezer {
   }
 
   /**
-   * Parts are frozen where they run: at another node, or undefined for this one. While their sector is nobody's, or on
-   * its way, whoever has it next is waited for; MESH_NODE_SILENT when that is nobody.
+   * The node that runs a part of the mesh; undefined for this node. Waits while the sector is unhosted or moving, and
+   * rejects with MESH_NODE_SILENT if no node takes it.
    */
   async #hostOf(scope: string): Promise<string | undefined> {
     const { nodes } = this.#ports;
@@ -295,7 +295,7 @@ export class NodesFreezer {
     return host === nodes.name ? undefined : host;
   }
 
-  /** Whether some node has the agents of a part, as far as this one knows; true of what is in no sector. */
+  /** Whether some node runs a part, as far as this one knows. True for a scope outside any sector. */
   #isRun(scope: string): boolean {
     const { nodes, side } = this.#ports;
     const sector = side.sectorOf(scope);
@@ -303,10 +303,10 @@ export class NodesFreezer {
     return sector < 0 || (host === nodes.name ? side.isHere(sector) : host !== undefined);
   }
 
-  /** Thaws what is frozen by itself, at all nodes; MESH_NOT_FROZEN when that is nothing. */
+  /** Thaws all partial freezes on all nodes. Rejects with MESH_NOT_FROZEN if there are none. */
   async #thawParts(): Promise<ThawResult> {
     const { paused } = this.#ports.nodes.joined.orders;
-    // Whoever has their sectors next goes on with them frozen, and can thaw them then.
+    // Wait for moving sectors: the next holder starts them frozen, and only then can thaw them.
     const areRun = (): boolean => paused.every(({ subject }) => this.#isRun(subject));
     await this.#until(areRun, PATIENCE_MS, "not all that is frozen is run by some node");
     const told = await this.#askAll("freeze.thaw-parts", [], PATIENCE_MS + MORE_MS);
@@ -323,7 +323,7 @@ export class NodesFreezer {
     );
   }
 
-  /** The cut of all nodes; of a mesh that was frozen at another one only that has it. */
+  /** The cut of all nodes. Only the node that performed the freeze has it. */
   cut(): Cut {
     if (this.#cut !== undefined) return this.#cut;
     throw new MeshError(
@@ -342,7 +342,7 @@ export class NodesFreezer {
     return this.#going;
   }
 
-  /** Resolves when all that this node had to tell others has arrived, and it holds nothing that no node has. */
+  /** Resolves when everything that this node sent has arrived, and every held message is with a node. */
   async #settled(): Promise<void> {
     const { nodes, side } = this.#ports;
     await this.#until(() => !nodes.joined.isTalking && side.isSettled, SETTLE_MS);
@@ -368,7 +368,7 @@ export class NodesFreezer {
 
   async #own(): Promise<CutPart> {
     const { freezer, side } = this.#ports;
-    // Others may have told it something since it had settled.
+    // Other nodes may have sent messages since this one settled.
     await this.#until(() => side.isSettled, SETTLE_MS);
     const cut = await freezer.settledCut();
     const all = Array.from({ length: side.topology.sectors }, (_, sector) => sector);
@@ -397,7 +397,7 @@ export class NodesFreezer {
     return { cut: decodeCut(Buffer.concat(pieces)), sectors };
   }
 
-  /** What every other node answers, or why it does not. */
+  /** Asks every other node, and returns each answer or error. */
   async #askAll(question: string, words: readonly unknown[], timeoutMs?: number): Promise<Told[]> {
     const { nodes } = this.#ports;
     return Promise.all(
@@ -430,7 +430,7 @@ interface Told {
   readonly error?: MeshError;
 }
 
-/** Workers of another node that do not stand; or the node, when it does not say. */
+/** The workers of another node that have not paused, or the node itself if it did not answer. */
 function lateOf({ node, value, error }: Told): readonly LateWorker[] {
   if (error !== undefined) return [{ worker: node, sinceMs: PATIENCE_MS }];
   return (value as FreezeResult).late.map((late) => ({

@@ -10,12 +10,12 @@ import type { NodeSide } from "./nodes/node-side.ts";
 import type { SectorListener } from "./nodes/sector-moves.ts";
 import type { ThreatDesk } from "./recovery/threat-desk.ts";
 
-/** An agent, a cluster or a sector that something holds for. */
+/** An agent, cluster or sector that a setting applies to. */
 interface Part {
   readonly subject: string;
 }
 
-/** Of a node: what it hands over, and how it tells. */
+/** Dependencies of {@link NodesHandover}. */
 export interface HandoverPorts {
   readonly threats: ThreatDesk;
   readonly parts: PausedParts;
@@ -25,9 +25,8 @@ export interface HandoverPorts {
 }
 
 /**
- * What holds for a sector when it changes hands: what is isolated there for a threat or frozen by itself, and which of
- * its places have agents. Each node has that in the orders for its sectors, and whoever has one of them next goes on
- * from there.
+ * Carries a sector's settings to its next holder: parts isolated for a threat, parts frozen individually, and which
+ * slots have agents. Each node publishes these for its sectors in the shared configuration.
  */
 export class NodesHandover implements SectorListener {
   readonly #ports: HandoverPorts;
@@ -37,7 +36,7 @@ export class NodesHandover implements SectorListener {
     ports.side.listener = this;
   }
 
-  /** Says what is so here by now; called about once a second. Rejects while the others cannot be told. */
+  /** Publishes this node's current settings. Called about once a second; rejects if the write fails. */
   async keep(): Promise<void> {
     const node = this.#ports.node();
     const change = (orders: MeshOrders): Partial<MeshOrders> | undefined => this.#changed(orders);
@@ -64,7 +63,7 @@ export class NodesHandover implements SectorListener {
     parts.pass(sector);
   }
 
-  /** Undefined where the orders say so already. */
+  /** The change to publish; undefined if the shared configuration is up to date. */
   #changed(orders: MeshOrders): Partial<MeshOrders> | undefined {
     const { threats, parts } = this.#ports;
     const isolated = this.#with(orders.isolated, threats.isolated());
@@ -75,7 +74,7 @@ export class NodesHandover implements SectorListener {
     return isSaid ? undefined : { isolated, paused, seats };
   }
 
-  /** Sectors of this node that are not as a mesh begins, or of which the orders say anything. */
+  /** The populations of local sectors that differ from the initial one, or are already in the configuration. */
   #seated(said: readonly SeatedPart[]): readonly SeatedPart[] {
     const { population, side } = this.#ports;
     const { topology } = side;
@@ -87,7 +86,7 @@ export class NodesHandover implements SectorListener {
       .map(({ sector, subject }) => ({ subject, seats: population.seatsOf(sector) }));
   }
 
-  /** What the orders say of the sectors of others, with what holds in those of this node. */
+  /** Merges the published entries of remote sectors with the current entries of local ones. */
   #with<P extends Part>(said: readonly P[], held: readonly P[]): readonly P[] {
     const isHere = ({ subject }: Part): boolean => {
       const { side } = this.#ports;
@@ -100,7 +99,7 @@ export class NodesHandover implements SectorListener {
   }
 }
 
-/** What was isolated for a threat when the cut was taken: not who had been replaced. */
+/** The parts that were isolated for a threat when the cut was taken, excluding agents already replaced. */
 export function isolatedIn({ guards, topology, registry }: Cut): readonly IsolatedPart[] {
   const places = createTopology(topology);
   return (guards?.threats ?? []).flatMap(({ kind, subject, evidence }) => {

@@ -5,14 +5,14 @@ import { WHOLE_MESH } from "./recovery/examination.ts";
 import { MAX_LISTED } from "./recovery/healer.ts";
 import type { Interventions } from "./recovery/interventions.ts";
 
-/** For a node to say what is wrong, and to put it right, which may be to wait for its workers, ms. */
+/** Timeouts for a node to diagnose, and to repair (which may wait for its workers), ms. */
 const PLAN_MS = 3_000;
 const HEAL_MS = 300_000;
 
-/** A worker as whoever is at another node calls it. */
+/** The name of a worker as seen from another node. */
 const WORKER_ELSEWHERE = /^([^/]+)\/(worker-\d+)$/;
 
-/** Heals what any node runs: each its own sectors and workers; whoever was asked puts together what they say. */
+/** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
 export class NodesHealer {
   readonly #own: Pick<Interventions, "heal">;
   readonly #nodes: OtherNodes & Pick<Nodes, "status">;
@@ -22,7 +22,7 @@ export class NodesHealer {
     this.#nodes = nodes;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     return { heal: (target: string, dryRun: boolean) => this.#own.heal(target, { dryRun }) };
   }
@@ -38,7 +38,7 @@ export class NodesHealer {
     const planned = together([...plans, ...unhosted], true);
     onPlan?.(planned.plan);
     if (dryRun === true) return planned;
-    // Who has not even said what is wrong is not waited for while it puts that right.
+    // Skip the repair on a node that failed to return a plan.
     const healed = nodes.map((node, i) =>
       plans[i].failed.length > 0 ? plans[i] : this.#at(node, target, false),
     );
@@ -73,7 +73,7 @@ export class NodesHealer {
   }
 }
 
-/** Of what is out of reach until other nodes have taken it over, or its own is back. */
+/** The result for a part that is unreachable until its node returns or another takes it over. */
 function awaited(target: string, subject: string, why: string): HealResult {
   const plan: HealFinding[] = [{ subject, problem: "offline", remedy: "wait" }];
   const done = {
@@ -88,7 +88,7 @@ function awaited(target: string, subject: string, why: string): HealResult {
   return { target, dryRun: false, ...found, ...done, elapsedMs: 0 };
 }
 
-/** With its workers as others call them. */
+/** Prefixes worker names with the node's name. */
 function inNameOf(node: string, result: HealResult): HealResult {
   const named = (subject: string): string =>
     subject.startsWith("worker-") ? `${node}/${subject}` : subject;
@@ -114,7 +114,7 @@ function together(all: readonly HealResult[], dryRun: boolean): HealResult {
     workers: all.flatMap(({ workers }) => workers),
     contexts: all.flatMap(({ contexts }) => contexts),
     broughtHome: all.flatMap(({ broughtHome }) => broughtHome),
-    // That of the whole mesh is open at all of them.
+    // The global breaker is open on every node, so deduplicate.
     circuits: [...new Set(all.flatMap(({ circuits }) => circuits))],
     failed: all.flatMap(({ failed }) => failed).slice(0, MAX_LISTED),
     healthy: all.every(({ healthy }) => healthy),

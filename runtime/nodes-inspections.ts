@@ -7,21 +7,21 @@ import type { NewsDesk } from "./nodes/news-desk.ts";
 import { type NodeAnswers, type OtherNodes, otherHostOf } from "./nodes/node-questions.ts";
 import { WhyReader } from "./why.ts";
 
-/** For a node that looks at one of its agents, which it does within two seconds though the agent's worker hangs, ms. */
+/** Timeout for a remote inspection, ms. A node answers within two seconds even if the agent's worker hangs. */
 const LOOK_MS = 3_000;
-/** Incidents of an inspection. */
+/** Maximum incidents in an inspection. */
 const INCIDENTS = 20;
 
 /**
- * Looks into agents, clusters and sectors of all nodes: turns, counts, roles and workers are known only where a sector
- * runs. When that node does not answer, what it has told last is all there is.
+ * Inspects agents, clusters and sectors on any node. Only a sector's host knows its turns, counters, roles and workers.
+ * If the host does not answer, its last gossip is used.
  */
 export class NodesInspections {
   readonly #headquarters: Headquarters;
   readonly #news: NewsDesk;
   readonly #nodes: OtherNodes;
   readonly #why: WhyReader;
-  /** Of this node's sectors; MeshError MESH_OTHER_NODE for those of others, of which `inspect` tells. */
+  /** Roles in this node's sectors. Throws MESH_OTHER_NODE for remote sectors; use `inspect` for those. */
   readonly roles: Roles;
 
   constructor(headquarters: Headquarters, news: NewsDesk, nodes: OtherNodes) {
@@ -37,7 +37,7 @@ export class NodesInspections {
     };
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     return {
       inspect: (address: string) => this.#headquarters.interventions.inspect(address, []),
@@ -52,7 +52,7 @@ export class NodesInspections {
     const told = this.#news
       .incidents()
       .filter(({ subject }) => subject === address || subject.startsWith(`${address}/`));
-    // Its rows as they are here: with the way there, and by this node's clock.
+    // Use the local rows, which include the latency to that node and use this node's clock.
     const here = interventions.rowsOf(address, told.slice(0, INCIDENTS));
     const there = await this.#ask<Inspection>(host, "inspect", address);
     if (there === undefined)
@@ -82,7 +82,7 @@ export class NodesInspections {
     return { ...there, worker: `${host}/${there.worker}` };
   }
 
-  /** Undefined when the node does not answer. */
+  /** Undefined if the node does not answer. */
   async #ask<T>(host: string, question: string, address: string): Promise<T | undefined> {
     try {
       return (await this.#nodes.ask(host, question, [address], LOOK_MS)) as T;

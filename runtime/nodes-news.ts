@@ -4,24 +4,24 @@ import type { Headquarters } from "./headquarters.ts";
 import { NewsDesk } from "./nodes/news-desk.ts";
 import type { NodesEvents } from "./nodes-events.ts";
 
-/** Circuits that a node tells of. */
+/** Maximum circuit breakers in a node's gossip. */
 const MOST_CIRCUITS = 200;
-/** And threats, and delegated tasks. */
+/** Maximum threats and delegated tasks in a node's gossip. */
 const MOST_THREATS = 20;
 const MOST_TASKS = 200;
 
-/** What the news of a node are made of. */
+/** The sources of a node's gossip. */
 export interface NodesNewsPorts {
   readonly headquarters: Headquarters;
   readonly events: NodesEvents;
   readonly clock: Clock;
-  /** By which the others know it. */
+  /** This node's name. */
   readonly name: () => string;
-  /** Of this process: another at each start. */
+  /** Identifies this process; different at each start. */
   readonly origin: string;
 }
 
-/** Has a mesh tell other nodes how it is, and hear how they are. */
+/** Sets up the exchange of status gossip with other nodes. */
 export function openNewsDesk({
   headquarters,
   events,

@@ -9,9 +9,9 @@ import { type KnownOperation, wordsOf } from "./nodes/operation-records.ts";
 import { HERE } from "./nodes/relayed-operations.ts";
 import { SectorShare } from "./operations/gather.ts";
 
-/** What a node knows of an operation. */
+/** What one node knows about an operation. */
 interface Told {
-  /** As the links know it. */
+  /** The node's link key. */
   readonly node: string;
   readonly known: KnownOperation;
 }
@@ -47,7 +47,7 @@ export class NodesOperations {
     };
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     const { records } = this.#side.operations.taken;
     const { clock } = this.#headquarters.dispatcher.ports;
@@ -64,7 +64,7 @@ export class NodesOperations {
     const { leads, orders, others } = this.#nodes.joined;
     const { lost } = this.#side.operations;
     if (this.#isAtWork || !leads || orders.frozen !== null || !this.#side.isWhole) return;
-    // It was only out of reach for a moment.
+    // A node that is back was only briefly unreachable.
     for (const node of others.values()) lost.delete(node);
     const [node] = lost;
     if (node === undefined) return;
@@ -72,7 +72,7 @@ export class NodesOperations {
     this.#succeed(node)
       .then(() => lost.delete(node))
       .catch((error) => {
-        // Somebody has not answered: with the next look once more.
+        // A node did not answer. Retry on the next tick.
         const { log } = this.#headquarters.dispatcher.ports;
         log.warn({ node, error: String(error) }, "operations of a lost node wait");
       })
@@ -95,7 +95,7 @@ export class NodesOperations {
     const told = answers.flatMap(({ node, value }) =>
       value === null ? [] : [{ node, known: value }],
     );
-    // Its own word first: that is by its own clock.
+    // This node's own record comes first, and is preferred because it uses the local clock.
     const [first] = told;
     if (first === undefined) return;
     const { gathers, dispatcher, unfinished } = this.#headquarters;
@@ -110,7 +110,7 @@ export class NodesOperations {
     unfinished.carryOn({ ...gather, threshold, operation: number, shares: [] }, shares, shiftMs);
   }
 
-  /** How far each sector is, and where the parts are that are under way. */
+  /** The progress of each sector, and the hosts of the parts still running. */
   #sharesOf(told: readonly Told[]): {
     readonly shares: ReadonlyMap<number, SectorShare>;
     readonly hosts: ReadonlyMap<number, string>;
@@ -120,7 +120,7 @@ export class NodesOperations {
     const { flags } = known.gather;
     const { isJournaled, messageId } = known.about;
     const holds = (flags & OperationFlag.HOLD) !== 0;
-    // Who may have done it, and would do it again, is not asked: nobody knows, and that is what is told.
+    // Do not resend to agents that may have acted and would act again. Their outcome is reported as unknown.
     const mayRepeat = isJournaled || (flags & OperationFlag.LOOKS) !== 0;
     const shares = new Map<number, SectorShare>();
     const hosts = new Map<number, string>();
@@ -145,14 +145,14 @@ export class NodesOperations {
     return { shares, hosts };
   }
 
-  /** As the links know it. */
+  /** The link key of a sector's host. */
   #hostOf(sector: number): string | undefined {
     const { nodes, topology } = { nodes: this.#nodes, topology: this.#side.topology };
     const name = nodes.hostOf(addressOf(topology, coordinatorOf(topology, sector)));
     return name === nodes.name ? HERE : nodes.joined.others.get(name ?? "");
   }
 
-  /** What this node and all others answer; rejects when one does not. */
+  /** Asks this node and all others. Rejects if one does not answer. */
   async #askAll<T>(
     question: string,
     words: readonly unknown[],

@@ -6,23 +6,23 @@ import type { NodeAnswers, OtherNodes } from "./nodes/node-questions.ts";
 import type { Reloads } from "./workers/reloads.ts";
 
 const WINDOW_MS = 2_000;
-/** What a node has beyond the window to load and change over, ms; and for so long it waits to hear whether all have. */
+/** Time beyond the window for a node to load and switch, ms. Also how long a node waits for the overall verdict. */
 const MORE_MS = 30_000;
 
-/** How a version did at one node; `why` when it may not stay. */
+/** The result of a trial on one node. `why` is set if the version must not stay. */
 interface Tried {
   readonly why?: string;
 }
 
-/** A version that is tried here, until all nodes have tried it. */
+/** A version on trial here, until all nodes have tried it. */
 interface Trial {
   readonly results: Promise<readonly ReloadResult[]>;
   readonly decide: (why: string | undefined) => void;
 }
 
 /**
- * Reloads modules at all nodes, each from its own file of that name: all change over and watch the new version for the
- * same time, and it stays when it has failed nowhere.
+ * Reloads modules on all nodes, each from its own file of that name. All nodes switch and watch the new version for the
+ * same window, and it stays only if it failed on none.
  */
 export class NodesReloads {
   readonly #own: Reloads;
@@ -37,7 +37,7 @@ export class NodesReloads {
     this.#later = later;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     return {
       "reload.try": async (trial: string, name: string, place: number, options: ReloadOptions) =>
@@ -56,7 +56,7 @@ export class NodesReloads {
     const { name, others } = this.#nodes;
     const trial = `${name} ${++this.#number}`;
     const patienceMs = (options.windowMs ?? WINDOW_MS) + MORE_MS;
-    // Folders may be others there; of several files of one name it is the one in the same place.
+    // Directories may differ between nodes, so files with the same name are matched by position.
     const place = this.#own.filesOf(basename(file)).indexOf(file);
     const words = [trial, basename(file), place, options];
     const tried = await Promise.all([
@@ -87,13 +87,13 @@ export class NodesReloads {
     };
   }
 
-  /** In good order: what its agents make of the version shows at whoever has them now. */
+  /** Whether a node left gracefully. Its agents then try the version on their new node. */
   #hasLeft(node: string): boolean {
     const { nodes, lost } = this.#nodes.status();
     return ![...nodes, ...lost].some(({ name }) => name === node);
   }
 
-  /** Changes over, and says how it went when the window is over; until the end is said both versions are kept. */
+  /** Switches to the new version, and reports when the window ends. Both versions are kept until the verdict. */
   #try(trial: string, module: string, options: ReloadOptions): Promise<Tried> {
     return new Promise((resolve, reject) => {
       let decide = (_why: string | undefined): void => {};

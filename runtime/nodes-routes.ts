@@ -6,14 +6,14 @@ import type { MeshRoutes } from "./operations/mesh-routes.ts";
 type Options = Parameters<Routes["avoid"]>[1];
 
 /**
- * Whom the traffic of all nodes goes around: what is said at one holds there at once, and for the others when they read
- * the orders. What a node avoids by itself, as the source of damaged data, is its own affair.
+ * The targets that traffic avoids, on all nodes. A change applies at once locally, and on other nodes when they read
+ * the shared configuration. What a node avoids automatically, such as a source of corrupt data, stays local.
  */
 export class NodesRoutes implements Routes {
   readonly #own: MeshRoutes;
   readonly #node: () => JoinedNode;
   readonly #log: Log;
-  /** What was ordered when this node looked last. */
+  /** The avoided routes in the last applied configuration. */
   #ordered: readonly AvoidedRoute[] = [];
 
   constructor(own: MeshRoutes, node: () => JoinedNode, log: Log) {
@@ -22,7 +22,7 @@ export class NodesRoutes implements Routes {
     this.#log = log;
   }
 
-  /** Does what the orders say. */
+  /** Applies the shared configuration. */
   obey({ avoided }: MeshOrders): void {
     const before = this.#ordered;
     this.#ordered = avoided;

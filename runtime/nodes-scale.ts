@@ -12,18 +12,18 @@ import type {
 import type { Scaling } from "./growth/scaling.ts";
 import type { NodeAnswers, OtherNodes } from "./nodes/node-questions.ts";
 
-/** What a node has beyond the time that its agents have, ms. */
+/** Extra time for a node beyond its agents' own timeout, ms. */
 const MORE_MS = 120_000;
 
-/** What the nodes that were asked have done, and why nothing is known of the others. */
+/** The results from the nodes that answered, and the errors of the others. */
 interface Done<T> {
   readonly parts: readonly T[];
   readonly missing: readonly string[];
 }
 
 /**
- * Grows and shrinks a mesh of several nodes: the one that is asked plans for all, for it knows every place, and each
- * does its part of the plan with the agents of its own sectors.
+ * Scales a multi-node mesh. The calling node knows every slot and plans for all. Each node then carries out the part of
+ * the plan for its own sectors.
  */
 export class NodesScale implements Scale {
   readonly #own: Scaling;
@@ -31,7 +31,7 @@ export class NodesScale implements Scale {
   readonly #nodes: OtherNodes;
   readonly #tellSeats: () => Promise<void>;
 
-  /** `tellSeats` has the orders say who is there in the sectors of this node. */
+  /** `tellSeats` publishes the population of this node's sectors. */
   constructor(own: Scaling, topology: Topology, nodes: OtherNodes, tellSeats: () => Promise<void>) {
     this.#tellSeats = tellSeats;
     this.#own = own;
@@ -39,10 +39,10 @@ export class NodesScale implements Scale {
     this.#nodes = nodes;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     const own = this.#own;
-    // Said before it counts as done: should this node be lost then, its heirs go by it.
+    // Publish before reporting success, so that successor nodes have the change if this node is lost.
     const told = async <T>(done: Promise<T>): Promise<T> => {
       await done.finally(this.#tellSeats);
       return done;
@@ -95,7 +95,7 @@ export class NodesScale implements Scale {
     };
   }
 
-  /** Has each node do its part. Where nobody does anything, that is an error and not half a result. */
+  /** Has each node carry out its part. Rejects if all of them fail, instead of returning a partial result. */
   async #share<T>(
     question: string,
     agents: readonly number[],

@@ -4,20 +4,20 @@ import { type NodeAnswers, type OtherNodes, otherHostOf } from "./nodes/node-que
 import type { NodeSide } from "./nodes/node-side.ts";
 import type { MeshTasks } from "./operations/mesh-tasks.ts";
 
-/** How long tasks may take that are given to others, unless somebody says so, ms; and a node beyond that. */
+/** Default timeout of reassigned tasks, and the extra time allowed for a node to reply, ms. */
 const TASK_MS = 60_000;
 const MORE_MS = 5_000;
 
 type Options = Parameters<Tasks["reassign"]>[1];
 
-/** Delegated tasks of all nodes: each tells of its own, and gives those to others that it has given. */
+/** The delegated tasks of all nodes. Each node gossips and reassigns the tasks that it delegated. */
 export class NodesTasks implements Tasks {
   readonly #own: MeshTasks;
   readonly #nodes: OtherNodes;
   readonly #side: NodeSide;
   readonly #keyOf: (name: string) => string | undefined;
 
-  /** `keyOf`: as the links know a node. */
+  /** `keyOf` maps a node's name to its link key. */
   constructor(
     own: MeshTasks,
     news: NewsDesk,
@@ -41,7 +41,7 @@ export class NodesTasks implements Tasks {
     };
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     return {
       "tasks.withdraw": (name: string, agent: string, ids: readonly number[]) =>

@@ -5,8 +5,8 @@ import type { NodeAnswers, OtherNodes } from "./nodes/node-questions.ts";
 import type { ThreatDesk } from "./recovery/threat-desk.ts";
 
 /**
- * The threats that any of the nodes has found, those of others with the node's name before their id, `two/threat-1`.
- * Whoever comes over a network and is suspended at one node is suspended at all.
+ * The threats found on any node. Remote ids are prefixed with the node's name, as in `two/threat-1`. A network user who
+ * is suspended on one node is suspended on all.
  */
 export class NodesThreats implements Threats {
   readonly #own: ThreatDesk;
@@ -19,11 +19,11 @@ export class NodesThreats implements Threats {
     this.#nodes = nodes;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     return {
       "threats.lift": async (id: string, options: LiftOptions) => {
-        // Whoever lifts that one has to stand before the machine on which it was found.
+        // This threat can be lifted only locally, on the machine where it was found.
         if (this.#own.show(id)?.kind === "orchestrator_compromise")
           throw new MeshError("MESH_NOT_HERE", `${id} is lifted at the console of its node`);
         return this.#own.lift(id, options);
@@ -58,7 +58,7 @@ export class NodesThreats implements Threats {
   act(act: Parameters<Threats["act"]>[0]): void {
     this.#own.act(act);
     const { who, kind } = act;
-    // Looking and freezing are free; a person at this machine is not who bears the same name at another.
+    // Reading and freezing are always allowed. A local user is not the user of that name on another machine.
     if (kind === "brake" || kind === "look" || who.local) return;
     for (const { node, status } of this.#news.threats())
       if (status?.suspended.includes(who.name))

@@ -6,36 +6,35 @@ import type { Signer } from "../../trust/signatures.ts";
 import { HEAD_SIGNATURE_LENGTH, headSigner, signHead } from "../../trust/signed-head.ts";
 
 /**
- * A small file beside a log that says how long it was when it was last written, and is signed. It has two places of
- * fixed length, written in turn, so that a write that was cut short leaves the other one readable:
+ * The anchor is a small signed file next to a log, which records the log's length at its last write. It has two
+ * fixed-size slots that are written alternately, so a torn write leaves the other one readable. Each is 276 bytes:
+ * `count(16) space hash(64) space signature(193) newline`.
  *
- *     count(16) space hash(64) space signature(193) line end      276 bytes each
- *
- * It is there before the first entry. Whoever can write the log can put an older log back with its older anchor, and
- * nothing else: only a copy of the head that others keep finds that.
+ * The anchor exists before the first entry. An attacker with write access can only restore an older log together with
+ * its older anchor. Only a copy of the head kept elsewhere detects that.
  */
 const PLACE_BYTES = 16 + 1 + 64 + 1 + HEAD_SIGNATURE_LENGTH + 1;
 
-/** A head and whose signature it has. */
+/** A chain head and its signer. */
 export interface Anchored extends ChainHead {
   /** Fingerprint of the key. */
   readonly signer: string;
 }
 
-/** The anchor's file, open for writing. */
+/** The anchor file, open for writing. */
 export class ChainAnchor {
   readonly #file: number;
   readonly #log: string;
   readonly #signer: Signer;
   #turn: number;
 
-  /** `log` names the log under the signature. */
+  /** `log` is the log's name, which the signature covers. */
   constructor(path: string, log: string, signer: Signer) {
     this.#log = log;
     this.#signer = signer;
     const [first, second] = placesOf(readWhole(path), log);
     this.#file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
-    // The next write goes over the older place, or over one that cannot be read.
+    // The next write overwrites the older slot, or an unreadable one.
     this.#turn = (first?.count ?? -1) > (second?.count ?? -1) ? 1 : 0;
     if (first === undefined && second === undefined) this.write(EMPTY_CHAIN);
   }
@@ -54,13 +53,13 @@ export class ChainAnchor {
   }
 }
 
-/** The last head that was anchored; undefined when the file is missing, or has none that is signed. */
+/** The last anchored head; undefined if the file is missing or has no validly signed head. */
 export function readAnchor(path: string, log: string): Anchored | undefined {
   const [first, second] = placesOf(readWhole(path), log);
   return (second?.count ?? -1) > (first?.count ?? -1) ? second : first;
 }
 
-/** What an anchor says that was written before anchors were signed: a checksum stands in the place of its signature. */
+/** Reads an anchor in the older, unsigned format, which has a checksum in place of the signature. */
 export function readUnsignedAnchor(path: string): ChainHead | undefined {
   let last: ChainHead | undefined;
   for (const line of readWhole(path).split("\n")) {
@@ -73,7 +72,7 @@ export function readUnsignedAnchor(path: string): ChainHead | undefined {
   return last;
 }
 
-/** Another than the log's own: whoever cuts a log at one of its signatures must not have one for the anchor. */
+/** Differs from the log's own name, so that a signature inside a truncated log cannot be reused for the anchor. */
 function signedName(log: string): string {
   return `anchor/${log}`;
 }

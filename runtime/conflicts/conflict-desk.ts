@@ -44,10 +44,10 @@ import {
 import type { QuarantineStore } from "./quarantine-store.ts";
 import { recordableDetail } from "./recordable.ts";
 
-/** Strategies that run at the same time by themselves; as many more of those that the sector is told of. */
+/** Maximum concurrent automatic strategies. Conflicts escalated to the sector may use twice as many. */
 const AT_ONCE = 4;
 
-/** What the desk needs of its mesh. */
+/** Dependencies of {@link ConflictDesk}. */
 export interface DeskPorts {
   readonly topology: Topology;
   readonly nowMs: () => number;
@@ -60,21 +60,21 @@ export interface DeskPorts {
   readonly lines: Log;
   readonly reviews: ConflictReviews;
   readonly holds: SourceHolds;
-  /** Whether the mesh may begin something of this priority by itself: it runs, and its mode allows it. */
+  /** Whether the mesh may start automatic work of this priority: it is running, and its mode allows it. */
   readonly mayBegin: (priority: number) => boolean;
 }
 
 /**
- * Where conflicts arrive (spec 5.1, `on_conflict_received`): recorded, their data quarantined, ranked, escalated, and
- * queued for the strategy that suits them. A strategy starts when the conflict is on disk, not before.
+ * Receives conflicts. Each is recorded, its data quarantined, and it is prioritized, escalated and queued for a
+ * suitable strategy. A strategy starts only after the conflict is on disk.
  */
 export class ConflictDesk implements Conflicts {
   readonly #ports: DeskPorts;
   readonly #listeners = new Listeners<ConflictEvents>();
   readonly #queue = new ConflictQueue();
-  /** Conflicts about which something is being done, each with the end of what was begun last. */
+  /** Conflicts being worked on, each with the promise of its last queued action. */
   readonly #working = new Map<string, Promise<void>>();
-  /** The log could not be read: until the next tick nothing is begun. */
+  /** The log could not be read, so nothing starts until the next tick. */
   #isBlind = false;
   #told = 0;
   #escalated = 0;
@@ -90,7 +90,7 @@ export class ConflictDesk implements Conflicts {
     return this.#listeners.on(event, listener);
   }
 
-  /** A shard tells of a turn that ended in conflict. Whatever its agent has said, this must not throw: it is main's. */
+  /** Handles a shard's report of a turn that ended in conflict. Runs on main, so no agent input may make it throw. */
   receive(agent: number, item: ConflictNewsItem): void {
     this.#told += 1 + (item.unnamed ?? 0);
     const { quarantine, recorder } = this.#ports;
@@ -104,7 +104,7 @@ export class ConflictDesk implements Conflicts {
     const record: ConflictRecord = {
       ...this.#recordOf(agent, { ...item, detail }),
       ...(missing.length > 0 && { missing: missing.join("; ") }),
-      // A strategy would take what is left for all there is.
+      // A strategy would mistake the truncated data for the whole.
       ...(leftOut.length > 0 && { strategy: REVIEW_ONLY }),
     };
     const data = held !== undefined && "data" in held ? { data: held.data } : {};
@@ -161,8 +161,8 @@ export class ConflictDesk implements Conflicts {
   }
 
   /**
-   * Queues what the log holds open, left behind by a process that ended: the most urgent first, as many as can wait.
-   * What its strategy had begun and not recorded is begun anew; what people had decided is carried out.
+   * Queues the open conflicts that an earlier process left in the log, most urgent first, up to the queue's limit.
+   * Strategies without a recorded result restart, and recorded human decisions are carried out.
    */
   async adopt(): Promise<void> {
     const { log, reviews } = this.#ports;
@@ -174,7 +174,7 @@ export class ConflictDesk implements Conflicts {
       if (resolution !== undefined) await this.#settle(record, resolution);
   }
 
-  /** Fills the queue from the log; gives what it has found there. */
+  /** Fills the queue from the log, and returns the conflicts found. */
   async #queueOpen(): Promise<readonly Conflict[]> {
     const found: Conflict[] = [];
     for (const priority of [4, 3, 2, 1, 0] as const) {
@@ -182,7 +182,7 @@ export class ConflictDesk implements Conflicts {
       if (limit <= 0) break;
       const open = await this.#ports.log.list({ state: "open", own: true, priority, limit });
       found.push(...open);
-      // As they came; the log gives the newest first.
+      // Oldest first; the log lists the newest first.
       for (const { record } of open.toReversed())
         if (!this.#working.has(record.conflictId)) this.#queue.push(record);
       if (open.length === limit) this.#queue.hasLeftOut = true;
@@ -190,7 +190,7 @@ export class ConflictDesk implements Conflicts {
     return found;
   }
 
-  /** Sources of conflicts that are not resolved stay held; who was spawned is not there any more. */
+  /** Holds the sources of unresolved conflicts again. Spawned children no longer exist, so they are skipped. */
   async #holdAgain(): Promise<void> {
     const { log, holds, topology } = this.#ports;
     for (const state of ["review", "open"] as const) {
@@ -204,10 +204,12 @@ export class ConflictDesk implements Conflicts {
     }
   }
 
-  /** Takes up what is queued, as far as the mesh may: called when it begins to run, and about once a second. */
+  /**
+   * Starts queued strategies as far as the mode allows. Called when the mesh starts to run, and about once a second.
+   */
   goOn(): void {
     const { mayBegin } = this.#ports;
-    // Tasks that others do for a strategy take up to a minute: what is urgent does not wait for them.
+    // A strategy's delegated tasks can take a minute, so urgent conflicts get extra slots.
     const hasPlace = (priority: number): boolean =>
       this.#working.size < (priority >= SECTOR_PRIORITY ? 2 * AT_ONCE : AT_ONCE);
     while (!this.#isBlind) {
@@ -220,7 +222,7 @@ export class ConflictDesk implements Conflicts {
     }
   }
 
-  /** What is done about one conflict follows on what was begun before, so that each word becomes an entry. */
+  /** Serializes the actions on one conflict, so that each resolution becomes a log entry. */
   #inTurn<T>(conflictId: string, act: () => Promise<T>): Promise<T> {
     const turn = (this.#working.get(conflictId) ?? Promise.resolve()).then(act);
     const end = (): void => {
@@ -238,18 +240,18 @@ export class ConflictDesk implements Conflicts {
     try {
       if (await this.#isSpokenFor(record)) return;
     } catch {
-      // Begun now, it might do again what people have done. Whoever keeps the log tells of its trouble.
+      // Starting now might repeat what an operator has done. The log's owner reports the failure.
       this.#isBlind = true;
       this.#queue.push(record);
       return;
     }
     const found = await strategist.run(record, strategy.method);
     if (found.state !== "resolved" && !mayBegin(priority)) {
-      // Agents could not be asked, or told: that is no finding. It is begun anew when they can be.
+      // The agents were unreachable, so this result is not valid. Retry when they can be reached.
       this.#queue.push(record);
       throw new MeshError("MESH_NOT_RUNNING", "its strategy was cut off, and will be begun anew");
     }
-    // Here a word waits for its turn; at another node it does not.
+    // Local resolutions are serialized with this one, but another node's are not.
     if (await this.#isSpokenFor(record).catch(() => false)) {
       const { outcome } = found;
       lines.warn({ conflict: conflictId, outcome }, "resolved at another node meanwhile");
@@ -258,7 +260,7 @@ export class ConflictDesk implements Conflicts {
     await this.#conclude(record, { method: strategy.method, by: "mesh" }, found);
   }
 
-  /** Whether the log has a word on a conflict that the mesh has in hand, of this node or another one: it counts. */
+  /** Whether the log already has a resolution from any node. That takes precedence over the automatic strategy. */
   async #isSpokenFor(record: ConflictRecord): Promise<boolean> {
     const { resolution } = (await this.get(record.conflictId)) ?? {};
     if (resolution?.state === "resolved") await this.#settle(record, resolution);
@@ -278,7 +280,7 @@ export class ConflictDesk implements Conflicts {
       );
     }
     const last = (await this.get(conflictId))?.resolution;
-    // What a strategy has an agent do would be done twice.
+    // Running a strategy now would make its agent act twice.
     if (state !== "resolved" && last?.state === "resolved")
       throw new MeshError(
         "MESH_DECIDED",
@@ -305,7 +307,7 @@ export class ConflictDesk implements Conflicts {
     return resolution;
   }
 
-  /** Nothing waits for a conflict any more that is resolved, however that came about. */
+  /** Releases the source and closes the review of a conflict, however it was resolved. */
   async #settle(record: ConflictRecord, resolution: Resolution): Promise<void> {
     const { holds, reviews, lines } = this.#ports;
     const { conflictId, source } = record;
@@ -333,14 +335,14 @@ export class ConflictDesk implements Conflicts {
         `${conflictId} was recorded by node ${conflict.elsewhere}, whose agents a strategy asks: ` +
           "resolve it there, or say what holds (an outcome or a value)",
       );
-    // As it would be read again: what is told and what is recorded are the same.
+    // Round-trip the value, so that the returned and the recorded resolution are identical.
     const given = "value" in options ? { value: readValue(writeValue(options.value)) } : {};
     const order = { ...options, ...given };
-    // One that runs by itself is let finish: the operator's word comes after it.
+    // An automatic strategy in progress finishes first, then the operator's resolution follows.
     return this.#inTurn(conflictId, () => this.#resolveAsTold(conflict, order));
   }
 
-  /** A person has decided on a review: approved, what came is accepted; denied, what the agent held stands. */
+  /** Applies a human review. Approval accepts the received value, and denial keeps the agent's expected value. */
   onReviewed(item: InboxItem): void {
     this.#carryOut(item).catch((error: Error) => {
       const { lines } = this.#ports;
@@ -377,7 +379,7 @@ export class ConflictDesk implements Conflicts {
     await this.#ports.recorder.settle(Number.POSITIVE_INFINITY);
   }
 
-  /** Goes on with what the mode lets begin by now, and says what is overdue; called by main's timer. */
+  /** Starts the strategies that the mode now allows, and reports overdue conflicts. Called by main's timer. */
   tick(): void {
     this.#isBlind = false;
     this.goOn();
@@ -385,12 +387,12 @@ export class ConflictDesk implements Conflicts {
     if (!this.#queue.hasLeftOut || this.#queue.size > 0) return;
     this.#queue.hasLeftOut = false;
     this.#queueOpen().catch(() => {
-      // Whoever keeps the log tells of its trouble.
+      // The log's owner reports the failure.
       this.#queue.hasLeftOut = true;
     });
   }
 
-  /** Thousands may be at once: they are one incident. */
+  /** Thousands may become overdue at once, so they share one incident. */
   #tellOverdue(): void {
     const atMs = this.#ports.nowMs();
     const overdue = this.#queue.overdue(atMs);
@@ -412,18 +414,18 @@ function sentenceOf({ conflictId, type, priority, agent }: ConflictRecord): stri
   return `${type} of priority ${priority} at ${agent} (${conflictId})`;
 }
 
-/** Whether somebody has sent what came damaged; the payload of an operation is the mesh's own. */
+/** Whether a conflict is a corrupt message from an agent. An operation's payload comes from the mesh itself. */
 function isDamaged(record: ConflictRecord): record is ConflictRecord & { readonly source: string } {
   const { type, source, operationId } = record;
   return type === "HASH_MISMATCH" && source !== undefined && operationId === undefined;
 }
 
-/** Whether the operator says what holds; else a strategy is to find out. */
+/** Whether the operator supplied the outcome or value. Otherwise a strategy determines it. */
 function isWord(options: ResolveOptions): boolean {
   return options.outcome !== undefined || "value" in options;
 }
 
-/** What the detail says, as the record has it. */
+/** The fields that a conflict record takes from the reported detail. */
 function valuesOf({
   detail,
   requires,
@@ -442,7 +444,7 @@ function valuesOf({
 > {
   const { type, expected, received, contextHash, divergenceDepth, affectsAgentCount } = detail;
   const { about, expectedFrom, receivedFrom, events } = detail;
-  // The sector says only that something is lacking; what the operation required is known here.
+  // The sector reports only that a capability is missing. The operation's requirements are known here.
   const needed = type === "CAPABILITY_MISMATCH" && requires?.length ? requires : undefined;
   return {
     type,

@@ -24,33 +24,33 @@ import { openLog } from "./log-client.ts";
 import { MemoryLog } from "./memory-log.ts";
 import { QuarantineStore } from "./quarantine-store.ts";
 
-/** What is written when the mesh stops gets this long, ms. */
+/** Time allowed for the final writes when the mesh stops, ms. */
 const CLOSE_MS = 5000;
 
-/** What conflicts need of their mesh. */
+/** Dependencies of {@link ConflictFacets}. */
 export interface ConflictPorts extends Omit<StrategyPorts, "log"> {
   readonly dataDir: string | undefined;
-  /** A database that several nodes share, instead of the folder. */
+  /** A database shared by several nodes, used instead of the data directory. */
   readonly store?: StorePlan | undefined;
   readonly nowMs: () => number;
   readonly later: Later;
-  /** Opens another log than that of the folder, or of memory where there is none. */
+  /** Opens a custom log instead of the default one, which is in the data directory or else in memory. */
   readonly openLog: (() => Promise<ConflictLog>) | undefined;
   readonly incidents: Incidents;
   readonly lines: Log;
-  /** Whether the mesh may begin something of this priority by itself. */
+  /** Whether the mesh may start automatic work of this priority. */
   readonly mayBegin: (priority: number) => boolean;
 }
 
 /**
- * Conflicts, quarantine and the inbox of a mesh: three facets over one log. Made with the mesh, before the log is
- * open: what is asked of it waits for that.
+ * The conflict, quarantine and inbox APIs of a mesh, which share one log. Created with the mesh, before the log is
+ * open: until then writes are queued, and reads reject with MESH_STARTING.
  */
 export class ConflictFacets {
   readonly conflicts: Conflicts;
   readonly quarantine: Quarantine;
   readonly inbox: HumanInbox;
-  /** Where there are other nodes: the ways of messages over all of them. */
+  /** Mesh-wide message traces; set only in a multi-node mesh. */
   tracesOfNodes: Traces | undefined;
   readonly #ports: ConflictPorts;
   readonly #desk: ConflictDesk;
@@ -61,7 +61,7 @@ export class ConflictFacets {
   #opening: Promise<void> | undefined;
   #lastId = 0;
   #node: string | undefined;
-  /** The store's connection is lost; or writes fail. */
+  /** Set while the store's connection is lost, and while writes fail, respectively. */
   #unreachable: StoreStatus["trouble"];
   #broken: StoreStatus["trouble"];
 
@@ -75,7 +75,7 @@ export class ConflictFacets {
       onRecovery: (lost) => {
         this.#broken = undefined;
         ports.lines.warn({ lost }, "the log of conflicts can be written again");
-        // One that cannot be read yet is counted when the quarantine is nearly full.
+        // If the log is not readable yet, it is recounted when the quarantine is nearly full.
         this.#store.countAnew().catch(() => {});
       },
       onRefusal: (error) => this.#tell(error.message),
@@ -104,7 +104,7 @@ export class ConflictFacets {
     this.inbox = this.#questions;
   }
 
-  /** Opens the log; rejects when another mesh has it, when it was cut, and when there is no SQLite. */
+  /** Opens the log. Rejects if another mesh has it open, it was truncated, or SQLite is unavailable. */
   open(): Promise<void> {
     this.#opening = this.#open();
     return this.#opening;
@@ -150,12 +150,12 @@ export class ConflictFacets {
     );
   }
 
-  /** Writes down how an operation went; nobody waits for it. */
+  /** Records an operation's result in the background. */
   recordOperation(operation: OperationEntry): void {
     this.#recorder.add({ entry: { kind: "operation", operation } });
   }
 
-  /** Audit entries of all nodes that share the store; undefined where there is none. */
+  /** The audit entries of all nodes that share the store; undefined without a shared store. */
   get audits(): AuditStore | undefined {
     if (this.#ports.store === undefined) return undefined;
     return {
@@ -164,12 +164,12 @@ export class ConflictFacets {
     };
   }
 
-  /** What was written down so, newest first. */
+  /** The recorded operations, newest first. */
   async operations(limit: number): Promise<readonly RecordedOperation[]> {
     return this.#deferredLog().operations(limit);
   }
 
-  /** Where the log is, and how it is there. */
+  /** The log's location and health. */
   storeStatus(): StoreStatus {
     const { dataDir, store } = this.#ports;
     const trouble = this.#unreachable ?? this.#broken;
@@ -186,7 +186,7 @@ export class ConflictFacets {
     };
   }
 
-  /** The mesh runs, at first or again: conflicts that wait are seen to. */
+  /** Processes the queued conflicts. Called when the mesh starts or resumes. */
   goOn(): void {
     this.#desk.goOn();
   }
@@ -203,7 +203,7 @@ export class ConflictFacets {
 
   /** Never rejects: resolves to an error (MESH_CONFLICT_LOG) when entries could not be written to the disk. */
   async close(): Promise<MeshError | undefined> {
-    // What is opened while the mesh gives up must be closed all the same.
+    // A log that is still opening when the mesh stops must be closed too.
     await this.#opening?.catch(() => {});
     const unwritten = await this.#recorder.close(CLOSE_MS);
     await this.#log?.close().catch(() => {});
@@ -231,7 +231,7 @@ export class ConflictFacets {
     });
   }
 
-  /** The log for those who are made before it is open. */
+  /** A proxy of the log for components that are created before it is open. */
   #deferredLog(): ConflictLog {
     const log: Record<string, unknown> = {};
     for (const verb of LOG_VERBS) {
@@ -244,7 +244,7 @@ export class ConflictFacets {
     return log as unknown as ConflictLog;
   }
 
-  /** Ids rise with time, so that whoever sorts them has the order of coming. */
+  /** Ids increase with time, so that sorting them gives arrival order. */
   #newId(): string {
     this.#lastId = Math.max(this.#lastId + 1, Math.floor(this.#ports.nowMs() * 1000));
     return `${this.#lastId.toString(36)}${randomBytes(3).toString("hex")}`;

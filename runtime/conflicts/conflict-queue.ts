@@ -1,23 +1,23 @@
 import type { ConflictRecord } from "../../coordination/conflict-entry.ts";
 
-/** Conflicts that wait for their strategy; more of them wait in the log. */
+/** Maximum conflicts queued for a strategy. Any others wait in the log. */
 export const MAX_QUEUED = 10_000;
 
-/** The queue of what is to be resolved: the most urgent first, among those the one that is due first. */
+/** The queue of conflicts to resolve, ordered by priority and then by due time. */
 export class ConflictQueue {
-  /** By priority, each in the order of coming, which is that of being due. */
+  /** By priority, each in arrival order, which is also the order of due times. */
   readonly #byPriority: ConflictRecord[][] = [[], [], [], [], []];
   readonly #reported = new Set<string>();
   readonly #ids = new Set<string>();
 
-  /** Something has found no room, or has had to make it; whoever looks for those in the log sets it back. */
+  /** Set when a conflict was rejected or evicted. The caller that reloads them from the log resets it. */
   hasLeftOut = false;
 
   get size(): number {
     return this.#ids.size;
   }
 
-  /** Not when it is full of what is at least as urgent. What is there already is there once. */
+  /** Adds a conflict, unless it is already queued or the queue is full of conflicts at least as urgent. */
   push(record: ConflictRecord): void {
     if (this.#ids.has(record.conflictId)) return;
     if (this.#ids.size >= MAX_QUEUED) {
@@ -31,7 +31,7 @@ export class ConflictQueue {
     this.#ids.add(record.conflictId);
   }
 
-  /** Takes the next one out of those whose priority may begin. */
+  /** Takes the next conflict whose priority may start. */
   shift(mayBegin: (priority: number) => boolean): ConflictRecord | undefined {
     for (let priority = 4; priority >= 0 && mayBegin(priority); priority--) {
       const record = this.#byPriority[priority].shift();
@@ -42,7 +42,7 @@ export class ConflictQueue {
     return undefined;
   }
 
-  /** It needs no strategy any more. */
+  /** Removes a conflict that no longer needs a strategy. */
   remove(conflictId: string): void {
     if (!this.#ids.has(conflictId)) return;
     for (const queue of this.#byPriority) {
@@ -56,7 +56,7 @@ export class ConflictQueue {
     this.#reported.delete(conflictId);
   }
 
-  /** Those whose time is over and of whom this was not said before, the most urgent first. */
+  /** The overdue conflicts that have not been reported yet, most urgent first. */
   overdue(nowMs: number): readonly ConflictRecord[] {
     const found: ConflictRecord[] = [];
     for (const queue of this.#byPriority.toReversed()) {

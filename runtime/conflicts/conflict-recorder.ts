@@ -4,29 +4,29 @@ import type { Append, ConflictLog, HeldSums } from "../api/conflict-log.ts";
 import type { Later } from "../machine/later.ts";
 import { recordableEntry } from "./recordable.ts";
 
-/** Entries that wait to be written. */
+/** Maximum entries waiting to be written. */
 const MAX_WAITING = 20_000;
-/** Bytes of quarantined data that wait with them. */
+/** Maximum bytes of quarantined data waiting with them. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
-/** Entries of one group commit. */
+/** Maximum entries per group commit. */
 const A_COMMIT = 1000;
-/** Waits between tries while the log cannot be written, ms: doubled from the first to the last. */
+/** First and maximum retry delay while the log cannot be written, ms. Doubles each time. */
 const FIRST_RETRY_MS = 100;
 const LAST_RETRY_MS = 10_000;
 
-/** What a recorder tells. */
+/** Notifications from a {@link ConflictRecorder}. */
 export interface RecorderListener {
-  /** The log cannot be written. Told once; what comes is kept meanwhile. */
+  /** The log cannot be written. Called once per outage; new entries are buffered meanwhile. */
   onTrouble(error: Error): void;
-  /** It can again; so many conflicts are known by their number only. */
+  /** The log is writable again. `lost` conflicts were dropped, and only their count is recorded. */
   onRecovery(lost: number): void;
-  /** This one entry cannot be written, now or ever; the others are. */
+  /** One entry can never be written. The others are unaffected. */
   onRefusal(error: Error): void;
 }
 
 interface Waiting {
   readonly append: Append;
-  /** Of its data. */
+  /** Size of its quarantined data. */
   readonly bytes: number;
   readonly done: (error?: Error) => void;
 }
@@ -38,11 +38,12 @@ interface Group {
 }
 
 /**
- * Writes entries in groups: while one group is on its way to the disk the next one gathers, so the cost of a sync is
- * shared by however many came meanwhile, and nobody waits who does not want to. When the log cannot be written,
- * entries are kept within bounds and tried again; beyond the bounds data goes first, and then whole entries, which
- * are counted and become one entry that says how many. An entry that the log refuses for what it says is not tried
- * again: it is found by halving its group, told, and counted with those.
+ * Writes entries by group commit. The next group gathers while one is being written, so entries share the cost of a
+ * sync, and callers need not wait.
+ *
+ * While the log cannot be written, entries are buffered and retried. Beyond the buffer limits, data is dropped first
+ * and then whole entries, whose count is recorded in one gap entry. An entry that the log rejects for its content is
+ * not retried: it is found by bisecting its group, reported, and counted in the gap.
  */
 export class ConflictRecorder {
   readonly #log: ConflictLog;
@@ -51,22 +52,22 @@ export class ConflictRecorder {
   readonly #listener: RecorderListener;
   #waiting: Waiting[] = [];
   #bytes = 0;
-  /** Entries of the log as far as it is known. */
+  /** The last known number of entries in the log. */
   #length = -1;
-  /** The group that could not be written, or of which it is not known: it is tried again as it was. */
+  /** The group whose write failed or has an unknown outcome. It is retried unchanged. */
   #failedGroup: Group | undefined;
   #flushing: Promise<void> | undefined;
-  /** Calls the next try off. */
+  /** Cancels the scheduled retry. */
   #retry: (() => void) | undefined;
   #retryMs = 0;
   #lost = 0;
   #lostReason = "";
-  /** Entries of the next group; fewer than {@link A_COMMIT} while one among them is looked for that is refused. */
+  /** Size limit of the next group. Below {@link A_COMMIT} while bisecting for a rejected entry. */
   #atMost = A_COMMIT;
   #recorded = 0;
   #closed = false;
 
-  /** Tries again after a failure by `later`. */
+  /** `later` schedules the retries. */
   constructor(log: ConflictLog, nowMs: () => number, later: Later, listener: RecorderListener) {
     this.#log = log;
     this.#nowMs = nowMs;
@@ -74,13 +75,13 @@ export class ConflictRecorder {
     this.#listener = listener;
   }
 
-  /** The log is open, and has so many entries: what waits is written from now on. */
+  /** Starts writing, now that the log is open with `length` entries. */
   begin(length: number): void {
     this.#length = length;
     this.#goOn();
   }
 
-  /** Entries on disk (in memory without a data folder), waiting, and lost for want of room while it failed. */
+  /** Entries recorded (in memory without a data directory), waiting, and dropped while the log was failing. */
   get counts(): { readonly recorded: number; readonly waiting: number; readonly lost: number } {
     return { recorded: this.#recorded, waiting: this.#waiting.length, lost: this.#lost };
   }
@@ -92,8 +93,8 @@ export class ConflictRecorder {
   }
 
   /**
-   * Takes an entry; `done` is called when it is recorded, or with MESH_CONFLICTS_FULL when it could not be kept, with
-   * MESH_UNRECORDABLE when it cannot be written for what it says, or with MESH_STOPPED when the mesh ends first.
+   * Queues an entry. `done` is called when it is recorded, or with an error: MESH_CONFLICTS_FULL if the buffer is full,
+   * MESH_UNRECORDABLE if its content is rejected, or MESH_STOPPED if the mesh stops first.
    */
   add(given: Append, done: (error?: Error) => void = () => {}): void {
     const append = { ...given, entry: recordableEntry(given.entry) };
@@ -123,14 +124,14 @@ export class ConflictRecorder {
     this.#goOn();
   }
 
-  /** Takes an entry, and resolves when it is recorded. */
+  /** Queues an entry, and resolves when it is recorded. */
   record(append: Append): Promise<void> {
     return new Promise((resolve, reject) => {
       this.add(append, (error) => (error === undefined ? resolve() : reject(error)));
     });
   }
 
-  /** Resolves when all that waits now is recorded, or `withinMs` have passed. */
+  /** Resolves when no entries are waiting, or after `withinMs`. */
   async settle(withinMs: number): Promise<void> {
     const endMs = this.#nowMs() + withinMs;
     while (this.#waiting.length > 0 && this.#nowMs() < endMs) {
@@ -138,7 +139,7 @@ export class ConflictRecorder {
     }
   }
 
-  /** Writes what waits, if it can within `withinMs`, and takes no more. Resolves to how many entries were left. */
+  /** Flushes for up to `withinMs`, then accepts no more entries. Resolves to the number left unwritten. */
   async close(withinMs: number): Promise<number> {
     await this.settle(withinMs);
     this.#closed = true;
@@ -156,7 +157,7 @@ export class ConflictRecorder {
   }
 
   #begin(): void {
-    // After what is being handled now: what comes with it goes with it.
+    // Defer the flush, so that entries added in the same tick join this group.
     this.#flushing = new Promise<void>((resolve) => void this.#later(0, resolve))
       .then(() => this.#flush())
       .finally(() => {
@@ -194,7 +195,7 @@ export class ConflictRecorder {
     for (const { done } of members) done();
   }
 
-  /** What comes next, and before it how many were lost, if any were. */
+  /** The next group, preceded by a gap entry if any were lost. */
   #group(): Group {
     const members = this.#waiting.slice(0, this.#atMost);
     const appends = members.map(({ append }) => append);
@@ -206,7 +207,7 @@ export class ConflictRecorder {
     return { members, appends, lost };
   }
 
-  /** The log has taken nothing of a group, for what one of its members says. */
+  /** The log rejected a group because of one member's content. Bisects to find that member. */
   #lookFor(members: readonly Waiting[], error: Error): void {
     this.#failedGroup = undefined;
     this.#atMost = Math.ceil(members.length / 2);

@@ -4,18 +4,18 @@ import type { Conflict, ConflictLog } from "../api/conflict-log.ts";
 import type { Finding } from "./conflict-strategist.ts";
 import type { QuestionInbox } from "./human-inbox.ts";
 
-/** What kind of question a review is. */
+/** The inbox item kind of a review. */
 const KIND = "conflict-review";
-/** How long a review may take before people are reminded, by priority, ms. */
+/** By priority: time allowed for a review before reminders, ms. */
 const WITHIN_MS: readonly number[] = [7 * 86_400_000, 86_400_000, 3_600_000, 600_000, 60_000];
 
-/** The conflict that a question is about; undefined when it is no review. */
+/** The id of the conflict that an inbox item reviews; undefined if it is not a review. */
 export function reviewedConflict({ kind, about }: InboxItem): string | undefined {
   if (kind !== KIND) return undefined;
   return (about as { readonly conflictId?: string } | null)?.conflictId;
 }
 
-/** Conflicts in the inbox: while one is for people to review, it has one open question there. */
+/** Keeps one open inbox item for each conflict that awaits human review. */
 export class ConflictReviews {
   readonly #inbox: QuestionInbox;
   readonly #log: ConflictLog;
@@ -25,7 +25,7 @@ export class ConflictReviews {
     this.#log = log;
   }
 
-  /** Puts a conflict before people; the finding says where. */
+  /** Opens a review, and adds a step with its item id to the finding. */
   async open(record: ConflictRecord, finding: Finding): Promise<Finding> {
     const { conflictId, type, agent, priority } = record;
     let found: string;
@@ -46,13 +46,13 @@ export class ConflictReviews {
     return { ...finding, steps: [...finding.steps, { step: "Human review", found }] };
   }
 
-  /** The conflict was resolved: nobody is asked about it any more. */
+  /** Closes the review of a resolved conflict. */
   async close({ conflictId, by, outcome }: Resolution): Promise<void> {
     const question = this.#questionOf(conflictId);
     if (question !== undefined) await this.#inbox.close(question.itemId, { by, comment: outcome });
   }
 
-  /** Conflicts that have an open question and are resolved: the process had ended in between. */
+  /** Finds resolved conflicts whose review is still open, because the process ended between the two writes. */
   async resolvedInBetween(unresolved: readonly Conflict[]): Promise<readonly Conflict[]> {
     const known = new Set(unresolved.map(({ record }) => record.conflictId));
     const found: Conflict[] = [];
@@ -65,7 +65,7 @@ export class ConflictReviews {
     return found;
   }
 
-  /** Decisions about these conflicts that were recorded, and not what follows from them: the process had ended. */
+  /** Finds decisions on these conflicts that were recorded but not carried out before the process ended. */
   async notCarriedOut(conflicts: readonly Conflict[]): Promise<readonly InboxItem[]> {
     if (conflicts.length === 0) return [];
     const last = new Map<string, InboxItem>();
@@ -81,7 +81,7 @@ export class ConflictReviews {
       if (item?.state !== "approved" && item?.state !== "denied") continue;
       const { decidedMs = 0 } = item;
       const { resolutions = [] } = (await this.#log.get(record.conflictId)) ?? {};
-      // Resolved since, and in review again: that decision was about the time before.
+      // If it was resolved since and is in review again, that decision belongs to the earlier review.
       if (!resolutions.some(({ state, atMs }) => state === "resolved" && atMs >= decidedMs))
         found.push(item);
     }
@@ -92,7 +92,7 @@ export class ConflictReviews {
     return this.#inbox.findOpen((item) => reviewedConflict(item) === conflictId);
   }
 
-  /** The same until the review is recorded, so that a strategy that is begun anew asks once. */
+  /** The id is stable until the review is recorded, so that a restarted strategy opens only one item. */
   async #nextId(conflictId: string): Promise<string> {
     const resolutions = (await this.#log.get(conflictId))?.resolutions ?? [];
     const reviews = resolutions.filter(({ state }) => state === "review").length;

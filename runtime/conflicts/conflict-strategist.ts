@@ -22,36 +22,36 @@ import { type Resend, strategyHold } from "./strategy-hold.ts";
 import { strategyProvenance } from "./strategy-provenance.ts";
 import { strategyReroute } from "./strategy-reroute.ts";
 
-/** How long a shard has to look something up for a strategy, ms. */
+/** Timeout for a shard to answer a strategy's query, ms. */
 const LOOK_MS = 2000;
-/** Of messages that a person orders an agent to be given: no mode refuses these. */
+/** Priority of the messages sent on an operator's request. No mode refuses it. */
 export const ORDERED_PRIORITY: Priority = 3;
 
-/** Traffic that goes around the sources of conflicts, each as long as one of its conflicts is not resolved. */
+/** Routes traffic around the source of a conflict for as long as any of its conflicts is unresolved. */
 export interface SourceHolds {
   hold(source: string, conflictId: string): void;
   release(source: string, conflictId: string): boolean;
 }
 
-/** What strategies need of their mesh. */
+/** Dependencies of the strategies. */
 export interface StrategyPorts {
   readonly view: ThreadView;
   readonly log: ConflictLog;
   readonly holds: SourceHolds;
   readonly capabilities: CapabilityTable;
-  /** Asks a shard something; undefined when it does not answer in time. */
+  /** Sends a request to a shard; resolves with undefined on timeout. */
   readonly request: (target: number, request: Request, timeoutMs: number) => Promise<unknown>;
   readonly signal: (target: number, signal: Signal) => void;
   readonly lines: Log;
   readonly tell: (address: string, message: unknown, priority: Priority) => Receipt;
-  /** Has the payload of an operation sent again to an agent that had a damaged one, if it is what was promised. */
+  /** Resends an operation's payload to an agent that got a corrupt copy, if it matches the `promised` hash. */
   readonly resend: (operation: number, agent: number, promised: string) => Promise<Resend>;
   readonly delegate: (task: unknown, options: DelegateOptions) => Promise<DelegationResult>;
-  /** The way of a message over all nodes; undefined where the mesh is one. */
+  /** Traces a message across all nodes; undefined in a single-node mesh. */
   readonly traceOverNodes?: (messageId: string) => Promise<Trace> | undefined;
 }
 
-/** What came of a strategy: a resolution, but for who, when and how. */
+/** The result of a strategy: a resolution without its author, time and method. */
 export interface Finding {
   readonly state: Resolution["state"];
   readonly outcome: string;
@@ -59,20 +59,20 @@ export interface Finding {
   readonly steps: readonly ResolutionStep[];
 }
 
-/** One conflict in the hands of a strategy. */
+/** The context of a strategy that works on one conflict. */
 export interface Case {
   readonly record: ConflictRecord;
   readonly ports: StrategyPorts;
-  /** Index of the agent that reported it; negative when it is not in this mesh. */
+  /** Index of the reporting agent; negative if it is not in this mesh. */
   readonly agent: number;
-  /** Index of who sent the message; negative when it came from outside. */
+  /** Index of the message's sender; negative if it came from outside. */
   readonly source: number;
   readonly steps: ResolutionStep[];
-  /** Of what it tells agents. */
+  /** Priority of the messages that the strategy sends. */
   readonly priority: Priority;
-  /** What is quarantined: usually the message; undefined when nothing is. */
+  /** The quarantined data, usually the message; undefined if there is none. */
   held(): Promise<{ readonly value: unknown } | undefined>;
-  /** Runs a hook of an agent's behavior that only looks; undefined when it has none, is gone, or throws. */
+  /** Runs a read-only hook of an agent's behavior. Undefined if there is no hook, the agent is gone, or it throws. */
   look(agent: number, look: Look): Promise<{ readonly found: unknown } | undefined>;
 }
 
@@ -85,7 +85,7 @@ const STRATEGIES: Readonly<Record<ResolutionMethod, (at: Case) => Promise<Findin
   HUMAN_REVIEW: async ({ steps }) => ({ state: "review", outcome: "a person decides", steps }),
 };
 
-/** Carries strategies out; what they cannot settle is for people to review. */
+/** Runs resolution strategies. What they cannot settle goes to human review. */
 export class Strategist {
   readonly #ports: StrategyPorts;
 
@@ -134,7 +134,7 @@ export class Strategist {
         ? (answer as { readonly found: unknown })
         : undefined;
     } catch {
-      // A hook that throws is as good as none; the agent goes on.
+      // Treat a hook that throws as absent. The agent keeps running.
       return undefined;
     }
   }

@@ -8,12 +8,12 @@ import type { MeshPlan, ThreadView } from "../plan/memory.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /**
- * Bytes of one agent in {@link SectorRows}: its place, state, flags, six figures, why no traffic is led to it, whom
- * it waits for, how many messages it has handled, and four figures of three digits.
+ * Bytes per agent in {@link SectorRows}: index, state, flags, six 32-bit values, route marks, the agent that it waits
+ * for, its handled count, and four 16-bit values with three significant digits.
  */
 const ROW_BYTES = 4 + 2 + 6 * 4 + 2 + 4 + 4 + 4 * 2;
 const ROW_WORDS = ROW_BYTES / 4;
-/** What the node that has an agent finds out of it: circuits, parts that are frozen, who joins or leaves. */
+/** The route marks set by an agent's host: circuit breakers, partial freezes, and agents joining or leaving. */
 const TOLD_MARKS =
   RouteMark.CLUSTER_CIRCUIT |
   RouteMark.SECTOR_CIRCUIT |
@@ -22,15 +22,15 @@ const TOLD_MARKS =
   RouteMark.FROZEN |
   RouteMark.OUTSIDE;
 
-/** What a node tells of agents of one of its sectors, twice a second: fixed binary. */
+/** The registry rows of one sector's agents in a fixed binary format, gossiped twice a second. */
 export type SectorRows = Uint8Array;
 
-/** Whether all agents of a sector are in it. */
+/** Whether the rows cover every agent of a sector. */
 export function isWholeSector({ agentsPerSector }: Topology, rows: SectorRows): boolean {
   return rows.length === agentsPerSector * ROW_BYTES;
 }
 
-/** Takes down the rows of a sector of this node. */
+/** Encodes the rows of a local sector. */
 export function readRows({ registry, topology, routes }: ThreadView, sector: number): SectorRows {
   const { agentsPerSector } = topology;
   const from = sector * agentsPerSector;
@@ -50,7 +50,7 @@ export function readRows({ registry, topology, routes }: ThreadView, sector: num
     view.setUint32(at + 26, registry.capabilitiesHigh[row]);
     view.setUint16(at + 30, routes.marks[row] & TOLD_MARKS);
     const waitsOn = registry.waitsOn[row];
-    // A child has another place on each node.
+    // A child's index is only meaningful on its own node.
     view.setInt32(at + 32, waitsOn < topology.spawnBase ? waitsOn : -1);
     view.setUint32(at + 36, registry.handled[row]);
     view.setInt16(at + 40, encodeShort(registry.latencySpreadMs[row]));
@@ -62,7 +62,7 @@ export function readRows({ registry, topology, routes }: ThreadView, sector: num
   return bytes;
 }
 
-/** Of the rows of a sector those that were not the same before. */
+/** The rows of a sector that differ from `before`. */
 export function changedRows(before: SectorRows, now: SectorRows): SectorRows {
   const [old, words] = [before, now].map(({ buffer }) => new Int32Array(buffer));
   const changed = new Int32Array(words.length);
@@ -78,22 +78,22 @@ export function changedRows(before: SectorRows, now: SectorRows): SectorRows {
 }
 
 /**
- * The rows of agents that other nodes have, of which main is the writer here: what their nodes tell of them, and how
- * much is held for them.
+ * The registry rows of agents on other nodes. Main writes them from their hosts' gossip and from the count of messages
+ * that it holds for them.
  */
 export class AwayRows {
   readonly #view: ThreadView;
   readonly #maxMessages: number;
   readonly #map: SectorMap;
-  /** Agents of other nodes have joined the mesh, or left it. */
+  /** Called when agents on other nodes join or leave the mesh. */
   readonly #onPopulation: () => void;
-  /** Sectors whose threads still empty their mailboxes. */
+  /** Sectors whose local threads are still draining their mailboxes. */
   readonly #leaving = new Set<number>();
-  /** Sectors of which other nodes have told. */
+  /** Sectors whose rows have been received from other nodes. */
   readonly #known = new Set<number>();
-  /** Sectors of which this node knows who was there last: it has had them, or heard from whoever has them. */
+  /** Sectors whose latest population is known, because this node ran them or heard from their host. */
   readonly #heardOf = new Set<number>();
-  /** Sectors of which nothing is known by now. */
+  /** Sectors whose rows are currently unknown. */
   readonly vacated: Set<number> = new Set();
   #isFull = false;
 
@@ -102,22 +102,22 @@ export class AwayRows {
     this.#view = view;
     this.#maxMessages = boundsAcrossNodes(plan.bounds).maxMessages;
     this.#map = map;
-    // The same at all nodes, and so not told; a worker writes it only of the agents that it starts.
+    // Classes are the same on all nodes, so they are not gossiped. Workers write only those of their own agents.
     view.registry.class.set(view.topology.classOf);
   }
 
-  /** The thread of this node still writes the rows of a sector that has left it, or has stopped to. */
+  /** Records whether a local thread still writes the rows of a departing sector. */
   setLeaving(sector: number, leaving: boolean): void {
     if (leaving) this.#leaving.add(sector);
     else this.#leaving.delete(sector);
   }
 
-  /** Whether any sector is on its way from this node to another. */
+  /** Whether any sector is moving away from this node. */
   get areLeaving(): boolean {
     return this.#leaving.size > 0;
   }
 
-  /** Whether anything is known of a sector's agents. */
+  /** Whether the state of a sector's agents is known. */
   isKnown(sector: number): boolean {
     return this.#isOurs(sector) || this.#known.has(sector);
   }
@@ -126,7 +126,7 @@ export class AwayRows {
     return this.#heardOf.has(sector);
   }
 
-  /** Another node has a sector, and may change who is there. */
+  /** Another node has the sector, and may change its population. */
   leaveTo(sector: number): void {
     this.#heardOf.delete(sector);
   }
@@ -135,7 +135,7 @@ export class AwayRows {
     return this.#map.isHere(sector) || this.#leaving.has(sector);
   }
 
-  /** Counts a message that is held for an agent (`sign` 1), or no more (−1); false when its row is not main's. */
+  /** Adds (`sign` 1) or removes (−1) a held message in an agent's row. Returns false if main does not own the row. */
   count(agent: number, bytes: number, sign: number): boolean {
     const { registry, topology } = this.#view;
     if (this.#isOurs(sectorOf(topology, agent))) return false;
@@ -144,7 +144,7 @@ export class AwayRows {
     return true;
   }
 
-  /** To all that send to them these agents have no room, or have it again. */
+  /** Makes all remote agents appear full to senders, or clears that. */
   setFull(full: boolean): void {
     if (this.#isFull === full) return;
     this.#isFull = full;
@@ -159,7 +159,7 @@ export class AwayRows {
     }
   }
 
-  /** What is known of a sector's agents is void: nobody has them yet, or whoever had them is gone. */
+  /** Invalidates a sector's rows, because it has no host yet or its host is gone. */
   vacate(sector: number): void {
     this.vacated.add(sector);
     this.#known.delete(sector);
@@ -176,7 +176,7 @@ export class AwayRows {
     }
   }
 
-  /** A sector of this node is about to be started; as the cut has it, whoever had ended there stays so. */
+  /** Resets a sector's rows before it starts here. When starting from a cut, agents that had ended stay ended. */
   prepare(sector: number, isOfCut: boolean): void {
     this.vacated.delete(sector);
     this.#heardOf.add(sector);
@@ -191,7 +191,7 @@ export class AwayRows {
     for (let agent = from; agent < from + agentsPerSector; agent++) {
       const state = registry.state[agent];
       if (state !== VACANT_SEAT && !(isOfCut && isOver(state))) registry.state[agent] = NOT_STARTED;
-      // Its circuits and its standstill were those of the node that had it.
+      // Its breaker and freeze marks belonged to the previous host.
       this.#mark(agent, routes.marks[agent] & RouteMark.OUTSIDE);
     }
   }
@@ -205,8 +205,8 @@ export class AwayRows {
   }
 
   /**
-   * Takes over what another node tells of agents of a sector, whose messages need `latencyMs` to get there; the others
-   * are as they were. False when it cannot: a thread of this node has them, or nothing is known of the others.
+   * Applies gossiped rows of a sector whose host is `latencyMs` away. Other rows are unchanged. Returns false if a
+   * local thread owns the sector, or if the update is partial and the remaining rows are unknown.
    */
   adopt(sector: number, rows: SectorRows, latencyMs: number, nowMs: number): boolean {
     const { topology, registry, clusters, sectors } = this.#view;
@@ -238,7 +238,7 @@ export class AwayRows {
       registry.latencySpreadMs[row] = decodeShort(view.getInt16(at + 40));
       registry.processingSpreadMs[row] = decodeShort(view.getInt16(at + 42));
       registry.drift[row] = decodeShort(view.getInt16(at + 44));
-      // Its depth here is of what this node holds for it.
+      // Queue depth is not copied: here it counts the messages that this node holds for the agent.
       registry.queuedWorkMs[row] = decodeShort(view.getInt16(at + 46));
     }
     this.#known.add(sector);

@@ -7,22 +7,22 @@ import { MAX_WAITING_BYTES } from "../dispatch/send-backlog.ts";
 import type { AwayRows } from "./away-rows.ts";
 import { LaneQueue } from "./lane-queue.ts";
 
-/** Messages for other nodes that are held at once; from there on their agents count as full. */
+/** Maximum messages held for other nodes. Beyond it, remote agents count as full. */
 const MAX_HELD = 32_768;
-/** There is room again when no more is held than this share of what was when there was none. */
+/** Backpressure ends when the number held falls to this fraction of its peak. */
 const ROOM_AGAIN = 1 / 2;
-/** What a message takes here besides its frame, bytes. */
+/** Memory overhead per queued message in addition to its frame, bytes. */
 const ENTRY_BYTES = 256;
-/** When none has ended for so long, ms, those who would end them may be waiting for room themselves. */
+/** If no message finishes for this long, their receivers may themselves be blocked by backpressure, ms. */
 const PATIENCE_MS = 100;
 
 /**
- * What this node's threads send to other nodes while main has no custody for it. On its lane it would keep back what
- * stands behind it: the ends of other nodes' messages, for which these wait before they end any of ours.
+ * Overflow queue for messages to other nodes while main's custody is full. Left on their lanes they would block the
+ * completions of inbound messages behind them, which other nodes may need before they can finish ours.
  *
- * While something waits here, agents of other nodes count as full: their senders wait, and there is no more than the
- * lanes held. Unless nothing ends any more: then these senders may be the ones for whom the messages are that fill
- * main's custody, and what they have sent is let in until something ends, or as much is here as threads let wait.
+ * While anything is queued here, remote agents count as full. Their senders wait, so the queue holds no more than the
+ * lanes did. If no message finishes, however, those senders may be the receivers that would free main's custody. Their
+ * messages are then admitted until one finishes, or the queue reaches the threads' combined backlog limit.
  */
 export class Departures implements DepartureQueue {
   readonly #rows: AwayRows;
@@ -30,15 +30,15 @@ export class Departures implements DepartureQueue {
   readonly #bulk: LaneQueue;
   readonly #urgent: LaneQueue;
   readonly #mostBytes: number;
-  /** A message at a time is shown to main's inbox here. */
+  /** Scratch frame through which queued messages are passed to main's inbox, one at a time. */
   readonly #frame: FrameMemory;
   #bytes = 0;
   #held = 0;
-  /** The most that was held since there was no room; 0 while there is some. */
+  /** Peak number held since backpressure began; 0 without backpressure. */
   #mostHeld = 0;
-  /** Something has, since the last look. */
+  /** A message has finished since the last check. */
   #hasEnded = false;
-  /** Nothing has ended for long. */
+  /** No message has finished for `PATIENCE_MS`. */
   #isStuck = false;
   #looks = false;
 
@@ -71,7 +71,7 @@ export class Departures implements DepartureQueue {
     urgent: boolean,
     take: (frame: FrameMemory) => boolean,
   ): boolean {
-    // Only what is urgent comes when there is so much; it has a lane to wait on.
+    // At this size only urgent messages still arrive, and they can wait on their own lane.
     if (this.#bytes >= 2 * this.#mostBytes) return false;
     const length = words[word + FRAME_LENGTH];
     const target = words[word + FRAME_TARGET];
@@ -83,7 +83,7 @@ export class Departures implements DepartureQueue {
       this.#frame.bytes.set(frame);
       if (!take(this.#frame)) return false;
       this.#bytes -= length + ENTRY_BYTES;
-      // Main holds it now, and has counted it.
+      // Main now holds the message, and has counted it.
       if (isCounted) this.#rows.count(target, length, -1);
       if (this.#bytes === 0) this.#weigh();
       return true;
@@ -92,13 +92,13 @@ export class Departures implements DepartureQueue {
     return true;
   }
 
-  /** One more is held, so many in all. */
+  /** A message was added. `held` is the new total. */
   begun(held: number): void {
     this.#held = held;
     if (held >= MAX_HELD) this.#weigh();
   }
 
-  /** One has ended, and so many are held still. */
+  /** A message has finished. `held` is the new total. */
   ended(held: number): void {
     this.#held = held;
     this.#hasEnded = true;
@@ -106,7 +106,7 @@ export class Departures implements DepartureQueue {
     if (this.#mostHeld > 0) this.#weigh();
   }
 
-  /** Says whether there is room. */
+  /** Updates the backpressure state. */
   #weigh(): void {
     const held = this.#held;
     if (held >= MAX_HELD || this.#bytes > 0) this.#mostHeld = Math.max(this.#mostHeld, held, 1);

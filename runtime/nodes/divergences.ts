@@ -7,9 +7,8 @@ import { REQUEST_MS, type ShardRequests } from "../dispatch/shard-requests.ts";
 import { NodeKind, type NodeMessage } from "./node-message.ts";
 
 /**
- * Agents that two nodes had at one time, each believing to be the only one: what the other one made of theirs comes
- * here when it has learned better, and is a conflict where this node made something else of them. Neither is
- * overwritten.
+ * Compares the states of agents that ran on two nodes during a split brain. The node that lost the sector sends its
+ * state here, and a difference is recorded as a conflict. Neither state is overwritten.
  */
 export class Divergences {
   readonly #dispatcher: Dispatcher;
@@ -21,13 +20,13 @@ export class Divergences {
     this.#requests = requests;
   }
 
-  /** What is to be said of an agent to the node that has it. */
+  /** The message that reports an agent's local state to its current host. */
   word(agent: number, state: unknown): NodeMessage {
     const length = this.#codec.encode(state);
     return [NodeKind.DIVERGED, agent, this.#codec.bytes.slice(0, length)];
   }
 
-  /** Another node's state of an agent of this one, as it was said. */
+  /** Compares another node's encoded state of a local agent with the current one. */
   async compare(agent: number, state: Uint8Array): Promise<void> {
     const received = this.#codec.decodeBytes(state);
     const { view, conflicts, ports } = this.#dispatcher;

@@ -26,30 +26,30 @@ import type { MessageBlock } from "./message-block.ts";
 
 export type DurableName = readonly [origin: number, sequence: number];
 
-/** The durable messages of a sector where it ran last. They belong to its states: each is in them, or open. */
+/** The durable messages of a sector on its previous node. Each is either reflected in its states or still open. */
 export interface DurablePast {
   readonly finished: MessageNames;
-  /** Of a node that is lost; whoever gives a sector up sends them itself. */
+  /** Set only if that node was lost. A node that hands a sector over sends these itself. */
   readonly open: readonly LeftMessage[];
-  /** The clock of that node less ours, ms. */
+  /** That node's clock minus ours, ms. */
   readonly offsetMs: number;
 }
 
-/** Of a sector that has had none. */
+/** The history of a sector without durable messages. */
 export const NO_PAST: DurablePast = { finished: [], open: [], offsetMs: 0 };
 
 /**
- * Durable messages that come from other nodes, and those that a lost one has left: they keep the name that they have in
- * the journal of their sender, and become this node's to finish when its own journal has them.
+ * Accepts durable messages from other nodes, including those left by a lost node. Each keeps the name that it has in
+ * its sender's journal, and becomes this node's responsibility once it is in the local journal.
  *
- * After a loss there may be several copies of one. But for those that an heir has taken over, all go to the
- * node that has the sector, which knows them by their names, and takes the first.
+ * After a node is lost there may be several copies of a message. Except for those that a successor has taken over, all
+ * go to the sector's host, which deduplicates by name and keeps the first.
  */
 export class DurableArrivals {
-  /** Those that the sectors here were given, and those that they had finished before they came. */
+  /** Messages given to the local sectors, and messages that they had finished before moving here. */
   readonly #accepted = new AcceptedMessages();
   readonly #brought = new AcceptedMessages(FINISHED_KEPT);
-  /** Messages of before that an heir finishes. */
+  /** Earlier messages of this node that a successor finishes. */
   #disowned = new NameMap<true>();
   readonly #superseded: (name: DurableName) => void;
   readonly #dispatcher: Dispatcher;
@@ -58,7 +58,7 @@ export class DurableArrivals {
   readonly #frames: FramePlacer;
   readonly #header: Header = emptyHeader();
 
-  /** `superseded`: a copy has come, which counts in the place of any that main holds for another node. */
+  /** `superseded` is called when a copy arrives that replaces any copy main holds for another node. */
   constructor(
     dispatcher: Dispatcher,
     journal: ThreadJournal,
@@ -72,14 +72,14 @@ export class DurableArrivals {
     this.#frames = new FramePlacer(dispatcher);
   }
 
-  /** Nothing durable can be taken now. */
+  /** Whether the journal has failed, so that no durable message can be accepted. */
   get isFailing(): boolean {
     return this.#journal.fault !== undefined;
   }
 
   /**
-   * This node was given up, or had been away: what its journal had open by then an heir finishes, maybe so long ago
-   * that nobody knows the names any more. Should any of it come back from there, it is new.
+   * This node was declared dead or was down, so a successor finishes the messages that its journal had open. That may
+   * be so long ago that no node remembers their names. Any that come back from the successor are treated as new.
    */
   disown(messages: readonly LeftMessage[]): void {
     this.#disowned = new NameMap();
@@ -95,33 +95,35 @@ export class DurableArrivals {
     }
   }
 
-  /** Whether an heir has the message of this name. */
+  /** Whether a successor node owns this message. */
   isDisowned(name: DurableName): boolean {
     return this.#disowned.get(...name) === true;
   }
 
-  /** Whether its sector, which is here, has the message of this name, or has finished it. */
+  /** Whether the message's local sector already has it or has finished it. */
   isKnown(name: DurableName): boolean {
     return this.#accepted.has(...name) || this.#brought.has(...name);
   }
 
-  /** It is on its way to the thread of this agent. */
+  /** Records that the message is on its way to this agent's thread. */
   given([origin, sequence]: DurableName, agent: number): void {
     this.#accepted.add(origin, sequence, sectorOf(this.#dispatcher.view.topology, agent));
   }
 
-  /** Its agent is not here: should both come, it is new. True when main had given it to that. */
+  /**
+   * Forgets a message whose agent has left, so that it is new if both return. True if main had given it to the agent.
+   */
   left(name: DurableName): boolean {
     return this.#accepted.delete(...name);
   }
 
-  /** What a sector has been given here does not count: it had been another node's by then. */
+  /** Forgets a sector's messages, because another node already held the sector when they arrived. */
   forget(sector: number): void {
     this.#accepted.forget(sector);
     this.#brought.forget(sector);
   }
 
-  /** A sector is about to begin here, which has finished these and no others; resolves when the journal says so. */
+  /** Sets the finished messages of a sector that is about to start here. Resolves when that is in the journal. */
   async learn(sector: number, finished: MessageNames): Promise<void> {
     const journal = this.#journal;
     const agent = sector * this.#dispatcher.view.topology.agentsPerSector;
@@ -129,7 +131,7 @@ export class DurableArrivals {
     for (let at = 0; at < finished.length; at += 2)
       this.#brought.add(finished[at], finished[at + 1], sector);
     const unwritten = [...finished];
-    // Who cannot write waits for nothing: it begins all the same.
+    // If the journal has failed, do not wait: the sector starts anyway.
     this.#lanes.place(() => journal.voided(agent) || this.isFailing);
     this.#lanes.place(() => {
       journal.brought(agent, unwritten);
@@ -138,7 +140,7 @@ export class DurableArrivals {
     await this.written();
   }
 
-  /** Takes the message in the frame at `word` over; calls `then` when its sender can let go of it. */
+  /** Accepts the message in the frame at `word`. Calls `then` when its sender may release it. */
   take(block: MessageBlock, word: number, offsetMs: number, then: () => void): void {
     const name = durableNameAt(block, word) as DurableName;
     const sent = broughtSendsAt(block, word);
@@ -152,8 +154,8 @@ export class DurableArrivals {
   }
 
   /**
-   * A message in main's custody that stands in the file that all nodes begin from is this node's to finish from now on.
-   * False while its journal has no room for it.
+   * Journals a message in main's custody that came from the cut shared by all nodes, making this node responsible for
+   * it. Returns false while the journal is full.
    */
   promise(slot: number): boolean {
     const journal = this.#journal;
@@ -164,7 +166,7 @@ export class DurableArrivals {
     if (name === null || (custody.words[at + FRAME_TYPE] & shared) === 0) return true;
     const sent = broughtSendsAt(custody, at);
     const lengths = [custody.words[at + FRAME_LENGTH], ...sent.map(() => 0)];
-    // Who cannot write waits for nothing: it begins all the same.
+    // If the journal has failed, do not wait: the sector starts anyway.
     if (!journal.hasRoomFor(lengths)) return this.isFailing;
     custody.words[at + FRAME_TYPE] &= ~shared;
     journal.acceptAt(slot);
@@ -172,7 +174,7 @@ export class DurableArrivals {
     return true;
   }
 
-  /** Resolves when all that was promised and adopted is on disk; with false when it cannot be. */
+  /** Resolves when all accepted and adopted messages are on disk, or with false if the journal has failed. */
   written(): Promise<boolean> {
     if (this.isFailing) return Promise.resolve(false);
     return new Promise((resolve) => {
@@ -187,7 +189,7 @@ export class DurableArrivals {
     });
   }
 
-  /** Finishes what a lost node had promised, whose clock was `offsetMs` ahead. */
+  /** Takes over an open message of a lost node, whose clock was `offsetMs` ahead. */
   adopt(message: LeftMessage, offsetMs: number): void {
     const { target, sender, priority, createdMs, leftMs, value, origin, sequence } = message;
     const name = message.firstName ?? [sender, sequence, createdMs];
@@ -202,8 +204,8 @@ export class DurableArrivals {
   }
 
   /**
-   * `sent` is what the message's turn had sent where it was open. `prepare` fills the header and the codec's scratch,
-   * and returns the length of what stands there.
+   * `sent` holds the digests of what the message's turn already sent on its previous node. `prepare` fills the header
+   * and the codec's scratch buffer, and returns the encoded length.
    */
   #place(
     name: DurableName,
@@ -225,7 +227,7 @@ export class DurableArrivals {
         header.operation = origin;
         header.sequence = sequence;
         header.hash = 0;
-        // Room for a note of each, which are no longer than an empty message.
+        // Also needs room for one entry per send, each no larger than an empty message.
         if (sent.length > 0 && !journal.hasRoomFor([length, ...sent.map(() => 0)])) return false;
         if (!journal.accept(header, this.#dispatcher.codec, length)) return false;
         if (!this.#frames.place(header, length)) {
@@ -238,14 +240,14 @@ export class DurableArrivals {
           this.#superseded(name);
         }
       }
-      // Also of one that was known: it may have come again before it was on disk.
+      // Wait for the disk even for a duplicate, because the first copy may not be written yet.
       if (then !== undefined) journal.onDisk(then);
       return true;
     });
   }
 }
 
-/** By which all journals know the message in the frame at `word`; null for one that is not durable. */
+/** The name that identifies the message at `word` in every journal; null if it is not durable. */
 export function durableNameAt({ words, doubles }: FrameMemory, word: number): DurableName | null {
   if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return null;
   const at = word >>> 1;

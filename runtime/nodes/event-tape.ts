@@ -1,17 +1,17 @@
 import type { MeshEvents } from "../api/mesh-api.ts";
 
-/** Events that are kept for others; whoever is further behind has missed some. */
+/** Maximum events kept for other nodes. A node that is further behind misses some. */
 const KEPT = 200;
 
-/** An event, with what it says. */
+/** An event name with its detail. */
 export type ToldEvent = {
   readonly [E in keyof MeshEvents]: readonly [event: E, detail: MeshEvents[E]];
 }[keyof MeshEvents];
 
-/** The last events of this node, for others to hear of. */
+/** This node's recent events, for gossip to other nodes. */
 export class EventTape {
   #events: ToldEvent[] = [];
-  /** How many there ever were. */
+  /** Total number of events ever added. */
   #count = 0;
 
   get count(): number {
@@ -24,7 +24,7 @@ export class EventTape {
     if (this.#events.length > KEPT) this.#events = this.#events.slice(-KEPT / 2);
   }
 
-  /** Those behind the first `count`. */
+  /** The events after the first `count`. */
   since(count: number): readonly ToldEvent[] {
     return this.#count === count ? [] : this.#events.slice(count - this.#count);
   }

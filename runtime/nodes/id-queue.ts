@@ -1,7 +1,7 @@
-/** So many that have gone are left where they stood before the others move up. */
+/** Number of consumed slots that may accumulate before the queue is compacted. */
 const GONE = 1_024;
 
-/** Ids in order, in memory that is used again and again. */
+/** A FIFO queue of ids that reuses its memory. */
 export class IdQueue {
   readonly #ids: number[] = [];
   #first = 0;
@@ -20,7 +20,7 @@ export class IdQueue {
     this.#ids[this.#end++] = id;
   }
 
-  /** NaN of an empty one. */
+  /** Returns NaN if the queue is empty. */
   shift(): number {
     return this.#first === this.#end ? Number.NaN : this.#ids[this.#first++];
   }

@@ -1,11 +1,11 @@
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 
-/** What found no room is tried again after this time, ms. */
+/** Retry delay when there is no room, ms. */
 const RETRY_MS = 1;
 
 /**
- * Messages between nodes on their way through main, onto the lanes of its threads or from there into its custody: at
- * once, or in order when there is room.
+ * Passes inter-node messages through main, onto its threads' lanes or from those into its custody. A message goes at
+ * once if there is room, and otherwise waits in order.
  */
 export class LaneQueue {
   readonly #dispatcher: Dispatcher;
@@ -24,7 +24,7 @@ export class LaneQueue {
     return this.#stuck.length;
   }
 
-  /** `place` says whether there was room. Who calls this has a bound for what waits. */
+  /** `place` returns whether there was room. The caller must limit how much it queues. */
   place(place: () => boolean): void {
     if (this.#stuck.length === 0 && place()) return;
     this.#stuck.push(place);

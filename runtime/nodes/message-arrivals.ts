@@ -30,31 +30,31 @@ interface ArrivalPorts {
   readonly owed: OwedEnds;
   /** Calls back once the server has what is on this node's disk now. */
   readonly whenCopied: (then: () => void) => void;
-  /** A message is not for this node. */
+  /** Returns a message that is not for this node to its sender. */
   readonly back: (node: string, id: number) => void;
 }
 
-/** Blocks that are kept for the next time that messages wait for room. */
+/** Maximum blocks pooled for reuse when messages have to wait for room. */
 const SPARE_BLOCKS = 8;
 
-/** Messages that follow each other in a block and wait for room: from `word` on, up to `behind` or the block's end. */
+/** Consecutive messages in a block that wait for room: from `word` up to `behind` or the end of the block. */
 interface WaitingRun {
   readonly block: MessageBlock;
   word: number | undefined;
   behind: number | undefined;
 }
 
-/** Messages of other nodes on their way to the threads of their agents. */
+/** Delivers messages from other nodes to their agents' threads. */
 export class MessageArrivals {
   readonly #ports: ArrivalPorts;
   readonly #frames: FramePlacer;
   readonly #header: Header = emptyHeader();
-  /** By node that messages have come from: its place, by which traces know it. */
+  /** By source node: the number that identifies it in traces. */
   readonly #places = new Map<string, number>();
   #block = new MessageBlock();
-  /** A block that has waited is old: to be rid of it, V8 would look through the whole heap. */
+  /** Pooled because a block that has waited is in the old generation, and freeing it needs a full collection. */
   readonly #spare: MessageBlock[] = [];
-  /** The last of those that wait. */
+  /** The last waiting run. */
   #run: WaitingRun | undefined;
 
   constructor(ports: ArrivalPorts) {
@@ -62,18 +62,18 @@ export class MessageArrivals {
     this.#frames = new FramePlacer(ports.dispatcher);
   }
 
-  /** By the number under which a trace has the node that a message came from. */
+  /** The name of the source node with this number in a trace. */
   nodeAt(place: number): string | undefined {
     const found = [...this.#places].findLast(([, other]) => other === place);
     return found && nameOf(found[0]);
   }
 
-  /** The inverse of {@link nodeAt}; 0 for a node that nothing came from. */
+  /** The inverse of {@link nodeAt}; 0 for a node that has sent nothing. */
   placeOf(node: string): number {
     return [...this.#places].findLast(([key]) => nameOf(key) === node)?.[1] ?? 0;
   }
 
-  /** Takes a block of them; `offsetMs` is the clock of the node less ours. */
+  /** Accepts a block of messages. `offsetMs` is the sender's clock minus ours. */
   take(node: string, messages: Uint8Array, offsetMs: number): void {
     const { dispatcher, lanes } = this.#ports;
     const block = this.#block;
@@ -90,7 +90,7 @@ export class MessageArrivals {
     if (!lanes.isEmpty) this.#leaveToWaiting(block);
   }
 
-  /** Whoever waits for room reads on in this block: it is used again behind the last of them. */
+  /** Waiting messages still read from this block, so it returns to the pool only after the last of them. */
   #leaveToWaiting(block: MessageBlock): void {
     this.#block = this.#spare.pop() ?? new MessageBlock();
     this.#ports.lanes.place(() => {
@@ -106,7 +106,7 @@ export class MessageArrivals {
       return;
     }
     const sector = sectorOf(dispatcher.view.topology, block.words[word + FRAME_TARGET]);
-    // A higher epoch says that the sector is another's by now: this node will hear of it.
+    // A higher epoch means that the sector has moved, and this node has not heard yet.
     const isOurs =
       sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
     const name = durableNameAt(block, word);
@@ -129,7 +129,7 @@ export class MessageArrivals {
     durable.take(block, word, offsetMs, () => whenCopied(() => owed.finish(number)));
   }
 
-  /** No more wait than other nodes hold until they hear of its end. */
+  /** The queue is bounded, because other nodes limit their unacknowledged messages. */
   #placeLater(node: string, block: MessageBlock, word: number, offsetMs: number): void {
     const last = this.#run;
     if (last?.block === block && last.behind === word) {
@@ -145,7 +145,7 @@ export class MessageArrivals {
     });
   }
 
-  /** False while some of it are left. */
+  /** Returns false if part of the run is still waiting. */
   #placeRun(node: string, run: WaitingRun, offsetMs: number): boolean {
     for (; run.word !== undefined && run.word !== run.behind; run.word = run.block.next(run.word))
       if (!this.#place(node, run.block, run.word, offsetMs)) return false;
@@ -153,8 +153,8 @@ export class MessageArrivals {
   }
 
   /**
-   * With its keys a message may be longer than any lane or custody takes. As its sender had it, by shapes, it is not:
-   * unless the table of this node is full of others. Then it is a dead letter here.
+   * With its keys spelled out, a message may be too long for a lane or custody. Re-encoded with shapes, as its sender
+   * had it, it fits unless this node's shape table is full. In that case it becomes a dead letter here.
    */
   #takeLong(node: string, block: MessageBlock, word: number, offsetMs: number): void {
     const { dispatcher, owed } = this.#ports;
@@ -189,7 +189,7 @@ export class MessageArrivals {
     return true;
   }
 
-  /** Fills the header as the agent's thread is to have it; true for a message that nobody has to answer. */
+  /** Fills the header for the agent's thread. Returns true if the message needs no answer. */
   #read(block: MessageBlock, word: number, offsetMs: number): boolean {
     const { dispatcher, owed } = this.#ports;
     const header = this.#header;
@@ -201,7 +201,7 @@ export class MessageArrivals {
     return isTell;
   }
 
-  /** Remembers where the message has come from, which is what brought it about here. */
+  /** Records the message's source node and remote id as its cause in the local trace. */
   #trace(node: string, cause: number): void {
     let place = this.#places.get(node);
     if (place === undefined) {

@@ -25,41 +25,42 @@ import type { Header } from "../dispatch/header.ts";
 import { CARRIED } from "./node-message.ts";
 
 /**
- * Messages on their way to another node, little-endian: each as the frame in which the thread of its agent will have
- * it, behind what its sender needs to know of it.
+ * Wire format of a block of messages to another node, little-endian. Each message is the frame that its agent's thread
+ * will receive, after a prefix. In order:
  *
- *   byte 0    8       16
- *        ├ id ┼ epoch ┼ header ┼ payload ┼ sends ┼ first name ┼ zeros to a multiple of 8 ┤ …
- *          f64  f64     64                 8 each  24
+ * - id (f64): the number under which the sender holds the message
+ * - epoch (f64): the lease epoch of the target's sector
+ * - header (64 bytes)
+ * - payload
+ * - sends (8 bytes each): see `mailbox/brought-sends.ts`
+ * - first name (24 bytes): see `mailbox/first-name.ts`
+ * - zero padding to a multiple of 8 bytes
  *
- * `id` is that under which the sender holds it, `epoch` that of the lease of the target's sector. What stands behind
- * the payload is in `mailbox/brought-sends.ts` and `mailbox/first-name.ts`.
- *
- * Shapes (`mailbox/described.ts`) may be a third of a payload, and stand in a block once. A payload that begins with
- * the same as one before it goes without them, and its header has the word of that one in place of a hash. Its lengths
- * are those of the whole.
+ * Shapes (`mailbox/described.ts`) can be a third of a payload, so a block stores them once. A payload that starts with
+ * the same shapes as an earlier one omits them, and the hash field of its header holds that payload's word offset. Its
+ * length fields still describe the full payload.
  */
 const SHAPES_AT = FRAME_HASH;
-/** Payloads of a block whose shapes others may refer to. */
+/** Maximum payloads per block whose shapes other payloads can refer to. */
 const MOST_SHAPES = 16;
 const BEFORE_WORDS = 4;
 const BEFORE_BYTES = BEFORE_WORDS * 4;
 const FIRST_BYTES = 64 * 1024;
 
-/** A block that is written, and one that was read; it can be used again and again. */
+/** A reusable buffer for writing or reading a block of messages. */
 export class MessageBlock implements FrameMemory, FrameBody {
   words: Int32Array = new Int32Array(0);
   doubles: Float64Array = new Float64Array(0);
   bytes: Uint8Array = new Uint8Array(0);
-  /** Of all that stands in it, bytes. */
+  /** Length of the content, bytes. */
   length = 0;
-  /** Word of the frame whose body {@link copyTo} copies. */
+  /** Word offset of the frame whose body {@link copyTo} copies. */
   frame = 0;
-  /** Words of the payloads that were written with their shapes. */
+  /** Word offsets of the payloads that were written with their shapes. */
   readonly #shapes = new Int32Array(MOST_SHAPES);
   #shapesCount = 0;
 
-  /** All that stands in it; good until it is used again. */
+  /** The block's content. Valid until the block is reused. */
   get content(): Uint8Array {
     return this.bytes.subarray(0, this.length);
   }
@@ -69,7 +70,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
     this.#shapesCount = 0;
   }
 
-  /** Begins one more message, of this type; returns the word of its frame, whose body is to follow. */
+  /** Starts a message of this type. Returns the word offset of its frame; the body must be added next. */
   add(id: number, epoch: number, type: number): number {
     const from = this.length;
     this.#grow(from + BEFORE_BYTES + FRAME_BYTES);
@@ -81,7 +82,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
     return word;
   }
 
-  /** Ends the message that was begun last: with the `payload` bytes at word `from` of `source`, and `trail`. */
+  /** Completes the current message with the `payload` bytes at word `from` of `source`, followed by `trail`. */
   addBody(source: WordMemory, from: number, payload: number, trail: Uint8Array): void {
     const body = this.length >>> 2;
     const word = body - FRAME_DATA;
@@ -102,7 +103,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
     this.bytes.set(trail, body * 4 + rest);
   }
 
-  /** Where these shapes stand already; 0 when they are new, and about to stand at `body`. */
+  /** The word offset of an earlier copy of these shapes; 0 if they are new and will be written at `body`. */
   #share(source: Int32Array, from: number, count: number, body: number): number {
     const { words } = this;
     for (let known = 0; known < this.#shapesCount; known++) {
@@ -115,19 +116,19 @@ export class MessageBlock implements FrameMemory, FrameBody {
     return 0;
   }
 
-  /** Takes up what another node has written. */
+  /** Loads a block that another node wrote. */
   read(content: Uint8Array): void {
     this.#grow(content.length);
     this.bytes.set(content);
     this.length = content.length;
   }
 
-  /** First word of the first frame; undefined of an empty block. */
+  /** Word offset of the first frame; undefined if the block is empty. */
   get first(): number | undefined {
     return this.length === 0 ? undefined : BEFORE_WORDS;
   }
 
-  /** The same of the frame behind that one; undefined behind the last. */
+  /** Word offset of the next frame; undefined after the last. */
   next(word: number): number | undefined {
     const behind = word * 4 + inDoubles(this.#lengthAt(word));
     return behind >= this.length ? undefined : behind / 4 + BEFORE_WORDS;
@@ -141,7 +142,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
     return this.doubles[word / 2 - 1];
   }
 
-  /** Why the frame at `word` is none of a message for one of `rows` actors, or undefined. */
+  /** Why the frame at `word` is not a valid message for one of `rows` actors; undefined if it is valid. */
   faultAt(word: number, rows: number): string | undefined {
     const { words } = this;
     const left = this.length - word * 4;
@@ -154,7 +155,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
     return frameFault(words, word, rows);
   }
 
-  /** Whether the shapes that a frame goes without stand before it, and may be a part of its payload. */
+  /** Whether a frame's omitted shapes lie earlier in the block and fit within its payload length. */
   #findsShapes(word: number): boolean {
     const { words } = this;
     const at = words[word + SHAPES_AT];
@@ -164,18 +165,18 @@ export class MessageBlock implements FrameMemory, FrameBody {
     return isBefore && count * 4 <= words[word + FRAME_PAYLOAD] && !isDurableAt(words, word);
   }
 
-  /** Words that the payload of a frame goes without. */
+  /** Number of words omitted from a frame's payload. */
   #leftOutAt(word: number): number {
     const at = this.words[word + SHAPES_AT];
     return at === 0 ? 0 : wordsOfShapes(this.words[at]);
   }
 
-  /** Bytes of a frame as it stands here. */
+  /** Size of a frame as stored in this block, bytes. */
   #lengthAt(word: number): number {
     return this.words[word + FRAME_LENGTH] - this.#leftOutAt(word) * 4;
   }
 
-  /** Fills the header of a message with what the frame at `word` says, of a node whose clock is `offsetMs` ahead. */
+  /** Fills `header` from the frame at `word`, converting times from a clock that is `offsetMs` ahead. */
   describe(word: number, offsetMs: number, header: Header): void {
     const { words, doubles } = this;
     const at = word >>> 1;
@@ -199,7 +200,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
     copyBytes(this, frame + FRAME_DATA, to, word + leftOut, length - leftOut * 4);
   }
 
-  /** What stands behind the header of the frame at `word`. */
+  /** The bytes after the header of the frame at `word`, including any omitted shapes. */
   bodyAt(word: number): Uint8Array {
     const { bytes, words } = this;
     const rest = bytes.subarray((word + FRAME_DATA) * 4, word * 4 + this.#lengthAt(word));
@@ -219,7 +220,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
   }
 }
 
-/** Such a one is read where it stands, by whoever reads frames. */
+/** Durable frames never omit shapes, because other code reads them in place. */
 function isDurableAt(words: Int32Array, word: number): boolean {
   return (frameFlags(words[word + FRAME_TYPE]) & FrameFlag.DURABLE) !== 0;
 }

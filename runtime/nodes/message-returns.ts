@@ -21,15 +21,15 @@ import { FramePlacer } from "../dispatch/frame-placer.ts";
 import { emptyHeader, type Header } from "../dispatch/header.ts";
 import { type DurableArrivals, durableNameAt } from "./durable-arrivals.ts";
 
-/** Flags of a message whose end somebody waits for. */
+/** Flags of a message whose completion must be reported. */
 export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
-/** What a message keeps that comes back to an agent of this node. */
+/** Flags that a message keeps when it returns to a local agent. */
 const BROUGHT = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED | PROMISED;
 
-/** What became of one: it is on its way to its agent, who has had it, there is no room yet, or nobody can read it. */
+/** The result of a return: forwarded to its agent, already known, no room yet, or undecodable. */
 export type Returned = "home" | "known" | "full" | "unreadable";
 
-/** Messages in main's custody for agents that were another node's, and are this one's by now. */
+/** Delivers messages in main's custody to agents that have moved from another node to this one. */
 export class MessageReturns {
   readonly #dispatcher: Dispatcher;
   /** Undefined without a journal. */
@@ -43,7 +43,7 @@ export class MessageReturns {
     this.#frames = new FramePlacer(dispatcher);
   }
 
-  /** The agent's thread gets the message in a slot as if main had sent it. */
+  /** Sends the message in a slot to its agent's thread, as if from main. */
   place(slot: number): Returned {
     if (this.#durable?.promise(slot) === false) return "full";
     const { inbox, view } = this.#dispatcher;
@@ -64,7 +64,7 @@ export class MessageReturns {
     length = this.#frames.name(header, length, firstNameAt(custody, at), sent);
     if (!this.#frames.place(header, length)) return "full";
     if (name !== null) this.#durable?.given(name, header.target);
-    // It is the agent's thread that ends it: here it is only passed on.
+    // The agent's thread reports the completion. Main only forwards the message.
     custody.words[at + FRAME_TYPE] = type & ~(PROMISED << 16);
     return "home";
   }
@@ -79,7 +79,7 @@ export class MessageReturns {
     header.target = words[word + FRAME_TARGET];
     header.source = words[word + FRAME_SOURCE];
     header.operation = doubles[at + FRAME_OPERATION_F64];
-    // The journal knows a durable one by the number that it has.
+    // A durable message keeps its sequence number, which identifies it in the journal.
     header.sequence =
       (frameFlags(type) & FrameFlag.DURABLE) === 0
         ? this.#dispatcher.outbox.nextSequence()

@@ -25,10 +25,10 @@ import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { MessageBlock } from "./message-block.ts";
 import { CARRIED, MOST_BYTES } from "./node-message.ts";
 
-/** Flags of a message that carries nothing. */
+/** Flags of a message without payload bytes. */
 const EMPTY = FrameFlag.NOTHING | FrameFlag.NUMBER;
 
-/** Writes messages in main's custody as any other node can read them. */
+/** Encodes messages in main's custody so that any node can read them. */
 export class MessageWriter {
   readonly #dispatcher: Dispatcher;
   readonly #wire = PayloadCodec.forwarding();
@@ -38,8 +38,8 @@ export class MessageWriter {
   }
 
   /**
-   * Puts the message in a slot into the block, with its id between the nodes and the epoch of its sector; undefined, or
-   * why it cannot be sent, a {@link DeadLetterCode}.
+   * Appends the message in a slot to the block, with its inter-node id and its sector's epoch. Returns undefined on
+   * success, or the {@link DeadLetterCode} that says why it cannot be sent.
    */
   write(block: MessageBlock, id: number, slot: number, epoch: number): number | undefined {
     const { nowMs, view } = this.#dispatcher;
@@ -66,8 +66,8 @@ export class MessageWriter {
     const to = word >>> 1;
     const from = at >>> 1;
     block.words[word + FRAME_TARGET] = words[at + FRAME_TARGET];
-    // Children are known on their own node only: another one hears the agent that they belong to. As nobody's, what
-    // they say would be taken for the word of whoever holds the mesh, and their asks for such as want no answer.
+    // Children are known only on their own node, so name the agent that they belong to. Without a sender, their
+    // messages would pass for the mesh owner's, and their asks would get no answer.
     block.words[word + FRAME_SOURCE] = view.routes.homeOf(words[at + FRAME_SOURCE]);
     block.doubles[to + FRAME_OPERATION_F64] = doubles[from + FRAME_OPERATION_F64];
     block.doubles[to + FRAME_SEQUENCE_F64] = doubles[from + FRAME_SEQUENCE_F64];
@@ -79,7 +79,7 @@ export class MessageWriter {
     return undefined;
   }
 
-  /** What its turn had sent, and its first name, as they are to stand behind the payload. */
+  /** The bytes after the payload: the digests of the turn's sends, and the message's first name. */
   #trailAt(memory: FrameMemory, word: number, flags: number): Uint8Array {
     if ((flags & FrameFlag.NAMED) === 0) return bytesOfOwnName(memory, word);
     const { words, bytes } = memory;

@@ -12,17 +12,17 @@ import type { Incidents } from "../inspection/incidents.ts";
 import type { EventTape, ToldEvent } from "./event-tape.ts";
 import { nameOf } from "./node-message.ts";
 
-/** How a node is, and what has happened there since it told last. */
+/** One gossip message: a node's status, and what has happened there since the previous message. */
 interface NodeNews {
   readonly name: string;
-  /** Of its process: another at each start. */
+  /** Identifies the process; different at each start. */
   readonly origin: string;
-  /** What was known of this process is void: it is told from the beginning. */
+  /** The receiver must discard what it knew about this process, because the history restarts here. */
   readonly first: boolean;
   readonly counts: NodeCounts;
   readonly incidents: readonly Incident[];
   readonly letters: readonly DeadLetter[];
-  /** Ids of dead letters that were sent again of late. */
+  /** Ids of recently replayed dead letters. */
   readonly replayed: readonly number[];
   readonly letterCounts: LetterCounts;
   readonly kpis: KpiChanges;
@@ -31,7 +31,7 @@ interface NodeNews {
 
 type LetterCounts = ReturnType<DeadLetters["summary"]>;
 
-/** What of this node is told. */
+/** The local sources of gossip. */
 export interface NewsSources {
   readonly name: () => string;
   readonly origin: string;
@@ -40,11 +40,11 @@ export interface NewsSources {
   readonly letters: DeadLetterOffice;
   readonly kpis: (since: number, most?: number) => KpiChanges;
   readonly events: EventTape;
-  /** What has happened at another node, since it is known. */
+  /** Receives the events that happened on another node since first contact. */
   readonly heard: (node: string, events: readonly ToldEvent[]) => void;
 }
 
-/** How far another node has been told. */
+/** How much has been sent to another node. */
 interface Told {
   readonly incidents: number;
   readonly letter: number;
@@ -52,7 +52,7 @@ interface Told {
   readonly events: number;
 }
 
-/** What is known of another process. */
+/** What is known about another process. */
 interface Heard {
   readonly name: string;
   readonly incidents: readonly Incident[];
@@ -60,23 +60,23 @@ interface Heard {
   readonly letterCounts: LetterCounts;
 }
 
-/** Told at once of each, at most; the rest follows a second later. */
+/** Maximum incidents per message. The limits below are also per message; the rest follows a second later. */
 const INCIDENTS = 100;
-/** Of the incidents' exceptions, bytes: news must fit into one frame. */
+/** Limit on the incidents' exceptions, bytes, so that a message fits into one frame. */
 const EXCEPTION_BYTES = 128 * 1024;
 const LETTERS = 25;
 const SPANS = 8;
-/** Longest message of a dead letter that is told with it, bytes, and longest error of an incident, characters. */
+/** Longest dead letter payload that is included, in bytes, and longest incident error, in characters. */
 const MESSAGE_BYTES = 2_048;
 const ERROR_LENGTH = 500;
-/** Incidents and dead letters that are kept of each process. */
+/** Maximum incidents, and dead letters, kept per process. */
 const KEPT = 1_000;
-/** Processes that have ended and are remembered. */
+/** Maximum number of ended processes that are remembered. */
 const PROCESSES = 64;
 
 /**
- * What nodes tell each other of themselves, about once a second: what each counts, and what has happened there since.
- * So every node answers for the mesh out of its own memory, and nobody is asked when somebody looks.
+ * Status gossip, sent about once a second: each node's counters and recent events. Any node can therefore report on the
+ * whole mesh from its own memory, without querying the others.
  */
 export class NewsDesk {
   readonly #sources: NewsSources;
@@ -84,7 +84,7 @@ export class NewsDesk {
   /** By node. */
   readonly #told = new Map<string, Told>();
   readonly #counts = new Map<string, NodeCounts>();
-  /** By process; who has ended stays. */
+  /** By process, including ended ones. */
   readonly #heard = new Map<string, Heard>();
   readonly #shares = new KpiShares();
 
@@ -92,9 +92,9 @@ export class NewsDesk {
     this.#sources = sources;
   }
 
-  /** What there is to tell these nodes now, by node. */
+  /** Encodes the next gossip message for each of these nodes. */
   write(nodes: Iterable<string>): ReadonlyMap<string, Uint8Array> {
-    // Counting looks at every agent: once for all that are told.
+    // Counting scans every agent, so do it once for all receivers.
     const counts = this.#sources.counts();
     return new Map(Array.from(nodes, (node) => [node, this.#write(node, counts)]));
   }
@@ -142,7 +142,7 @@ export class NewsDesk {
     return isLong ? { ...letter, message: undefined } : letter;
   }
 
-  /** What a node has told; `offsetMs` is its clock less ours. */
+  /** Applies a node's gossip. `offsetMs` is its clock minus ours. */
   read(node: string, bytes: Uint8Array, offsetMs: number): void {
     const news = this.#codec.decodeBytes(bytes) as NodeNews;
     const { name, origin, first, counts, letterCounts, kpis } = news;
@@ -152,13 +152,13 @@ export class NewsDesk {
       return { ...one, atMs: one.atMs - offsetMs, node: name };
     };
     const replayed = new Set(news.replayed);
-    // Behind all others: the first has been silent for longest.
+    // Reinsert at the end, so that the first entry is the one silent for longest.
     this.#heard.delete(origin);
     const happened = [
       ...news.incidents.map((each) => ["incident", moved(each)] as const),
       ...news.letters.map((each) => ["deadLetter", moved(each)] as const),
     ];
-    // What was before it came is told to nobody as if it happened now.
+    // Do not emit the history from before first contact as if it happened now.
     if (!first) this.#sources.heard(name, [...happened, ...news.events]);
     const letters = [...(before?.letters ?? []), ...news.letters.map(moved)];
     this.#heard.set(origin, {
@@ -183,12 +183,12 @@ export class NewsDesk {
     return this.#counts.get(node);
   }
 
-  /** Of other nodes, those that are not CLOSED. */
+  /** The other nodes' circuit breakers that are not CLOSED. */
   circuits(): readonly CircuitStatus[] {
     return [...this.#counts.values()].flatMap(({ circuits }) => circuits);
   }
 
-  /** How a circuit of another node, by its name, is by now. */
+  /** Updates the cached state of a circuit breaker on the named node. */
   noteCircuit(node: string, circuit: CircuitStatus): void {
     for (const [key, counts] of this.#counts) {
       if (nameOf(key) !== node) continue;
@@ -198,12 +198,12 @@ export class NewsDesk {
     }
   }
 
-  /** Delegated by way of other nodes. */
+  /** The tasks delegated through other nodes. */
   tasks(): readonly ToldTasks[] {
     return [...this.#counts.values()].map(({ tasks }) => tasks);
   }
 
-  /** Of other nodes, by their names. */
+  /** The threats of the other nodes, with each node's name. */
   threats(): readonly {
     readonly node: string;
     readonly status: ThreatStatus | undefined;
@@ -214,7 +214,7 @@ export class NewsDesk {
     });
   }
 
-  /** The status of this node with what all others count added to it. */
+  /** This node's status with the counters of all other nodes added. */
   status(own: MeshStatus): MeshStatus {
     return [...this.#counts.values()].reduce(add, own);
   }
@@ -223,7 +223,7 @@ export class NewsDesk {
     return this.#shares.sum(this.#sources.kpis(0));
   }
 
-  /** Of all nodes, newest first. */
+  /** The incidents of all nodes, newest first. */
   incidents(): readonly Incident[] {
     const node = this.#sources.name();
     const own = this.#sources.incidents.list().map((incident) => ({ ...incident, node }));
@@ -231,7 +231,7 @@ export class NewsDesk {
     return [...own, ...others].sort((one, other) => other.atMs - one.atMs);
   }
 
-  /** Of other nodes, in no order. */
+  /** The dead letters of the other nodes, unordered. */
   letters(): readonly DeadLetter[] {
     return [...this.#heard.values()].flatMap(({ letters }) => letters);
   }
@@ -244,7 +244,7 @@ export class NewsDesk {
 function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
   const { restarts } = status;
   const cascades = [status.lastCascadeMs, counts.lastCascadeMs].filter((ms) => ms !== undefined);
-  // Of the whole every node says so.
+  // Every node reports a full freeze itself, so add only partial ones.
   const parts = (counts.frozen ?? []).filter(({ scope }) => scope !== "all");
   const frozen = [...(status.frozen ?? []), ...parts];
   return {

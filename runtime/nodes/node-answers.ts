@@ -20,7 +20,7 @@ import { MOST_BYTES, NodeKind, type NodeMessage } from "./node-message.ts";
 import type { OwedEnds } from "./owed-ends.ts";
 import type { SectorMap } from "./sector-map.ts";
 
-/** Answers between agents of this node and those of others, both ways. */
+/** Routes replies between local and remote agents, in both directions. */
 export class NodeAnswers {
   readonly #dispatcher: Dispatcher;
   readonly #map: SectorMap;
@@ -40,7 +40,7 @@ export class NodeAnswers {
     this.#say = say;
   }
 
-  /** What another node answers to the message in a slot of main's custody goes to whoever has asked. */
+  /** Delivers a remote reply to the sender of the ask in a slot of main's custody. */
   take(slot: number, trinary: number, flags: number, bytes: Uint8Array): void {
     const value = this.#wire.decodeBytes(bytes);
     const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
@@ -53,7 +53,7 @@ export class NodeAnswers {
     try {
       answers.relay(slot, trinary, flags, value);
     } catch (error) {
-      // Too long here, where the table of shapes is full of others: what comes behind it must not be lost for that.
+      // The reply can be too long here if the shape table is full. Fail only this ask, not the messages after it.
       answers.refuse(slot, FrameFlag.FAILED, String(error));
     }
   }
@@ -69,7 +69,7 @@ export class NodeAnswers {
     else outbox.replyControl(words[at + FRAME_TARGET], asker, id, value);
   }
 
-  /** An answer on a lane of main; false when it is for nobody at another node, nor for one who leaves. */
+  /** Handles a reply on one of main's lanes. False if it is for neither a remote agent nor a departing one. */
   give(ring: FrameMemory, word: number): boolean {
     const { words, doubles } = ring;
     const number = doubles[(word >>> 1) + FRAME_OPERATION_F64];
@@ -93,7 +93,7 @@ export class NodeAnswers {
     return true;
   }
 
-  /** An answer to an agent whose sector is about to leave: to main it is elsewhere, and it still waits here. */
+  /** Forwards a reply to an agent whose sector is leaving. Main treats it as remote, but it still waits here. */
   #passOn(ring: FrameMemory, word: number): boolean {
     const { view } = this.#dispatcher;
     const target = ring.words[word + FRAME_TARGET];
@@ -103,7 +103,7 @@ export class NodeAnswers {
     const lane = lanes.bulkTo[this.#map.homeOf(sector)];
     const length = ring.words[word + FRAME_LENGTH];
     const to = lane?.tryClaim(length) ?? FULL;
-    // Without room it is lost, as an answer may be.
+    // Drop the reply if there is no room. Replies may be lost.
     if (lane === undefined || to === FULL) return true;
     const from = word * 4;
     lane.draft.bytes.set(ring.bytes.subarray(from, from + length), to * 4);

@@ -37,23 +37,23 @@ import { OwedEnds } from "./owed-ends.ts";
 import type { SectorMap } from "./sector-map.ts";
 import { UnwrittenSends } from "./unwritten-sends.ts";
 
-/** Runs of ends that are said at once. */
+/** Maximum id ranges in one DONE message. */
 const MAX_RUNS = 2_048;
 
-/** A message for an agent of another node, in main's custody until that node says that it is finished. */
+/** A message for a remote agent. It stays in main's custody until that node reports it finished. */
 interface Held {
   id: number;
   slot: number;
   sector: number;
-  /** The node that it is for, while that is known. */
+  /** The destination node, if known. */
   node: string | undefined;
-  /** The node that it waits to be sent to; its list may name it twice when its sector has been elsewhere meanwhile. */
+  /** The node whose send queue it waits in. It may be queued twice if its sector moved away and back. */
   unsentTo: string | undefined;
-  /** Counted in its agent's row. */
+  /** Whether it is counted in its agent's row. */
   counted: boolean;
-  /** Of a durable one. */
+  /** The name of a durable message. */
   name: DurableName | null;
-  /** Durable, and it has been with its agent here: another node may have let go of it for that. */
+  /** It is durable and was given to its agent here, so another node may have released its own copy. */
   isTaken: boolean;
   /** It waits for the journal: see {@link UnwrittenSends}. */
   isUnwritten: boolean;
@@ -73,20 +73,20 @@ function nothingHeld(): Held {
   };
 }
 
-/** What the gateway needs besides the dispatcher. */
+/** Dependencies of {@link NodeGateway}, in addition to the dispatcher. */
 export interface GatewayPorts {
-  /** There is something to say to a node. */
+  /** Called when there is something to send to a node. */
   readonly wanted: (node: string) => void;
-  /** There are ends to say to it, which nobody waits for so much. */
+  /** Called when there are completions to send to a node, which are less urgent. */
   readonly owes: (node: string) => void;
   /** Whether the server's copy of the journal has all that is on disk. */
   readonly isCopied: () => boolean;
 }
 
 /**
- * Main's door to other nodes. What this node's agents send to those of another comes to main's custody and stays there
- * until that node has said that it is finished: should it die before, whoever has the sector next gets it again. What
- * comes from another node goes to the thread of its agent as from main.
+ * Main's gateway to other nodes. A message for a remote agent stays in main's custody until that node reports it
+ * finished. If the node dies first, the message is resent to the sector's next holder. An inbound message goes to its
+ * agent's thread as if from main.
  */
 export class NodeGateway implements Gateway {
   readonly #dispatcher: Dispatcher;
@@ -98,13 +98,13 @@ export class NodeGateway implements Gateway {
   readonly #block = new MessageBlock();
   readonly #answers: NodeAnswers;
   readonly #unwritten: UnwrittenSends | undefined;
-  /** By id, in the order in which they came. */
+  /** By id, in arrival order. */
   readonly #held = new NumberedEntries(nothingHeld);
-  /** The durable ones of them: never two of one name, or the end of one would close the other in the journal. */
+  /** The durable held messages. Names are unique here, or finishing one copy would close the other in the journal. */
   readonly #named = new NameMap<Held>();
-  /** By node, what it has not been sent. */
+  /** By node: ids of the messages not yet sent. */
   readonly #unsent = new Map<string, IdQueue>();
-  /** By node, what else there is to say, in order. */
+  /** By node: the other protocol messages to send, in order. */
   readonly #said = new Map<string, NodeMessage[]>();
   readonly #owed: OwedEnds;
   readonly #lanes: LaneQueue;
@@ -119,7 +119,8 @@ export class NodeGateway implements Gateway {
     this.#rows = rows;
     this.#ports = ports;
     this.#writer = new MessageWriter(dispatcher);
-    // Whoever hears that a sector has moved before it hears what has ended there sends that to its next node, too.
+    // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
+    // messages to the next holder.
     this.#owed = new OwedEnds((node) => (rows.areLeaving ? ports.wanted : ports.owes)(node));
     this.#lanes = new LaneQueue(dispatcher);
     this.departures = new Departures(dispatcher, rows);
@@ -147,17 +148,17 @@ export class NodeGateway implements Gateway {
     });
   }
 
-  /** Messages that other nodes have not finished. */
+  /** Number of outbound messages that other nodes have not finished. */
   get held(): number {
     return this.#held.size + this.departures.length;
   }
 
-  /** Messages of other nodes that are not finished here. */
+  /** Number of inbound messages that are not finished here. */
   get owed(): number {
     return this.#owed.size;
   }
 
-  /** Whether all that is held is with a node, and all that came with its thread. */
+  /** Whether every held message has a destination node, and every inbound message has been passed to its thread. */
   get isSettled(): boolean {
     if (!this.#lanes.isEmpty || this.departures.length > 0) return false;
     return [...this.#held].every(([, { node }]) => node !== undefined);
@@ -198,7 +199,7 @@ export class NodeGateway implements Gateway {
     return isProvisional || broughtSendsAt(custody, at).length > 0;
   }
 
-  /** Whether a durable message is to be held. Of two copies the one is that knows more of what its turn has sent. */
+  /** Whether to hold a durable message. Of two copies, keeps the one that records more of its turn's sends. */
   #makesWay(name: DurableName, slot: number, isTaken: boolean): boolean {
     const other = this.#named.get(...name);
     if (other === undefined) {
@@ -227,8 +228,8 @@ export class NodeGateway implements Gateway {
   }
 
   /**
-   * A message whose agent has left, and which the node that it came from still holds: that one sends it to whoever has
-   * the agent by now, and gets the answer. What it has let go of (durable, volatile) is this node's to send.
+   * Returns a message whose agent has left to the source node, if that still holds it. The source resends it to the new
+   * host and gets the reply. Messages that the source has released (durable or volatile) are forwarded from here.
    */
   #handBack(slot: number): boolean {
     const { words, doubles } = this.#dispatcher.view.custody;
@@ -242,7 +243,7 @@ export class NodeGateway implements Gateway {
     return true;
   }
 
-  /** Sends it where its sector is: to a node, to a thread of this one, or nowhere yet. */
+  /** Routes a held message to its sector's node or local thread. It waits if the sector has no host. */
   #route(held: Held): void {
     if (held.isUnwritten) return;
     if (this.#map.isHere(held.sector)) {
@@ -257,7 +258,7 @@ export class NodeGateway implements Gateway {
     const { words } = this.#dispatcher.view.custody;
     const type = words[held.slot + SLOT_FRAME + FRAME_TYPE];
     if ((frameFlags(type) & FrameFlag.SHARED) !== 0) {
-      // That node answers for it; the journal of this one has never heard of it.
+      // That node has it from the shared cut and is responsible for it. The local journal has no entry for it.
       words[held.slot + SLOT_FRAME + FRAME_TYPE] = type & ~(PROMISED << 16);
       this.#end(held.id, held.slot);
       return;
@@ -279,22 +280,22 @@ export class NodeGateway implements Gateway {
     this.#route(held);
   }
 
-  /** Answers for the durable messages of a sector that begins here as the file has it; false while there is no room. */
+  /** Journals the durable messages of a sector that starts here from the cut. False while the journal is full. */
   promise(sector: number): boolean {
     const held = [...this.#held].filter(([, one]) => one.sector === sector);
     return held.every(([, { slot }]) => this.durable?.promise(slot) !== false);
   }
 
   /**
-   * A sector is somewhere else by now: what is not finished goes there, in the order in which it came. Only a durable
-   * message that another node has, or is about to get, waits for its word: it may have been handled there.
+   * Reroutes the unfinished messages of a sector that has moved, in arrival order. A durable message that another node
+   * has or is about to get waits for that node's report, because it may have been handled there.
    */
   moved(sector: number): void {
     const { words } = this.#dispatcher.view.custody;
     for (const [, held] of this.#held) {
       if (held.sector !== sector) continue;
       const at = held.slot + SLOT_FRAME;
-      // Its row is its thread's now, or main's again.
+      // The agent's row now belongs to its thread, or to main again.
       if (this.#map.isHere(sector)) held.counted = false;
       else if (!held.counted)
         held.counted = this.#rows.count(words[at + FRAME_TARGET], words[at + FRAME_LENGTH], 1);
@@ -303,12 +304,12 @@ export class NodeGateway implements Gateway {
     }
   }
 
-  /** Its agent is here by now. False when the lane is full. */
+  /** Delivers a held message whose agent is now local. Returns false if the lane is full. */
   #bringHome(id: number): boolean {
     const held = this.#held.get(id);
     if (held === undefined || held.isUnwritten) return true;
     const { slot } = held;
-    // It has left again while this waited for room.
+    // The sector left again while this message waited for room.
     if (!this.#map.isHere(held.sector)) {
       if (held.node === undefined) this.#route(held);
       return true;
@@ -321,8 +322,8 @@ export class NodeGateway implements Gateway {
   }
 
   /**
-   * The next things to say to a node, at most so many, of about so many bytes: to be written before the next call. What
-   * its agents are sent stands behind the rest.
+   * The next messages for a node: at most `most`, of about `bytes` in total. Encode them before the next call. The
+   * block of agent messages comes last.
    */
   next(node: string, most: number, bytes: number): NodeMessage[] {
     const said = this.#said.get(node);
@@ -343,7 +344,7 @@ export class NodeGateway implements Gateway {
     let written = 0;
     while (unsent && unsent.length > 0 && written < room && size + block.length < bytes) {
       const held = this.#held.get(unsent.shift());
-      // It was finished, or its sector has moved.
+      // The message has finished, or its sector has moved.
       if (held?.node !== node || held.unsentTo !== node) continue;
       held.unsentTo = undefined;
       if (this.#write(held)) written++;
@@ -352,7 +353,7 @@ export class NodeGateway implements Gateway {
     return out;
   }
 
-  /** Ids by which other nodes know these asks of main. */
+  /** The ids by which other nodes know these asks from main. */
   idsOf(asks: readonly number[]): number[] {
     const { custody, topology } = this.#dispatcher.view;
     const { words, doubles } = custody;
@@ -363,18 +364,18 @@ export class NodeGateway implements Gateway {
     });
   }
 
-  /** The inverse, for the node that has sent them: their numbers here. */
+  /** The inverse of `idsOf`: the local numbers of the asks that `node` sent with these ids. */
   asksOf(node: string, ids: readonly number[]): number[] {
     return this.#owed.numbersOf(node, ids);
   }
 
-  /** Whether there is something to say to a node. */
+  /** Whether there is anything to send to a node. */
   has(node: string): boolean {
     const waiting = (this.#said.get(node)?.length ?? 0) + (this.#unsent.get(node)?.length ?? 0);
     return waiting > 0 || this.#owed.has(node);
   }
 
-  /** Into the block; false when it has ended instead. */
+  /** Appends a message to the block. Returns false if it became a dead letter instead. */
   #write({ id, slot, sector }: Held): boolean {
     const fault = this.#writer.write(this.#block, id, slot, this.#map.hostOf(sector).epoch);
     if (fault !== undefined) {
@@ -382,7 +383,7 @@ export class NodeGateway implements Gateway {
       return false;
     }
     const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
-    // Delivered once or not at all: whether it arrives is nobody's business from here on.
+    // Volatile messages are delivered at most once, so nothing tracks them after this.
     if ((frameFlags(type) & FrameFlag.VOLATILE) !== 0 && frameKind(type) !== FrameKind.ASK)
       this.#end(id, slot);
     return true;
@@ -416,7 +417,7 @@ export class NodeGateway implements Gateway {
     }
   }
 
-  /** Says something to a node, behind what was said before. */
+  /** Queues a protocol message for a node, in order. */
   say(node: string, message: NodeMessage): void {
     let said = this.#said.get(node);
     if (said === undefined) {
@@ -427,7 +428,7 @@ export class NodeGateway implements Gateway {
     this.#ports.wanted(node);
   }
 
-  /** A node is gone: what was to be said to it needs not be said. */
+  /** A node is gone. Drops its queues and reroutes the messages held for it. */
   gone(node: string): void {
     this.#said.delete(node);
     this.#owed.gone(node);
@@ -435,24 +436,24 @@ export class NodeGateway implements Gateway {
     for (const [, held] of this.#held) {
       if (held.node !== node) continue;
       held.node = undefined;
-      // Its sector has moved before, and it has waited for the word of this node.
+      // The sector had already moved, and the message was waiting for the lost node's report.
       if (this.#map.hostOf(held.sector).node !== node) this.#route(held);
     }
   }
 
-  /** DONE of another node: the first and the last id of each run. */
+  /** Handles DONE from another node. `runs` holds the first and last id of each range. */
   done(node: string, runs: readonly number[]): void {
     for (let run = 0; run < runs.length; run += 2) {
       const last = Math.min(runs[run + 1], this.#held.next - 1);
       for (let id = runs[run]; id <= last; id++) {
         const held = this.#held.get(id);
-        // Not of one that no longer has the sector: whoever has it now gets it again.
+        // Ignore a node that no longer has the sector. The new host gets the message again.
         if (held?.node === node) this.#end(id, held.slot);
       }
     }
   }
 
-  /** BACK of another node: they wait until it is known where their sectors are. */
+  /** Handles BACK from another node. The messages are rerouted after a delay, when their sectors may be located. */
   back(node: string, ids: readonly number[]): void {
     const { wheel, nowMs } = this.#dispatcher;
     const again = ids.filter((id) => this.#held.get(id)?.node === node);
@@ -465,7 +466,7 @@ export class NodeGateway implements Gateway {
     wheel.schedule(nowMs + 50, { onTimer: retry }, 0);
   }
 
-  /** ANSWER of another node. */
+  /** Handles ANSWER from another node. */
   onAnswer(node: string, id: number, trinary: number, flags: number, bytes: Uint8Array): void {
     const held = this.#held.get(id);
     if (held === undefined || held.node !== node) return;
@@ -481,7 +482,7 @@ export class NodeGateway implements Gateway {
     this.#owed.finish(receipt);
   }
 
-  /** Ends asks whose time is over: no answer will come. */
+  /** Dead-letters the asks whose deadline has passed. */
   sweep(nowMs: number): void {
     const { words, doubles } = this.#dispatcher.view.custody;
     for (const [id, { slot }] of this.#held) {
@@ -498,14 +499,14 @@ export class NodeGateway implements Gateway {
     this.#dispatcher.burials.bury(slot, code);
   }
 
-  /** It is another's now, or done there. */
+  /** Finishes a held message that was handed on or completed remotely. */
   #end(id: number, slot: number): void {
     this.#forget(id, slot);
     this.#dispatcher.ledger.counts[Count.HANDLED]++;
     this.#dispatcher.finish(slot, true);
   }
 
-  /** This node has another copy of it, which stays open in the journal. */
+  /** Drops a duplicate. This node has another copy, which stays open in the journal. */
   #drop(id: number, slot: number): void {
     this.#forget(id, slot);
     this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE] &= ~(PROMISED << 16);

@@ -1,62 +1,62 @@
 /**
- * What nodes say to each other, as tuples: the wire has no names. Times are ms of the sender's clock, and are moved to
- * the receiver's when they come in. Payloads are msgpack that needs no table to be read: see `mailbox/described.ts`.
+ * The protocol between nodes. Messages are tuples, without field names. Times are in ms of the sender's clock, and are
+ * converted on arrival. Payloads are self-describing msgpack: see `mailbox/described.ts`.
  */
 
 import { FRAME_BYTES, FrameFlag } from "../../mailbox/frame.ts";
 import type { GatherAbout } from "../operations/gathers.ts";
 
-/** The first of each tuple. */
+/** The first element of each tuple. */
 export const NodeKind = {
-  /** For agents of the receiver: a block of them, see `message-block.ts`. */
+  /** A block of messages for the receiver's agents; see `message-block.ts`. */
   MESSAGES: 1,
-  /** These messages are finished: handled, expired or dead. */
+  /** These messages are finished: handled, expired or dead-lettered. */
   DONE: 2,
-  /** These are not for the receiver: it does not hold their sectors. */
+  /** These messages are returned, because the node that got them does not hold their sectors. */
   BACK: 3,
-  /** What an agent answered to an ASK or a request. */
+  /** An agent's reply to an ASK or a control request. */
   ANSWER: 4,
-  /** Parts of an operation for sectors of the receiver. */
+  /** Parts of an operation for the receiver's sectors. */
   OPERATION: 5,
-  /** What one of them has told of its part. */
+  /** A sector's report on its part of an operation. */
   REPORT: 6,
-  /** What one agent answers to an operation. */
+  /** One agent's answer to an operation. */
   VALUE: 7,
-  /** Sectors that have confirmed that they have a wave's part. */
+  /** Sectors that have confirmed receipt of their part of a wave. */
   CONFIRMED: 8,
-  /** How the gate of a wave stands. */
+  /** The state of a wave's gate. */
   GATE: 9,
-  /** An operation is over, whoever has not reported. */
+  /** An operation has ended, even if some sectors have not reported. */
   OVER: 10,
-  /** How the sender is, and what has happened there since it said so last. */
+  /** Status gossip. */
   NEWS: 11,
-  /** Asks the receiver for what only it has, or to do what only it can. */
+  /** An RPC request. */
   QUESTION: 12,
-  /** What came of that. */
+  /** An RPC response. */
   TOLD: 13,
-  /** What the sender made of an agent that it believed to have, and that is the receiver's. */
+  /** The sender's state of an agent that it ran during a split brain, and that the receiver now has. */
   DIVERGED: 14,
-  /** What else it takes to go on with an operation, should the sender be lost. */
+  /** The remaining data needed to resume an operation if the sender is lost. */
   RECORD: 15,
-  /** The sender goes on with an operation of a node that is lost. */
+  /** The sender takes over an operation of a lost node. */
   HEIR: 16,
-  /** How a sector's part of it stands at the sender. */
+  /** The progress of a sector's part of that operation at the sender. */
   STANDS: 17,
-  /** Parts that the sender cannot take yet: their sectors are still on their way to it. */
+  /** Parts that the sender cannot accept yet, because their sectors are still moving to it. */
   UNTAKEN: 18,
 } as const;
 
 /**
- * Longest thing that is said, bytes: a frame has half of what the server takes, and what begins in it. With its keys a
- * value can be many times as long as on the threads, which have them in a table.
+ * Maximum size of one protocol message, bytes. A frame holds half of the server's limit plus the message that crosses
+ * that mark. With its keys spelled out, a value can be many times larger than on the threads, which use a shape table.
  */
 export const MOST_BYTES: number = 400 * 1024;
 
-/** Flags of a message that mean the same on another node. */
+/** The frame flags that keep their meaning on another node. */
 export const CARRIED: number =
   FrameFlag.NOTHING | FrameFlag.NUMBER | FrameFlag.VOLATILE | FrameFlag.PROBE;
 
-/** One sector's part: who is addressed, and how far they are when it was begun elsewhere. */
+/** One sector's part: the addressed agents, and their progress if the part was started elsewhere. */
 export type ShareTuple = readonly [
   sector: number,
   epoch: number,
@@ -64,7 +64,7 @@ export type ShareTuple = readonly [
   maps: Uint8Array | null,
 ];
 
-/** The numbers of an operation; those that are times are moved. */
+/** The parameters of an operation. Times are converted to the receiver's clock. */
 export interface SentPlan {
   readonly root: number | null;
   readonly createdMs: number;
@@ -74,25 +74,25 @@ export interface SentPlan {
   readonly readyBy: number;
   readonly priority: number;
   readonly flags: number;
-  /** Its agents wait until the sender says that enough sectors have confirmed. */
+  /** Agents wait until the sender reports that enough sectors have confirmed. */
   readonly gated: boolean;
   readonly requiresLow: number;
   readonly requiresHigh: number;
 }
 
-/** What the plan of an operation does not say, and whoever goes on with it has to know. */
+/** What a node needs, beyond the plan, to resume an operation. */
 export interface SentAbout extends GatherAbout {
   readonly messageId: string;
-  /** It is in the journal of the node where it was begun, with how that one's agents end. */
+  /** The originating node journals the operation and the outcomes of its own agents. */
   readonly isJournaled: boolean;
 }
 
-/** Whom an operation addresses in a sector: a bit for each, or null for all of it. */
+/** The agents that an operation addresses in a sector: a bitmap, or null for all. */
 export type WhomTuple = readonly [sector: number, map: Uint8Array | null];
 
 export type NodeMessage =
   | readonly [tag: typeof NodeKind.MESSAGES, block: Uint8Array]
-  /** The first and the last id of each run. */
+  /** The first and last id of each range. */
   | readonly [tag: typeof NodeKind.DONE, runs: readonly number[]]
   | readonly [tag: typeof NodeKind.BACK, ids: readonly number[]]
   | readonly [
@@ -145,7 +145,7 @@ export type NodeMessage =
     ]
   | readonly [tag: typeof NodeKind.UNTAKEN, operation: number, sectors: readonly number[]];
 
-/** About how long it is on the wire, bytes; not of a block of messages, which knows its own length. */
+/** Approximate wire size, bytes. Not for a block of messages, which has its own length. */
 export function sizeOf(message: NodeMessage): number {
   switch (message[0]) {
     case NodeKind.OPERATION:
@@ -170,7 +170,7 @@ export function sizeOf(message: NodeMessage): number {
   }
 }
 
-/** The name in a node's key, `node.two 1f3a`. */
+/** The node name in a link key such as `node.two 1f3a`. */
 export function nameOf(node: string): string {
   return node.slice(node.indexOf(".") + 1, node.lastIndexOf(" "));
 }

@@ -3,16 +3,16 @@ import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Later } from "../machine/later.ts";
 import { MOST_BYTES, NodeKind, type NodeMessage, nameOf } from "./node-message.ts";
 
-/** How long a node has to answer, ms. */
+/** Default request timeout, ms. */
 const ANSWER_MS = 5_000;
 
-/** Other nodes by their names, to whoever needs them. */
+/** Access to the other nodes by name. */
 export interface OtherNodes {
-  /** Name of this one. */
+  /** This node's name. */
   readonly name: string;
-  /** Names of those that live. */
+  /** Names of the other live nodes. */
   readonly others: readonly string[];
-  /** Name of the node that runs the sector of an address; undefined when nobody does. */
+  /** Name of the node that runs the sector of an address; undefined if none does. */
   hostOf(address: string): string | undefined;
   /** See {@link NodeQuestions.ask}. */
   ask(
@@ -23,13 +23,13 @@ export interface OtherNodes {
   ): Promise<unknown>;
 }
 
-/** Name of the node that runs the sector of an address, where that is another one. */
+/** Name of the node that runs the sector of an address, if that is another node. */
 export function otherHostOf(nodes: OtherNodes, address: string): string | undefined {
   const host = nodes.hostOf(address);
   return host === nodes.name ? undefined : host;
 }
 
-/** Asks all others; the answers of those that answer, for the status says which do not. */
+/** Asks all other nodes and returns the successful answers. The mesh status shows which nodes are unresponsive. */
 export async function askOthers<T>(
   nodes: OtherNodes,
   question: string,
@@ -43,13 +43,13 @@ export async function askOthers<T>(
   return answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
 }
 
-/** What asking other nodes takes. */
+/** Dependencies of {@link NodeQuestions}. */
 export interface QuestionPorts {
   readonly later: Later;
   readonly say: (node: string, message: NodeMessage) => void;
 }
 
-/** What a node does when it is asked, by the name of the question. */
+/** RPC handlers by request name. */
 export type NodeAnswers = Readonly<Record<string, (...words: never[]) => Promise<unknown>>>;
 
 interface Waiting {
@@ -59,12 +59,12 @@ interface Waiting {
   readonly reject: (error: MeshError) => void;
 }
 
-/** Asks other nodes what only they have, or to do what only they can: one question to one node, and its answer. */
+/** RPC between nodes: one request to one node, and its response. */
 export class NodeQuestions {
   readonly #ports: QuestionPorts;
   readonly #waiting = new Map<number, Waiting>();
   readonly #codec = PayloadCodec.forwarding();
-  /** What this node answers. */
+  /** This node's handlers. */
   answers: NodeAnswers = {};
   #id = 0;
 
@@ -72,7 +72,7 @@ export class NodeQuestions {
     this.#ports = ports;
   }
 
-  /** MeshError MESH_NODE_SILENT when the node is gone or does not answer; its own error when it could not do it. */
+  /** Rejects with MESH_NODE_SILENT if the node is gone or times out, or with the remote handler's error. */
   ask(
     node: string,
     question: string,
@@ -99,7 +99,7 @@ export class NodeQuestions {
     );
   }
 
-  /** A QUESTION of another node. */
+  /** Handles a QUESTION from another node. */
   async onQuestion(node: string, id: number, question: string, words: Uint8Array): Promise<void> {
     const answer = this.answers[question] as ((...all: unknown[]) => Promise<unknown>) | undefined;
     const { say } = this.#ports;
@@ -113,7 +113,7 @@ export class NodeQuestions {
     }
   }
 
-  /** A TOLD of another node. */
+  /** Handles a TOLD from another node. */
   onTold(
     id: number,
     error: readonly [code: string, sentence: string] | null,
@@ -131,7 +131,7 @@ export class NodeQuestions {
     for (const [id, waiting] of this.#waiting) if (waiting.node === node) this.#fail(id, "is gone");
   }
 
-  /** This node has left: nobody answers it any more, and its process need not wait for that. */
+  /** Rejects pending requests after this node has left, so that their timers do not keep the process alive. */
   close(): void {
     for (const { callOff, reject } of this.#waiting.values()) {
       callOff();

@@ -20,32 +20,32 @@ import { RelayedOperations } from "./relayed-operations.ts";
 import { type SectorHost, SectorMap } from "./sector-map.ts";
 import { type SectorListener, SectorMoves, type StateChunk } from "./sector-moves.ts";
 
-/** What the side of a mesh that faces other nodes needs. */
+/** Dependencies of {@link NodeSide}. */
 export interface NodeSidePorts {
   readonly dispatcher: Dispatcher;
   readonly gathers: Gathers;
   readonly requests: ShardRequests;
   readonly later: Later;
-  /** Agents of other nodes have joined the mesh, or left it. */
+  /** Called when agents on other nodes join or leave the mesh. */
   readonly onPopulation: () => void;
-  /** Undefined without a data folder. */
+  /** Undefined without a data directory. */
   readonly journal?: RunningJournal | undefined;
-  /** What its threads begin with; undefined when that is nothing. */
+  /** The cut that the threads start from, if any. */
   readonly from?: Cut | undefined;
 }
 
 /**
- * The side of a mesh that faces other nodes: whoever knows the leases says where the sectors are, and whoever has the
- * links takes from here what is to be said to a node and brings what a node has said. It knows neither.
+ * The runtime's endpoint for other nodes. The lease layer tells it where sectors are, and the link layer takes its
+ * outbound messages and delivers inbound ones. It depends on neither layer.
  */
 export class NodeSide {
-  /** Called when there is something to say to a node. */
+  /** Called when there is something to send to a node. */
   wanted: (node: string) => void = () => {};
-  /** The same of what can wait for a moment, so that more is said at once. */
+  /** Like `wanted`, for messages that can wait briefly to be batched. */
   owes: (node: string) => void = () => {};
   /** Whether the server's copy of the journal has all that is on disk. */
   isCopied: () => boolean = () => true;
-  /** Where nodes tell each other of themselves; made when the mesh is. */
+  /** The status gossip. Set when the mesh is created. */
   news: NewsDesk | undefined;
   listener: SectorListener | undefined;
   readonly questions: NodeQuestions;
@@ -58,10 +58,10 @@ export class NodeSide {
   readonly #moves: SectorMoves;
   readonly #divergences: Divergences;
   readonly #journal: RunningJournal | undefined;
-  /** Sectors that were between two nodes when that was looked at last. */
+  /** Sectors that were between nodes at the last check. */
   #leaving: ReadonlySet<number> = new Set();
 
-  /** Every sector is elsewhere from now on, before any thread looks for its agents. */
+  /** Marks every sector as remote, before any thread looks for its agents. */
   constructor(ports: NodeSidePorts) {
     const { dispatcher, gathers, journal } = ports;
     this.#journal = journal;
@@ -96,7 +96,7 @@ export class NodeSide {
     gathers.relay = this.operations;
   }
 
-  /** Messages that other nodes have not finished, and messages of theirs that are not finished here. */
+  /** Number of outbound messages that other nodes have not finished. `owed` counts the unfinished inbound ones. */
   get held(): number {
     return this.gateway.held;
   }
@@ -105,12 +105,12 @@ export class NodeSide {
     return this.gateway.owed;
   }
 
-  /** Whether no message is on its way through this node. */
+  /** Whether no message is in transit through this node. */
   get isSettled(): boolean {
     return this.#dispatcher.view.lanes.empty && this.gateway.isSettled;
   }
 
-  /** Host of a sector, when another node has it. */
+  /** The host of a remote sector. */
   hostOf(sector: number): SectorHost {
     return this.#map.hostOf(sector);
   }
@@ -119,7 +119,7 @@ export class NodeSide {
     return this.#map.isHere(sector);
   }
 
-  /** Agents that have gone to another node since the last look, and of which that has not told yet. */
+  /** Number of agents that have left since the last call, and that their new node has not reported yet. */
   inTransit(): number {
     const before = this.#leaving;
     this.#leaving = new Set(this.#rows.vacated);
@@ -127,14 +127,14 @@ export class NodeSide {
     return fresh.length * this.topology.agentsPerSector;
   }
 
-  /** Whether every sector is run by somebody who is known. */
+  /** Whether every sector has a known host. */
   get isWhole(): boolean {
     for (let sector = 0; sector < this.topology.sectors; sector++)
       if (!this.#map.isHere(sector) && this.#map.hostOf(sector).node === undefined) return false;
     return true;
   }
 
-  /** Whether it is known how a sector's agents are. */
+  /** Whether the state of a sector's agents is known. */
   isKnown(sector: number): boolean {
     return this.#rows.isKnown(sector);
   }
@@ -153,12 +153,12 @@ export class NodeSide {
     this.operations.moved(sector);
   }
 
-  /** Resolves when all that this node's journal was given is on disk; at once where it has none. */
+  /** Resolves when all journal writes so far are on disk; at once without a journal. */
   async flushed(): Promise<void> {
     await this.#journal?.flushed();
   }
 
-  /** Learns from the journal of a lost node how its operations stood. */
+  /** Loads the progress of a lost node's operations from its journal. */
   learnOperations(estate: JournalEstate): void {
     for (const { opened, outcomes } of estate.operations) {
       const { messageId } = new PayloadCodec().decodeBytes(opened) as JournaledOperation;
@@ -167,8 +167,8 @@ export class NodeSide {
   }
 
   /**
-   * Finishes the durable messages that a lost node had open, whose clock was `offsetMs` ahead. Resolves when they are
-   * in this node's journal; with false when they cannot be.
+   * Takes over the open durable messages of a lost node, whose clock was `offsetMs` ahead. Resolves when they are in
+   * this node's journal, or with false on failure.
    */
   async inherit(messages: readonly LeftMessage[], offsetMs: number): Promise<boolean> {
     const { durable } = this.gateway;
@@ -178,7 +178,7 @@ export class NodeSide {
     return durable.written();
   }
 
-  /** Says to whoever has a sector what this node made of its agents meanwhile. False while nobody is known to. */
+  /** Sends this node's split-brain states of a sector to its current host. Returns false while no host is known. */
   reconcile(sector: number, states: readonly SavedState[]): boolean {
     const { node } = this.#map.hostOf(sector);
     const isHere = this.#map.isHere(sector);
@@ -193,7 +193,7 @@ export class NodeSide {
     return true;
   }
 
-  /** A log of this node has ended, and these messages of it are not this node's to finish. */
+  /** A log of this node has ended, and another node finishes these messages from it. */
   disown(messages: readonly LeftMessage[]): void {
     this.#now();
     this.gateway.disown(messages);
@@ -232,7 +232,7 @@ export class NodeSide {
     return this.#moves.lastStates(sector);
   }
 
-  /** Another node has a sector by now, or nobody. */
+  /** Another node now has the sector, or none does. */
   moved(sector: number, host: SectorHost): void {
     this.#now();
     this.#moves.moved(sector, host);
@@ -240,7 +240,7 @@ export class NodeSide {
     this.#dispatcher.nudge();
   }
 
-  /** The next messages to a node, at most so many, of about so many bytes. */
+  /** The next messages for a node: at most `most`, of about `bytes` in total. */
   next(node: string, most: number, bytes: number): NodeMessage[] {
     this.#now();
     const messages = this.gateway.next(node, most, bytes);
@@ -248,7 +248,7 @@ export class NodeSide {
     return messages;
   }
 
-  /** Tells these nodes how this one is, and what has happened here. */
+  /** Sends status gossip to these nodes. */
   tellNews(nodes: Iterable<string>): void {
     for (const [node, news] of this.news?.write(nodes) ?? [])
       this.gateway.say(node, [NodeKind.NEWS, news]);
@@ -258,7 +258,7 @@ export class NodeSide {
     return this.gateway.has(node);
   }
 
-  /** Nothing is to be said to a node any more: it is gone, or another incarnation of it is there. */
+  /** Drops all state for a node that is gone or has a new incarnation. */
   gone(node: string): void {
     this.gateway.gone(node);
     this.news?.gone(node);
@@ -271,7 +271,7 @@ export class NodeSide {
     }
   }
 
-  /** What a node has said, in order; `offsetMs` is its clock less ours. */
+  /** Handles a node's messages in order. `offsetMs` is its clock minus ours. */
   receive(node: string, messages: readonly NodeMessage[], offsetMs: number): void {
     this.#now();
     for (const message of messages) {
@@ -308,7 +308,7 @@ export class NodeSide {
     this.#dispatcher.nudge();
   }
 
-  /** News that make no sense, as of another version, must not keep from what comes behind them. */
+  /** Unreadable gossip, for example from another version, must not block the messages after it. */
   #readNews(node: string, news: Uint8Array, offsetMs: number): void {
     try {
       this.news?.read(node, news, offsetMs);
@@ -317,17 +317,17 @@ export class NodeSide {
     }
   }
 
-  /** What is to be told of a sector of this node. */
+  /** The rows to gossip for a local sector. */
   rowsOf(sector: number): SectorRows {
     return readRows(this.#dispatcher.view, sector);
   }
 
-  /** What another node tells of a sector of its own, `latencyMs` away. See {@link AwayRows.adopt}. */
+  /** Applies the gossiped rows of a sector whose host is `latencyMs` away. See {@link AwayRows.adopt}. */
   adoptRows(sector: number, rows: SectorRows, latencyMs: number): boolean {
     return this.#rows.adopt(sector, rows, latencyMs, this.#now());
   }
 
-  /** About twice a second. */
+  /** Expires held asks. Called about twice a second. */
   sweep(): void {
     this.gateway.sweep(this.#now());
   }

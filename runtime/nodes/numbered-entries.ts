@@ -1,16 +1,16 @@
-/** So many numbers back an entry is found without a map; a power of two. */
+/** Number of recent entries that are found without a map lookup; a power of two. */
 const RECENT = 16_384;
 
 /**
- * Entries numbered from 1 on. Nearly all are gone soon: these stand in a ring, where they are found in a tenth of the
- * time that a map takes. Those that stay for long move to one.
+ * Entries numbered from 1. Nearly all are short-lived and stay in a ring, where a lookup takes a tenth of the time of a
+ * map lookup. Long-lived entries move to a map.
  *
- * Each place of the ring uses its entry again. A new one would outlive the garbage collector's first look; and those of
- * a pool come in any order, so that each look at one waits for memory.
+ * Each ring slot reuses its entry object. A fresh object would survive a minor garbage collection, and pooled objects
+ * would come in random order and cause cache misses.
  */
 export class NumberedEntries<T> {
   readonly #make: () => T;
-  /** Numbers of the entries in the ring; NaN where there is none. */
+  /** The number of the entry in each ring slot; NaN for an empty slot. */
   readonly #numbers = new Float64Array(RECENT).fill(Number.NaN);
   readonly #recent: (T | undefined)[] = Array(RECENT).fill(undefined);
   readonly #old = new Map<number, T>();
@@ -25,12 +25,12 @@ export class NumberedEntries<T> {
     return this.#size;
   }
 
-  /** The number of the next one. */
+  /** The number that the next entry gets. */
   get next(): number {
     return this.#next;
   }
 
-  /** Returns the next one, to be filled: it may have been another's. */
+  /** Returns the next entry for the caller to fill. It may hold an earlier entry's values. */
   add(): T {
     const number = this.#next++;
     const at = number & (RECENT - 1);
@@ -50,7 +50,7 @@ export class NumberedEntries<T> {
     return this.#numbers[at] === number ? this.#recent[at] : this.#old.get(number);
   }
 
-  /** Returns what is gone now; good until the next one is added. */
+  /** Removes and returns an entry. It is valid until the next `add`. */
   take(number: number): T | undefined {
     const at = number & (RECENT - 1);
     const entry = this.get(number);
@@ -61,7 +61,7 @@ export class NumberedEntries<T> {
     return entry;
   }
 
-  /** In the order of their numbers; those that are gone by then are left out. */
+  /** Iterates in number order, skipping entries removed in the meantime. */
   *[Symbol.iterator](): Generator<[number: number, entry: T]> {
     yield* this.#old;
     if (this.#size === this.#old.size) return;

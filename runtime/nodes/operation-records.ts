@@ -4,42 +4,42 @@ import type { CutGather } from "../api/cut.ts";
 import type { Gather, SectorShare } from "../operations/gather.ts";
 import type { SentAbout, SentPlan, WhomTuple } from "./node-message.ts";
 
-/** Operations of others that are remembered by their ids, and those of lost nodes with how their agents ended. */
+/** Maximum remembered ids of remote operations, and maximum outcome sets from lost nodes. */
 const MAX_IDS = 4_096;
 
-/** An operation that another node has begun, as this one knows it: enough for any node to go on with it. */
+/** The local record of an operation started by another node. Has enough for any node to resume it. */
 export interface OperationRecord {
-  /** Who looks after it, and its number there: another node when that one is lost. */
+  /** The coordinating node and its number for the operation. Both change if that node is lost. */
   node: string;
   operation: number;
   readonly plan: SentPlan;
-  /** What its agents get, encoded. */
+  /** The encoded payload for the agents. */
   readonly payload: Uint8Array;
-  /** Both come right behind the plan. */
+  /** `about` and `whom` arrive right after the plan. */
   about?: SentAbout;
   readonly whom: WhomTuple[];
-  /** Its parts at sectors of this node. */
+  /** The operation's parts in this node's sectors. */
   readonly gathers: Gather[];
   /** Enough sectors have confirmed. */
   isOpen: boolean;
 }
 
-/** What one node knows of an operation whose beginner is lost. Times are ms of its own clock. */
+/** What one node knows about an operation whose coordinating node is lost. Times are in ms of its own clock. */
 export interface KnownOperation {
   readonly nowMs: number;
   readonly gather: Omit<CutGather, "operation" | "shares">;
   readonly about: SentAbout;
-  /** All sectors that it is for. */
+  /** All sectors that the operation addresses. */
   readonly whom: readonly WhomTuple[];
-  /** How the parts stand that this node has, or had. */
+  /** The progress of the parts that this node has or had. */
   readonly parts: readonly (readonly [sector: number, maps: Uint8Array, final: boolean])[];
 }
 
-/** The operations that other nodes have begun, until those say that they are over. */
+/** The operations started by other nodes, kept until those nodes report their end. */
 export class OperationRecords {
   readonly #records = new Map<string, OperationRecord>();
   readonly #ids = new Set<string>();
-  /** Of lost nodes' agents, by the id of the operation: what their journal says of each. */
+  /** By operation id: the outcomes of a lost node's agents, from its journal. */
   readonly #outcomes = new Map<string, ReadonlyMap<number, number>>();
 
   keep(node: string, operation: number, plan: SentPlan, payload: Uint8Array): OperationRecord {
@@ -64,7 +64,7 @@ export class OperationRecords {
     return this.#records.get(keyOf(node, operation));
   }
 
-  /** Whether another node has told of an operation of this id. */
+  /** Whether another node has reported an operation with this id. */
   had(messageId: string): boolean {
     return this.#ids.has(messageId);
   }
@@ -73,7 +73,7 @@ export class OperationRecords {
     this.#records.delete(keyOf(node, operation));
   }
 
-  /** Another node looks after it from now on, under a number of its own. */
+  /** Transfers an operation to another coordinating node, under that node's number. */
   pass(from: string, operation: number, node: string, number: number): OperationRecord | undefined {
     const record = this.find(from, operation);
     if (record === undefined) return undefined;
@@ -84,7 +84,7 @@ export class OperationRecords {
     return record;
   }
 
-  /** Numbers of the operations that a node has begun and not ended. */
+  /** The numbers of a node's unfinished operations. */
   of(node: string): readonly number[] {
     return [...this.#records.values()]
       .filter((record) => record.node === node && record.about !== undefined)
@@ -120,13 +120,13 @@ export class OperationRecords {
     };
   }
 
-  /** Learns from the journal of a lost node how its agents ended an operation. */
+  /** Records the outcomes of an operation from a lost node's journal. */
   learn(messageId: string, outcomes: ReadonlyMap<number, number>): void {
     this.#outcomes.set(messageId, outcomes);
     forgetOldest(this.#outcomes);
   }
 
-  /** Notes in a share who had ended by the journal of the node that had the sector before. */
+  /** Marks in a share the agents that had finished according to the previous host's journal. */
   recall(messageId: string, share: SectorShare, holds: boolean): void {
     const { agents } = share;
     const from = share.sector * agents;

@@ -1,7 +1,7 @@
 import { GATEWAY_IDS } from "../dispatch/gateway.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
 
-/** What another node waits to hear: how a message of it ended here. */
+/** An inbound message whose completion its source node is waiting for. */
 export interface Owed {
   readonly node: string;
   readonly id: number;
@@ -14,15 +14,15 @@ interface Entry extends Owed {
   isAsk: boolean;
 }
 
-/** Messages of other nodes that are not finished here, by a number of ours, and those whose end is still to be said. */
+/** Tracks unfinished inbound messages by a local number, and the completions still to be sent. */
 export class OwedEnds {
   readonly #wanted: (node: string) => void;
-  /** By number, less {@link GATEWAY_IDS}. */
+  /** By number minus {@link GATEWAY_IDS}. */
   readonly #owed = new NumberedEntries<Entry>(() => ({ node: "", id: 0, isAsk: false }));
-  /** By node: the first and the last id of each run. */
+  /** By node: the first and last id of each range of finished messages. */
   readonly #finished = new Map<string, number[]>();
 
-  /** `wanted`: there are ends to say to a node. */
+  /** `wanted` is called when there are completions to send to a node. */
   constructor(wanted: (node: string) => void) {
     this.#wanted = wanted;
   }
@@ -31,12 +31,12 @@ export class OwedEnds {
     return this.#owed.size;
   }
 
-  /** The number that the next one has. */
+  /** The number that the next message gets. */
   get next(): number {
     return GATEWAY_IDS + this.#owed.next;
   }
 
-  /** Returns its number. */
+  /** Registers a message and returns its local number. */
   add(node: string, id: number, isAsk: boolean): number {
     const number = this.next;
     const entry = this.#owed.add();
@@ -46,26 +46,26 @@ export class OwedEnds {
     return number;
   }
 
-  /** Numbers here of what a node knows by these ids. */
+  /** The local numbers of the messages that a node knows by these ids. */
   numbersOf(node: string, ids: readonly number[]): number[] {
     return [...this.#owed].flatMap(([number, owed]) =>
       owed.node === node && ids.includes(owed.id) ? [GATEWAY_IDS + number] : [],
     );
   }
 
-  /** An answer has come; undefined when nobody waits for it, but at most to hear that it is finished. */
+  /** Handles a reply. Returns the ask's entry. For any other message, marks it finished and returns undefined. */
   answered(number: number): Owed | undefined {
     if (this.#owed.get(number - GATEWAY_IDS)?.isAsk === true) return this.giveUp(number);
     this.finish(number);
     return undefined;
   }
 
-  /** Nobody here will end it; undefined when nobody waits for it either. Good until the next one is added. */
+  /** Removes a message without reporting it; undefined if it is unknown. The result is valid until the next `add`. */
   giveUp(number: number): Owed | undefined {
     return this.#owed.take(number - GATEWAY_IDS);
   }
 
-  /** It has ended, and there is no more to say than that. */
+  /** Marks a message as finished, without a reply. */
   finish(number: number): void {
     const owed = this.giveUp(number);
     if (owed === undefined) return;
@@ -80,7 +80,7 @@ export class OwedEnds {
     else runs.push(id, id);
   }
 
-  /** The next ends to say to a node, at most so many runs. */
+  /** Takes the next completions for a node, at most `most` ranges. */
   toSay(node: string, most: number): number[] {
     return this.#finished.get(node)?.splice(0, 2 * most) ?? [];
   }

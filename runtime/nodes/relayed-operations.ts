@@ -24,45 +24,45 @@ import { bytesOf, wordsOf } from "./operation-records.ts";
 import type { SectorMap } from "./sector-map.ts";
 import { TakenOperations } from "./taken-operations.ts";
 
-/** How often a wave's gate is looked at, ms. */
+/** Polling interval for a wave's gate, ms. */
 const LOOK_MS = 2;
-/** Longest maps in one message, bytes. */
+/** Size limit for the bitmaps in one message, bytes. */
 const MAX_SHARE_BYTES = 256 * 1024;
-/** A part that a node could not take yet is sent again after this time, ms. */
+/** Delay before resending a part that a node could not accept yet, ms. */
 const AGAIN_MS = 50;
-/** Lost nodes whose operations may still be gone on with. */
+/** Maximum lost nodes whose operations may still be resumed. */
 const MAX_LOST = 64;
-/** Only for the node where it was begun. */
+/** Flags that apply only on the originating node. */
 const OWN_FLAGS = OperationFlag.JOURNALED | OperationFlag.CARRIED;
-/** This node, where it goes on with an operation of which it has parts itself. */
+/** Stands for this node when it resumes an operation in which it has parts itself. */
 export const HERE = "";
 
-/** An operation of this node at others. */
+/** A local operation with parts on other nodes. */
 interface Sent {
   readonly gather: Gather;
   readonly about: GatherAbout | undefined;
   /** Encoded when it is first sent. */
   payload: Uint8Array | undefined;
-  /** Node of each sector that has its part. */
+  /** By sector: the node that has its part. */
   readonly nodeOf: Map<number, string>;
-  /** Parts that go out together at the end of the cycle. */
+  /** Parts to send together at the end of the cycle. */
   readonly waiting: Map<string, SectorShare[]>;
-  /** Nodes that could go on with it. */
+  /** Nodes that could resume the operation. */
   readonly keepers: Set<string>;
-  /** What was last told of its gate. */
+  /** The last gate state that was sent. */
   told: number;
-  /** Whose it was, until that is told. */
+  /** The operation's previous owner, until the takeover is announced. */
   adopted: AdoptedOperation | undefined;
 }
 
-/** An operation of a lost node that this one goes on with. */
+/** A lost node's operation that this node resumes. */
 export interface AdoptedOperation {
-  /** Who had begun it, and its number there. */
+  /** The originating node, and its number for the operation. */
   readonly from: string;
   readonly operation: number;
-  /** Where the parts are that are under way. */
+  /** The hosts of the parts still running. */
   readonly hosts: ReadonlyMap<number, string>;
-  /** Other nodes that know of it. */
+  /** Other nodes that have a record of it. */
   readonly keepers: readonly string[];
   /** Enough sectors had confirmed. */
   readonly isOpen: boolean;
@@ -84,14 +84,14 @@ export class RelayedOperations implements GatherRelay {
   readonly #map: SectorMap;
   readonly #wire = new PayloadCodec();
   readonly #sent = new Map<number, Sent>();
-  /** With something to tell at the end of the cycle. */
+  /** Operations with something to send at the end of the cycle. */
   readonly #due = new Set<Sent>();
   readonly #adopted = new Map<number, AdoptedOperation>();
-  /** What other nodes have begun. */
+  /** The operations started by other nodes. */
   readonly taken: TakenOperations;
-  /** Nodes that are gone, and whose operations nobody has looked after yet. */
+  /** Lost nodes whose operations have not been taken over yet. */
   readonly lost: Set<string> = new Set();
-  /** What this node says to itself. */
+  /** Messages from this node to itself. */
   #own: NodeMessage[] = [];
 
   constructor(dispatcher: Dispatcher, gathers: Gathers, gateway: NodeGateway, map: SectorMap) {
@@ -112,11 +112,11 @@ export class RelayedOperations implements GatherRelay {
     sent.adopted = adopted;
     for (const [sector, node] of adopted.hosts) sent.nodeOf.set(sector, node);
     for (const node of adopted.keepers) sent.keepers.add(node);
-    // Who was to count its sectors is gone: no agent has heard of it, and none will.
+    // The node that counted the confirmations is gone. No agent has received the operation, and none will.
     if (!adopted.isOpen) this.#gathers.failGate(gather);
   }
 
-  /** The operation that begins next under this number is another node's, which is lost. */
+  /** Marks the operation that starts next under this number as taken over from a lost node. */
   adopt(operation: number, adopted: AdoptedOperation): void {
     this.#adopted.set(operation, adopted);
   }
@@ -182,7 +182,7 @@ export class RelayedOperations implements GatherRelay {
       this.#say(node, [NodeKind.HEIR, from, operation, sent.gather.operation]);
   }
 
-  /** What it says to itself comes in the next cycle, as from another node. */
+  /** A message to this node itself arrives in the next cycle, as if from another node. */
   #say(node: string, message: NodeMessage): void {
     if (node !== HERE) {
       this.#gateway.say(node, message);
@@ -245,7 +245,7 @@ export class RelayedOperations implements GatherRelay {
     this.#sayRecord(sent, node);
   }
 
-  /** Tells a node, once, what else it would need to go on with the operation. */
+  /** Sends a node, once, the remaining data that it would need to resume the operation. */
   #sayRecord({ gather, about, keepers }: Sent, node: string): void {
     if (about === undefined || keepers.has(node)) return;
     keepers.add(node);
@@ -275,7 +275,7 @@ export class RelayedOperations implements GatherRelay {
     return this.#dispatcher.view.gates.state(gate, operation);
   }
 
-  /** Tells the nodes when the gate no longer waits. */
+  /** Notifies the nodes when the gate leaves the waiting state. */
   #watchGate(sent: Sent): void {
     const { wheel, nowMs } = this.#dispatcher;
     const { operation } = sent.gather;
@@ -295,25 +295,25 @@ export class RelayedOperations implements GatherRelay {
     if (sent === undefined) return;
     this.#sent.delete(operation);
     this.#due.delete(sent);
-    // It goes on without this node, as if that were lost.
+    // The operation continues without this node, as if the node were lost.
     if (end === "mesh-stopped") return;
     for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
       this.#say(node, [NodeKind.OVER, operation]);
   }
 
-  /** A node is lost, or the link to it: whoever has the orchestrator's role finds out. */
+  /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */
   gone(node: string): void {
     this.lost.add(node);
     const [oldest] = this.lost;
     if (this.lost.size > MAX_LOST) this.lost.delete(oldest);
   }
 
-  /** A sector is on another node by now: its unfinished parts go there, with what has been told of them. */
+  /** Resends the unfinished parts of a moved sector to its new host, with their reported progress. */
   moved(sector: number): void {
     const host = this.#map.isHere(sector) ? HERE : this.#map.hostOf(sector).node;
     for (const gather of this.#gathers.all) {
       const share = gather.shares.get(sector);
-      // Of another node's operation that node sends the part on.
+      // For another node's operation, that node resends the part.
       if (gather.plan.isPart === true || share === undefined || share.final || !share.sent)
         continue;
       const nodeOf = this.#sent.get(gather.operation)?.nodeOf;
@@ -323,7 +323,7 @@ export class RelayedOperations implements GatherRelay {
     }
   }
 
-  /** What another node says of operations; `offsetMs` is its clock less ours. False when it is of something else. */
+  /** Handles a message about operations, or returns false for any other. `offsetMs` is the node's clock minus ours. */
   receive(node: string, message: NodeMessage, offsetMs: number): boolean {
     switch (message[0]) {
       case NodeKind.REPORT:
@@ -383,7 +383,7 @@ export class RelayedOperations implements GatherRelay {
     frame: Uint8Array,
     offsetMs: number,
   ): void {
-    // What a node says that no longer has the sector does not count.
+    // Ignore reports from a node that no longer has the sector.
     if (this.#sent.get(operation)?.nodeOf.get(sector) !== node) return;
     const memory = memoryOf(frame);
     const { doubles } = memory;

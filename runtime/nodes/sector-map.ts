@@ -2,29 +2,29 @@ import { placeSectors } from "../../coordination/placement.ts";
 import { coordinatorOf } from "../../coordination/topology.ts";
 import type { ThreadView } from "../plan/memory.ts";
 
-/** Who runs a sector: this node, another one (as `name incarnation`), or nobody that is known. */
+/** The host of a sector. `node` is the link key of another node. */
 export interface SectorHost {
-  /** Undefined for nobody. */
+  /** Undefined if the sector is local or has no known host. */
   readonly node: string | undefined;
-  /** Of the lease. */
+  /** The lease epoch. */
   readonly epoch: number;
 }
 
-/** What waited for a sector that leaves has come to main within this time, ms. */
+/** Time within which the queued messages of a departing sector reach main, ms. */
 const PASSING_MS = 60_000;
 
 const NOBODY: SectorHost = { node: undefined, epoch: 0 };
 
 /**
- * Where the sectors are. To the threads of this node one that is elsewhere lives on main: that is the one byte of each
- * row by which everything is sent. Main's.
+ * Tracks where sectors are; used only on main. To local threads, a remote sector appears to be on main, because all
+ * routing goes by the one placement byte in each row.
  */
 export class SectorMap {
   readonly #view: ThreadView;
-  /** Thread of this node that has the sector when the node has. */
+  /** By sector: the thread that runs it when it is local. */
   readonly #homes: Uint8Array;
   readonly #hosts: SectorHost[];
-  /** Until when threads hand over what they have for agents that have left, by sector, ms of the mesh clock. */
+  /** By sector: until when threads may hand over messages of departed agents, in ms of the mesh clock. */
   readonly #passingMs: Float64Array;
 
   constructor(view: ThreadView, threads: number) {
@@ -39,7 +39,7 @@ export class SectorMap {
     return this.#homes[sector];
   }
 
-  /** Whether a thread of this node has it. */
+  /** Whether a local thread runs the sector. */
   isHere(sector: number): boolean {
     const { placement, topology } = this.#view;
     return placement[coordinatorOf(topology, sector)] !== 0;
@@ -49,7 +49,7 @@ export class SectorMap {
     return this.#hosts[sector];
   }
 
-  /** What waits at its thread for the agents of a sector comes to main from now on, in the name of who had sent it. */
+  /** Lets a sector's thread pass its agents' queued messages to main, under their original senders. */
   letPass(sector: number, nowMs: number): void {
     this.#passingMs[sector] = nowMs + PASSING_MS;
   }
@@ -58,7 +58,7 @@ export class SectorMap {
     return this.#passingMs[sector] > nowMs;
   }
 
-  /** Another node that runs any sector; undefined when there is none. */
+  /** Any other node that runs a sector; undefined if there is none. */
   get anyNode(): string | undefined {
     return this.#hosts.find(({ node }) => node !== undefined)?.node;
   }
@@ -67,7 +67,7 @@ export class SectorMap {
     this.#hosts[sector] = host;
   }
 
-  /** From now on all that is sent to the sector goes to its thread, or to main. */
+  /** Routes a sector's messages to its thread (`here`) or to main. */
   place(sector: number, here: boolean): void {
     const { placement, topology } = this.#view;
     const { agentsPerSector } = topology;
@@ -76,7 +76,7 @@ export class SectorMap {
     placement[coordinatorOf(topology, sector)] = thread;
   }
 
-  /** The same of orders to its leads, which reach a thread until it has let go of the sector. */
+  /** Like `place`, for commands to the sector's cluster leads. These reach the thread until it releases the sector. */
   placeLeads(sector: number, here: boolean): void {
     const { placement, topology } = this.#view;
     const { clustersPerSector, leadBase } = topology;

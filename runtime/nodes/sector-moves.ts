@@ -12,49 +12,48 @@ import { type DurablePast, NO_PAST } from "./durable-arrivals.ts";
 import type { NodeGateway } from "./node-gateway.ts";
 import type { SectorHost, SectorMap } from "./sector-map.ts";
 
-/** How often agents that are to finish are looked at, ms. */
+/** Polling interval while agents drain, ms. */
 const LOOK_MS = 10;
-/** Looks in a row that must find nothing. */
+/** Consecutive checks that must find the sector idle. */
 const LOOKS = 2;
-/** Orders to one worker that are tried before its successor is left to do it. */
+/** Attempts to send a command to a worker, before leaving it to the worker's replacement. */
 const TRIES = 6;
 /** The longest wait for a worker's answer about states, ms. */
 const LONGEST_REQUEST_MS = 600_000;
-/** After a worker had no room for states, ms. */
+/** Retry delay after a worker had no room for states, ms. */
 const UNFIT_MS = 1_000;
 
-/** States of the agents of a range that have any, on their way from one node to another. */
+/** The states of a range of agents, in transit between nodes. Agents without state are omitted. */
 export interface StateChunk {
   readonly from: number;
   readonly to: number;
   readonly states: readonly SavedState[];
 }
 
-/** With what the agents of a sector begin: these states, or those that this node has from before or from the cut. */
+/** What a sector's agents start from: the given states, this node's own earlier ones, or the cut's. */
 export type SectorStart = readonly StateChunk[] | "own" | "cut";
 
-/** The lease under which a sector begins here. */
+/** The lease under which a sector starts here. */
 export interface Tenure {
-  /** Whether it is still this node's. */
+  /** Whether this node still holds it. */
   holds(): boolean;
-  /**
-   * Resolves when the states of its agents are where they can be found should this node be lost; false when the sector
-   * is another's by then.
-   */
+  /** Resolves when the agents' states would survive the loss of this node, or with false if the sector was lost. */
   settle(): Promise<boolean>;
 }
 
-/** Hears of sectors that come to this node and leave it. */
+/** Observes sectors that arrive on this node or leave it. */
 export interface SectorListener {
-  /** It is coming, and this node has neither had it nor heard from whoever had it last: who is there? */
+  /**
+   * A sector is arriving, and this node does not know its population: it has neither run it nor heard from its host.
+   */
   coming(sector: number): void;
-  /** Its agents are about to begin, and cannot be reached yet. */
+  /** The sector's agents are about to start, and are not reachable yet. */
   came(sector: number): void;
-  /** Its agents finish what they have, and cannot be reached any more. */
+  /** The sector's agents are draining, and are no longer reachable. */
   went(sector: number): void;
 }
 
-/** What moving sectors needs of its mesh. */
+/** Dependencies of {@link SectorMoves}. */
 export interface MovePorts {
   readonly dispatcher: Dispatcher;
   readonly requests: ShardRequests;
@@ -78,9 +77,8 @@ export class SectorMoves {
   }
 
   /**
-   * Starts the agents of a sector here, under a lease of this epoch, with these states, or those that this node has of
-   * them from before, or from the cut that the mesh begins from; resolves when they are ready, and have got what was
-   * held for them. None begins before its worker has its state, and the lease is settled.
+   * Starts a sector's agents here under a lease with this epoch. Resolves when they are ready and have received the
+   * messages held for them. No agent starts before its worker has its state and the lease is settled.
    */
   async takeOver(
     sector: number,
@@ -104,17 +102,17 @@ export class SectorMoves {
     rows.prepare(sector, states === "cut");
     this.#ports.listener?.()?.came(sector);
     map.place(sector, true);
-    // Before the messages: the urgent lane, by which orders go, is read first.
+    // This arrives before the messages, because commands use the urgent lane, which is read first.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
     const started = this.#orderAll(sector, "move-in", kind);
-    // Before the copies that others have, which do not know what their turns have sent; and they are the oldest.
+    // Adopt these first. They are the oldest, and other nodes' copies do not record what their turns already sent.
     for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
     gateway.moved(sector);
     dispatcher.nudge();
     await started;
   }
 
-  /** From the lease on others go on from this node's journal: the durable messages of the cut are there before. */
+  /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
   async #promise(sector: number, tenure: Tenure): Promise<void> {
     const { gateway, dispatcher } = this.#ports;
     while (tenure.holds() && !gateway.promise(sector)) {
@@ -124,13 +122,13 @@ export class SectorMoves {
     await gateway.durable?.written();
   }
 
-  /** Another node has a sector by now, or nobody: what is held for it goes there. */
+  /** Another node now has the sector, or none does. Reroutes the messages held for it. */
   moved(sector: number, host: SectorHost): void {
     const { map, rows, gateway } = this.#ports;
     const before = map.hostOf(sector);
     map.setHost(sector, host);
     if (map.isHere(sector)) return;
-    // Said again, or under another epoch: what is on its way there must not go twice.
+    // Same host, possibly under a new epoch: messages in flight must not be sent twice.
     if (host.node !== undefined && host.node === before.node) return;
     if (host.node === undefined) rows.vacate(sector);
     else rows.leaveTo(sector);
@@ -138,9 +136,9 @@ export class SectorMoves {
   }
 
   /**
-   * Lets the agents of a sector finish what they have within `drainMs`, and stops them; what they did not get to is
-   * held for whoever has the sector next. From the first moment on new messages are. Gives what the agents are by then;
-   * `keep` has it before their end here is in the journal, from which others may have to go on.
+   * Drains a sector's agents for up to `drainMs`, then stops them. Unhandled messages, and all new ones from the start
+   * of the call, are held for the next holder. Returns the agents' final states. `keep` receives them before the stop
+   * is journaled, because other nodes may have to continue from the journal.
    */
   async giveUp(
     sector: number,
@@ -159,7 +157,7 @@ export class SectorMoves {
     map.letPass(sector, this.#ports.dispatcher.ports.clock.nowMs());
     await this.#orderAll(sector, "move-out", "none");
     rows.setLeaving(sector, false);
-    // It has come back meanwhile.
+    // The sector has come back in the meantime.
     if (map.isHere(sector)) return [];
     map.placeLeads(sector, false);
     rows.vacate(sector);
@@ -167,12 +165,12 @@ export class SectorMoves {
     return states;
   }
 
-  /** What the agents of a sector are, in parts that fit into a message each; from then on they do nothing here. */
+  /** The final states of a sector's agents, in chunks that each fit into one message. The agents then run no turns. */
   lastStates(sector: number): Promise<readonly StateChunk[]> {
     return this.#states(sector, true);
   }
 
-  /** The same of agents that keep running. Rejects when a state cannot be read. */
+  /** Like `lastStates`, but the agents keep running. Rejects if a state cannot be read. */
   async currentStates(sector: number): Promise<readonly StateChunk[]> {
     return this.#ports.map.isHere(sector) ? this.#states(sector, false) : [];
   }
@@ -186,11 +184,11 @@ export class SectorMoves {
       return this.#statesOf(from, from + agentsPerCluster, isLast);
     });
     const all = (await Promise.all(chunks)).flat();
-    // Otherwise with those that are empty: nothing older counts for these agents either.
+    // If any agent has state, include the empty chunks too, so that they override older states.
     return all.some(({ states }) => states.length > 0) ? all : [];
   }
 
-  /** In halves where all are too much for one message; without those that are too much by themselves. */
+  /** Splits the range in halves if it is too large for one message. Omits a final state that is too large alone. */
   async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
     const { dispatcher, requests } = this.#ports;
     const { topology } = dispatcher.view;
@@ -215,7 +213,7 @@ export class SectorMoves {
     }
   }
 
-  /** False when the sector is not to begin here any more: it is another's, or the mesh stops. */
+  /** Passes states to their workers. Returns false if the sector was lost or the mesh is stopping. */
   async #adopt(chunks: readonly StateChunk[], tenure: Tenure): Promise<boolean> {
     const taken = await Promise.all(chunks.map((chunk) => this.#adoptOne(chunk, tenure)));
     return taken.every(Boolean);
@@ -227,7 +225,7 @@ export class SectorMoves {
     const { topology } = dispatcher.view;
     const { from, to, states } = chunk;
     const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
-    // Later each time: what a worker has not read yet stays in its lane.
+    // Double the timeout each time, because unread requests stay in the worker's lane.
     for (let timeoutMs = REQUEST_MS; tenure.holds(); timeoutMs = longer(timeoutMs)) {
       try {
         const answer = await requests.ask(lead, { verb: "adopt", ...chunk }, timeoutMs);
@@ -267,7 +265,7 @@ export class SectorMoves {
     const from = sector * agentsPerSector;
     const to = from + agentsPerSector;
     for (let agent = from; agent < to; agent++) {
-      // What waits at who is frozen by itself waits on where it goes.
+      // Messages for an individually frozen agent cannot drain. They wait on the next node.
       const isWaited = (marks[agent] & RouteMark.FROZEN) === 0 && queueDepth[agent] > 0;
       if (isWaited || currentSinceMs[agent] > 0) return false;
     }
@@ -276,7 +274,7 @@ export class SectorMoves {
     return current < from || current >= to;
   }
 
-  /** Cluster by cluster, each again while its worker does not answer. */
+  /** Sends a command to each cluster, retrying while its worker does not answer. */
   async #orderAll(
     sector: number,
     order: "move-in" | "move-out",

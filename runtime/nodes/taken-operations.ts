@@ -19,9 +19,9 @@ import {
 import { bytesOf, type OperationRecord, OperationRecords, wordsOf } from "./operation-records.ts";
 import type { SectorMap } from "./sector-map.ts";
 
-/** How often a wave's gate is looked at, ms. */
+/** Polling interval for a wave's gate, ms. */
 const LOOK_MS = 2;
-/** First attempts that are remembered by the number that they have here. */
+/** Maximum first attempts whose local operation number is remembered. */
 const MAX_ROOTS = 256;
 
 interface TakenPorts {
@@ -31,7 +31,7 @@ interface TakenPorts {
   readonly say: (node: string, message: NodeMessage) => void;
 }
 
-/** Operations that other nodes have begun, at the sectors of this one. */
+/** Runs the local parts of operations started by other nodes. */
 export class TakenOperations {
   readonly records: OperationRecords = new OperationRecords();
   readonly #ports: TakenPorts;
@@ -42,7 +42,7 @@ export class TakenOperations {
     this.#ports = ports;
   }
 
-  /** What another node says of its operations; false when it is of something else. */
+  /** Handles a node's message about its operations. Returns false for any other message. */
   receive(node: string, message: NodeMessage, offsetMs: number): boolean {
     switch (message[0]) {
       case NodeKind.OPERATION:
@@ -67,7 +67,7 @@ export class TakenOperations {
     }
   }
 
-  /** Parts of another node's operation, for sectors of this one. */
+  /** Starts the parts of a remote operation in this node's sectors. */
   #take(
     node: string,
     operation: number,
@@ -81,7 +81,7 @@ export class TakenOperations {
     const shares = new Map<number, SectorShare>();
     const untaken: number[] = [];
     for (const [sector, epoch, map, maps] of tuples) {
-      // It may be on its way here. Where it has gone the sender knows soon.
+      // The sector may still be moving here. If it has gone elsewhere, the sender will know soon.
       if (!this.#ports.map.isHere(sector) || epoch > this.#ports.map.hostOf(sector).epoch) {
         untaken.push(sector);
         continue;
@@ -112,13 +112,13 @@ export class TakenOperations {
       payload: body,
       facts,
       root: root === own ? undefined : root,
-      // It is the node where it was begun that counts who has confirmed.
+      // An unreachable threshold, because the originating node counts the confirmations.
       threshold: gated ? shares.size + 1 : 0,
       isPart: true,
     };
     try {
       const gather = this.#ports.gathers.scatter(own, whole, shares, {
-        // Whoever looks after it by then hears of it.
+        // Read `record` each time, so that reports go to the current coordinating node.
         onFrame: (sector, ring, word) =>
           this.#ports.say(record.node, [
             NodeKind.REPORT,
@@ -128,7 +128,7 @@ export class TakenOperations {
           ]),
         onValue: (agent, trinary, value) => {
           const length = this.#wire.encode(value);
-          // Without it the outcome is told all the same, by the sector's report.
+          // Drop an oversized value. The sector's report still carries the outcome.
           if (length > MOST_BYTES) return;
           const bytes = this.#wire.bytes.slice(0, length);
           this.#ports.say(record.node, [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
@@ -174,7 +174,7 @@ export class TakenOperations {
     for (const gather of record.gathers) this.#setGate(gather, state);
   }
 
-  /** Another node goes on with an operation whose beginner is lost: it hears of the parts here from now on. */
+  /** Another node has taken over a lost node's operation, and receives the local parts' reports from now on. */
   #onHeir(node: string, from: string, operation: number, number: number): void {
     const record = this.records.pass(from, operation, node, number);
     for (const { shares } of record?.gathers ?? [])
@@ -190,7 +190,7 @@ export class TakenOperations {
   }
 }
 
-/** The times of a plan on a clock that is `byMs` ahead of the one that it was made by. */
+/** Converts a plan's times to a clock that is `byMs` ahead. */
 function moved(plan: SentPlan, byMs: number): SentPlan {
   return {
     ...plan,
@@ -201,7 +201,7 @@ function moved(plan: SentPlan, byMs: number): SentPlan {
   };
 }
 
-/** The same of what else is known of it. */
+/** Converts the times in an operation's metadata in the same way. */
 function movedAbout(about: SentAbout, byMs: number): SentAbout {
   const { next } = about;
   return next === undefined ? about : { ...about, next: laterClasses(next, byMs) };

@@ -4,15 +4,15 @@ import { journalRing } from "../dispatch/journal-memory.ts";
 import type { ThreadJournal } from "../dispatch/thread-journal.ts";
 import type { JournalPlan } from "../plan/memory.ts";
 
-/** Between two looks at the disk, ms. */
+/** Polling interval for journal progress, ms. */
 const LOOK_MS = 1;
-/** The same while the journal is not copied to the server, which may last. */
+/** Polling interval while replication is behind, which may last a while, ms. */
 const UNCOPIED_LOOK_MS = 10;
 
 /**
- * What agents send durably to other nodes, until the server's copy of the journal has that they did: should this node
- * lose their sector before, their turns are repeated elsewhere, and would send it again under another name. What their
- * agents send next waits behind. Acknowledgements of other nodes' durable messages wait for the copy, too.
+ * Holds back durable sends to other nodes until the server's copy of the journal records them. Otherwise, if this node
+ * lost the sector, the turn would be repeated elsewhere and send the message again under another name. Later sends of
+ * the same agent queue behind. Acknowledgements of other nodes' durable messages also wait for the copy.
  */
 export class UnwrittenSends {
   readonly #dispatcher: Dispatcher;
@@ -21,15 +21,15 @@ export class UnwrittenSends {
   readonly #go: (id: number) => void;
   readonly #isCopied: () => boolean;
   readonly #acknowledgements: (() => void)[] = [];
-  /** Id, sender, …: those that wait for the rings to be written up to `#tails`, and those that came since. */
+  /** Flat pairs of id and sender: those waiting for the rings to be written up to `#tails`, and those added since. */
   #awaited: number[] = [];
   #next: number[] = [];
   readonly #tails: Int32Array;
-  /** By sender, how many wait. */
+  /** By sender: the number of waiting messages. */
   readonly #waiting = new Map<number, number>();
   readonly #timer = { onTimer: (): void => this.#look() };
 
-  /** `isCopied`: the server has all that is on disk. `go`: the message with this id may leave. */
+  /** `isCopied`: whether the server has all that is on disk. `go` releases the message with this id. */
   constructor(
     dispatcher: Dispatcher,
     journal: ThreadJournal,
@@ -47,7 +47,7 @@ export class UnwrittenSends {
     this.#tails = new Int32Array(this.#rings.length);
   }
 
-  /** Whether a message has to wait. `isOfTurn`: it is durable, and a turn has sent it. */
+  /** Holds a message back if it must wait, and returns whether it did. `isOfTurn`: it is a turn's durable send. */
   keeps(id: number, sender: number, isOfTurn: boolean): boolean {
     const waiting = this.#waiting.get(sender);
     if (!isOfTurn && waiting === undefined) return false;
@@ -88,7 +88,7 @@ export class UnwrittenSends {
 
   #release(): void {
     const isBehind = (ring: Ring, i: number): boolean => ((this.#tails[i] - ring.head) | 0) > 0;
-    // Who cannot write waits for nothing.
+    // If the journal has failed, do not wait.
     if (this.#rings.some(isBehind) && this.#journal.fault === undefined) return;
     const awaited = this.#awaited;
     for (let at = 0; at < awaited.length; at += 2) {

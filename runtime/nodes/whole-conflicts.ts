@@ -11,26 +11,26 @@ import type {
 } from "../api/conflict-api.ts";
 import { askOthers, type NodeAnswers, type OtherNodes } from "./node-questions.ts";
 
-/** Conflicts that are listed unless somebody wants more. */
+/** Default list limit. */
 const LISTED = 100;
 
 /**
- * The conflicts of all nodes: what is not in this one's log is asked of the others, unless they share a store. Each is
- * resolved where it was recorded: there are its review and its strategies, and there its source is held.
+ * The conflicts of all nodes. Queries the other nodes' logs unless they share a store. Each conflict is resolved on the
+ * node that recorded it, which has its review, runs its strategies and holds its source.
  */
 export class WholeConflicts implements Conflicts {
   readonly #own: Conflicts;
   readonly #nodes: OtherNodes;
   readonly #isShared: boolean;
 
-  /** `isShared`: the log of this node tells of those of all. */
+  /** `isShared`: this node's log also has the conflicts of all other nodes. */
   constructor(own: Conflicts, nodes: OtherNodes, isShared: boolean) {
     this.#isShared = isShared;
     this.#own = own;
     this.#nodes = nodes;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     const own = this.#own;
     return {
@@ -69,7 +69,7 @@ export class WholeConflicts implements Conflicts {
     return (await this.#nodes.ask(recorder, "conflicts.resolve", words)) as Resolution;
   }
 
-  /** At the node that has recorded it, as long as that lives. */
+  /** Fetches a conflict from the node that recorded it, if that node is alive. */
   async #find(conflictId: string): Promise<ConflictHistory | undefined> {
     const found = await askOthers<ConflictHistory>(this.#nodes, "conflicts.get", [conflictId]);
     const [first] = found.filter(({ value }) => value != null && value.elsewhere === undefined);
@@ -77,8 +77,8 @@ export class WholeConflicts implements Conflicts {
   }
 
   /**
-   * Each node follows its own chain; one that does not answer is not known to be right. A head that was noted is this
-   * node's.
+   * Each node verifies its own hash chain, and one that does not answer counts as a fault. An expected head applies
+   * only to this node.
    */
   async verify(expected: LogExpectation = {}): Promise<Verification> {
     const own = await this.#own.verify(expected);

@@ -9,36 +9,36 @@ import {
 import type { Later } from "../machine/later.ts";
 import { askOthers, type NodeAnswers, type OtherNodes } from "./node-questions.ts";
 
-/** How often a question of another node is looked at, for who waits for its answer, ms. */
+/** Polling interval while waiting for the decision on a remote item, ms. */
 const LOOK_MS = 1_000;
-/** Ids that are asked for at once. */
+/** Maximum ids per request. */
 const MAX_IDS = 1_000;
 
-/** A question as one node has it. */
+/** One node's copy of an inbox item. */
 interface Copy {
   readonly node: string;
   readonly item: InboxItem;
 }
 
-/** How a question ended. */
+/** How an item was decided. */
 interface Ending extends Decision {
   readonly itemId: string;
   readonly state: Exclude<InboxItem["state"], "open">;
 }
 
-/** What has a copy end in the same way. */
+/** The request that applies each decision to a copy. */
 const DECIDE = { approved: "inbox.approve", denied: "inbox.deny", closed: "inbox.close" } as const;
 
 /**
- * The questions to people of all nodes: whoever is asked decides, wherever the question was opened. A question stays
- * where it was opened, also when the agent that waits for its answer has moved. Only when that node is gone it is
- * opened again elsewhere, and there is a copy of it when the node comes back: the first one counts, and all end alike.
+ * The inbox of all nodes. An item can be decided on any node. It stays on the node that opened it, even if the waiting
+ * agent moves. Only if that node is lost is it reopened elsewhere, so two copies exist when the node returns. The first
+ * copy is authoritative, and all copies get the same decision.
  */
 export class WholeInbox implements HumanInbox {
   readonly #own: HumanInbox;
   readonly #nodes: OtherNodes;
   readonly #later: Later;
-  /** Keys of the nodes that were asked how copies of what is open here have ended. */
+  /** Keys of the nodes already asked for decisions on the items that are open here. */
   readonly #met = new Set<string>();
 
   constructor(own: HumanInbox, nodes: OtherNodes, later: Later) {
@@ -47,7 +47,7 @@ export class WholeInbox implements HumanInbox {
     this.#later = later;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     const own = this.#own;
     return {
@@ -88,7 +88,7 @@ export class WholeInbox implements HumanInbox {
 
   async open(question: Question): Promise<InboxItem> {
     const { itemId } = question;
-    // An agent that has moved here asks again what may wait where it was.
+    // An agent that has moved here may repeat a question that is still open on its previous node.
     if (itemId !== undefined && (await this.#own.show(itemId)) === undefined) {
       const [first] = await this.#copies(itemId);
       if (first !== undefined) return first.item;
@@ -125,14 +125,14 @@ export class WholeInbox implements HumanInbox {
       await new Promise<void>((resolve) => void this.#later(LOOK_MS, resolve));
       const { node } = first;
       const item = await this.#nodes.ask(node, "inbox.show", [itemId]).catch((error) => {
-        // This mesh has stopped: the question waits on, and its answer is for whoever asks again.
+        // This mesh has stopped. The item stays open, and its answer goes to the next caller that asks.
         if (error.code === "MESH_NOT_JOINED") return new Promise<never>(() => {});
         return undefined;
       });
       if (item == null) [first] = await this.#copies(itemId);
       else first = { node, item: item as InboxItem };
     }
-    // It says that there is none.
+    // The local inbox reports that there is no such item.
     return this.#own.decision(itemId);
   }
 
@@ -140,7 +140,7 @@ export class WholeInbox implements HumanInbox {
     return this.#own.on(event, listener);
   }
 
-  /** Nodes that live, by name with a key that is another after each start: new ones may know how copies have ended. */
+  /** Asks new nodes for decisions on items that are open here. `nodes` maps live nodes' names to per-start keys. */
   async meet(nodes: ReadonlyMap<string, string>): Promise<void> {
     for (const [node, key] of nodes) {
       if (this.#met.has(key)) continue;
@@ -148,7 +148,7 @@ export class WholeInbox implements HumanInbox {
       try {
         await this.#catchUp(node);
       } catch (error) {
-        // Asked again at the next look.
+        // Retry on the next tick.
         this.#met.delete(key);
         throw error;
       }
@@ -170,7 +170,7 @@ export class WholeInbox implements HumanInbox {
     return items.filter(({ itemId }) => wanted.has(itemId)).flatMap(endingOf);
   }
 
-  /** Decides on the first copy, so that of two who decide at once one does; the others follow it. */
+  /** Decides the first copy, so that only one of two concurrent decisions wins. The other copies follow it. */
   async #decide(
     question: (typeof DECIDE)[keyof typeof DECIDE],
     itemId: string,
@@ -178,24 +178,24 @@ export class WholeInbox implements HumanInbox {
   ): Promise<InboxItem> {
     const [first, ...others] = await this.#copies(itemId);
     const decide = (): Promise<InboxItem> => this.#at(first?.node, question, [itemId, decision]);
-    // It says that there is none.
+    // The local inbox reports that there is no such item.
     if (first === undefined) return decide();
     const isOpen = first.item.state === "open";
     const item = isOpen ? await decide() : first.item;
     const open = others.filter((other) => other.item.state === "open");
     const [ending] = endingOf(item);
     await Promise.all(open.map(({ node }) => this.#follow(node, ending)));
-    // It says by whom it was decided before.
+    // For an item that was already decided, the error says by whom.
     return isOpen ? item : decide();
   }
 
-  /** Ends a node's copy as another one has ended. */
+  /** Applies a decision to one node's copy. */
   async #follow(node: string, { itemId, state, by, comment }: Ending): Promise<void> {
-    // Somebody else may have told it; a node that cannot be told asks when it is back.
+    // Another node may have done so already. An unreachable node catches up when it returns.
     await this.#at(node, DECIDE[state], [itemId, { by, comment }]).catch(() => {});
   }
 
-  /** Without a node it is this one, which says that it has no such item. */
+  /** Runs a request on `node`. Without a node it runs locally, which reports that there is no such item. */
   async #at(
     node: string | undefined,
     question: string,
@@ -206,7 +206,7 @@ export class WholeInbox implements HumanInbox {
     return (await this.answers[question](...(words as never[]))) as InboxItem;
   }
 
-  /** A question as all nodes have it that do, the one that counts first. */
+  /** All copies of an item, the authoritative one first. */
   async #copies(itemId: string): Promise<readonly Copy[]> {
     const others = askOthers<InboxItem | undefined>(this.#nodes, "inbox.show", [itemId]);
     const own = { node: this.#nodes.name, value: await this.#own.show(itemId) };
@@ -216,14 +216,14 @@ export class WholeInbox implements HumanInbox {
   }
 }
 
-/** Nothing of one that is open. */
+/** An item's decision; empty while it is open. */
 function endingOf(item: InboxItem): Ending[] {
   const { itemId, state, decidedBy } = item;
   if (state === "open") return [];
   return [{ itemId, state, by: decidedBy ?? "", comment: decidingComment(item) }];
 }
 
-/** A decided one counts more than one that is open, then the one that was opened first. */
+/** Orders decided copies before open ones, then by opening time. */
 function inOrder(a: Copy, b: Copy): number {
   const open = ({ item }: Copy): number => (item.state === "open" ? 1 : 0);
   return open(a) - open(b) || a.item.openedMs - b.item.openedMs || (a.node < b.node ? -1 : 1);

@@ -3,7 +3,7 @@ import type { DeadLetterOffice } from "../inspection/dead-letters.ts";
 import type { NewsDesk } from "./news-desk.ts";
 import type { OtherNodes } from "./node-questions.ts";
 
-/** The dead letters of all nodes, each with the node that has it. */
+/** The dead letters of all nodes, each labelled with its node. */
 export class WholeLetters implements DeadLetters {
   readonly #nodes: OtherNodes;
   readonly #own: DeadLetterOffice;

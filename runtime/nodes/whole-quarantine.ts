@@ -1,10 +1,10 @@
 import type { Quarantine, QuarantinedData, QuarantinedItem, Release } from "../api/conflict-api.ts";
 import { askOthers, type NodeAnswers, type OtherNodes } from "./node-questions.ts";
 
-/** Items that are listed unless somebody wants more. */
+/** Default list limit. */
 const LISTED = 100;
 
-/** What conflicts keep from the mesh, at all nodes: each lets go of what it holds. */
+/** The quarantined data of all nodes. Each item is released or discarded by the node that holds it. */
 export class WholeQuarantine implements Quarantine {
   readonly #own: Quarantine;
   readonly #nodes: OtherNodes;
@@ -14,7 +14,7 @@ export class WholeQuarantine implements Quarantine {
     this.#nodes = nodes;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     const own = this.#own;
     return {
@@ -62,7 +62,7 @@ export class WholeQuarantine implements Quarantine {
     return this.#own.counts();
   }
 
-  /** Who holds the data of a conflict; undefined for this node, and for nobody. */
+  /** The other node that holds a conflict's data; undefined if this node or none does. */
   async #hostOf(conflictId: string): Promise<string | undefined> {
     if ((await this.#own.show(conflictId)) !== undefined) return undefined;
     const told = await askOthers<boolean>(this.#nodes, "quarantine.holds", [conflictId]);

@@ -12,24 +12,24 @@ import type { PastOperations } from "../operations/past-operations.ts";
 import type { MessageArrivals } from "./message-arrivals.ts";
 import { askOthers, type NodeAnswers, type OtherNodes } from "./node-questions.ts";
 
-/** Nodes that one chain is followed over, back and forth. */
+/** Maximum node crossings followed in one trace. */
 const MOST_STEPS = 100;
-/** Operations that are told when nobody says how many. */
+/** Default number of operations listed. */
 const DEFAULT_LIMIT = 50;
 
-/** A trace with the name of the node that the first message came from. */
+/** A trace, with the node that its first message came from. */
 interface ToldTrace extends Trace {
   readonly before?: { readonly node: string; readonly messageId: string };
 }
 
-/** How operations went, as one node tells. */
+/** One node's operation history. */
 interface ToldOperations {
   readonly operations: readonly RecordedOperation[];
-  /** Ids of those that it knows a part of. */
+  /** Ids of the operations of which the node knows only its own part. */
   readonly parts: readonly string[];
 }
 
-/** The ways of messages and operations over all nodes: each knows its own, and what came to it from another. */
+/** Traces messages and operations across nodes. Each node knows its own hops and the source of each inbound message. */
 export class WholeTraces implements Traces {
   readonly #own: MessageTraces;
   readonly #past: PastOperations;
@@ -37,7 +37,7 @@ export class WholeTraces implements Traces {
   readonly #nodes: OtherNodes & { readonly joined: JoinedNode };
   readonly #isShared: boolean;
 
-  /** `isShared`: the store of all nodes has the history. */
+  /** `isShared`: the history is in a store that all nodes share. */
   constructor(
     own: MessageTraces,
     past: PastOperations,
@@ -52,7 +52,7 @@ export class WholeTraces implements Traces {
     this.#isShared = isShared;
   }
 
-  /** What this node does for another one. */
+  /** Handlers for requests from other nodes. */
   get answers(): NodeAnswers {
     return {
       "traces.of": (target: string) => this.#told(target),
@@ -68,7 +68,7 @@ export class WholeTraces implements Traces {
     const found = await this.#find(target);
     let { before, ...trace } = found.trace;
     for (let steps = 0; before !== undefined && steps < MOST_STEPS; steps++) {
-      // What that node has forgotten is told as far as it is known here.
+      // If that node has forgotten the message, return the trace as far as it is known.
       const earlier = await this.#at(before.node, before.messageId).catch(() => undefined);
       if (earlier === undefined) break;
       const hops = [...earlier.hops, ...trace.hops.slice(1)];
@@ -80,7 +80,7 @@ export class WholeTraces implements Traces {
     return { ...trace, effects: [...trace.effects, ...effects] };
   }
 
-  /** What a message has led to that node `from` had sent to another one. */
+  /** The effects of a message that node `from` sent to another node. */
   async #effects({ hops }: Trace, from: string): Promise<readonly Hop[]> {
     const { name } = this.#nodes;
     const last = hops.at(-1);
@@ -92,7 +92,7 @@ export class WholeTraces implements Traces {
     return this.#moved(told as readonly Hop[], host);
   }
 
-  /** Where the agent is, or the sender of the message; else wherever it is remembered. */
+  /** Looks on the host of the agent or message sender first, then on every other node. */
   async #find(target: string): Promise<{ readonly node: string; readonly trace: ToldTrace }> {
     const { name, others } = this.#nodes;
     const host = this.#nodes.hostOf(target.split("#")[0]) ?? name;
@@ -125,14 +125,14 @@ export class WholeTraces implements Traces {
       : { ...trace, before: { node, messageId: before?.messageId ?? "" } };
   }
 
-  /** By this node's clock. */
+  /** Converts a node's hop times to this node's clock. */
   #moved(hops: readonly Hop[], node: string): readonly Hop[] {
     const { nodes } = this.#nodes.joined.status();
     const offsetMs = nodes.find(({ name }) => name === node)?.clockOffsetMs ?? 0;
     return hops.map((hop) => ({ ...hop, sentMs: hop.sentMs - offsetMs }));
   }
 
-  /** As the node has it that looks after the operation: others know their part. */
+  /** Prefers the coordinating node's trace, because other nodes know only their parts. */
   async operation(id: string, options: OperationTraceOptions = {}): Promise<OperationTrace> {
     const others = askOthers<OperationTrace>(this.#nodes, "traces.operation", [id, options]);
     const own = await this.#own.operation(id, options).then(
@@ -159,7 +159,7 @@ export class WholeTraces implements Traces {
       for (const one of value.operations) {
         const isPart = value.parts.includes(one.operationId);
         const known = byId.get(one.operationId);
-        // Of a node that is gone the largest part that anybody knows.
+        // If the coordinating node is gone, keep the largest known part.
         if (known !== undefined && (isPart || !known.isPart) && one.selected <= known.one.selected)
           continue;
         byId.set(one.operationId, {
