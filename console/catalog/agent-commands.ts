@@ -17,7 +17,7 @@ const CLASS_WORDS = CLASSES.flatMap((name) => {
   return [name, `${letter}_${word}`, word, letter];
 });
 
-/** One address, by its place. */
+/** A positional address parameter. */
 export const ADDRESS: Parameter<string> = Object.freeze({
   schema: text("an address such as sector-7/cluster-4/agent-12"),
   help: "an address such as sector-7/cluster-4/agent-12",
@@ -25,7 +25,7 @@ export const ADDRESS: Parameter<string> = Object.freeze({
   complete: "address",
 } as const);
 
-/** `inspect`: everything about one address. */
+/** `inspect`: shows everything about one address. */
 export const inspectCommand: MeshCommand = meshCommand({
   name: "inspect",
   help: "Show all about an agent, cluster or sector: state, current message, queue, restarts.",
@@ -38,7 +38,7 @@ export const inspectCommand: MeshCommand = meshCommand({
   render: renderInspection,
 });
 
-/** `agents`: rows of the registry. */
+/** `agents`: lists rows of the registry. */
 export const agentsCommand: MeshCommand = meshCommand({
   name: "agents",
   help: "List agents with what the registry knows of them.",
@@ -89,7 +89,7 @@ export const agentsCommand: MeshCommand = meshCommand({
   render: (rows, paint) => agentTable(rows, paint),
 });
 
-/** `restart`: same mailbox and, unless it is kept, a new state. */
+/** `restart`: keeps the mailbox, and resets the state unless `--keep-state` is given. */
 export const restartCommand: MeshCommand = meshCommand({
   name: "restart",
   help: "Restart an agent, a cluster or a sector: new state, same mailbox.",
@@ -126,7 +126,7 @@ export const restartCommand: MeshCommand = meshCommand({
     resetId === undefined ? undefined : { command: "restart", args: { address, restore: resetId } },
 });
 
-/** `kill`: for seeing what the supervisors do. */
+/** `kill`: injects a failure, to exercise the supervisors. */
 export const killCommand: MeshCommand = meshCommand({
   name: "kill",
   help: "Kill an agent, a lead, a coordinator or a worker; their supervisors decide what follows.",
@@ -156,7 +156,7 @@ export const killCommand: MeshCommand = meshCommand({
   render: ({ killed }, paint) => `${killed} ${paint.red("killed")}; its supervisor takes over`,
 });
 
-/** Refuses a worker that there is not. */
+/** Throws UsageError for a worker that does not exist. */
 function checkWorker(mesh: Mesh, target: string): void {
   if (!/^([^/]+\/)?worker-/.test(target)) return;
   const { workers, nodes } = mesh.status();
@@ -171,7 +171,7 @@ function checkWorker(mesh: Mesh, target: string): void {
 
 function classOfWord(word: string): ImpedanceClass {
   const plain = word.replace(/^CLASS_/, "");
-  // A letter, a word, or both: whole parts only, so that E is not the E of EDGE.
+  // Match the letter, the word or both in full, so that E does not match the E of EDGE.
   const found = CLASSES.find((name) => {
     const [, letter, rest] = name.split("_");
     return plain === letter || plain === rest || plain === `${letter}_${rest}`;

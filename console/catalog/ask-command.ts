@@ -1,4 +1,4 @@
-/** `ask`: one agent and its answer, or a sample of agents and their answers by value (spec 7.1). */
+/** `ask`: asks one agent, or asks a sample of agents and groups their answers by value. */
 import type { AskOptions } from "../../actors/context.ts";
 import type { Answer } from "../../actors/result.ts";
 import type { AskGroups, AskSelection } from "../../runtime/api/operation-api.ts";
@@ -20,20 +20,20 @@ import type { Paint } from "../terminal/paint.ts";
 import { tame } from "../terminal/text-width.ts";
 import { ADDRESS } from "./agent-commands.ts";
 
-/** A digest tells groups apart by its beginning. */
+/** Hex digests are shown by their prefix, which is enough to tell groups apart. */
 const DIGEST = /^[0-9a-f]{32,}$/i;
 const DIGEST_LETTERS = 8;
-/** Of any other value a line shows so much. */
+/** Maximum characters shown of any other value. */
 const VALUE_LETTERS = 80;
-/** Agents of a sample whose size nobody says: the mesh's own default. */
+/** Default sample size, the same as the mesh's own. */
 const SAMPLE = 100;
 
-/** Flags that say whom a sample is drawn from. */
+/** Flags that select a sample. */
 const OF_SAMPLES: readonly string[] = ["sample", "capability", "select"];
-/** What can only be an address, known or not: then the message is missing. */
+/** A word that can only be an address. If it stands alone, the message is missing. */
 const ADDRESSED = /^(?:\S+\/\S*|orchestrator|(?:sector|worker|spawned|outside)[-#]\S*)$/i;
 
-/** What became of an `ask`. */
+/** The result of `ask`. */
 type AskOutcome = (Answer & { readonly address: string; readonly elapsedMs: number }) | AskGroups;
 
 /** `ask <address> <message>`, `ask <message>`, `ask --sample N <message>`. */
@@ -113,7 +113,7 @@ interface Whom {
   readonly select: string | undefined;
 }
 
-/** Whom a sample is drawn from, as far as it was said. */
+/** The selection for a sample, without the options that were not given. */
 function selectionOf({ sample, capability, select }: Whom): AskSelection {
   return {
     ...(select !== undefined && { select }),
@@ -150,7 +150,7 @@ function renderOutcome(outcome: AskGroups["groups"][number]["outcome"], paint: P
   }
 }
 
-/** A value on the rest of a line. */
+/** Shortens a value to fit on one line. */
 function brief(value: unknown): string {
   const written = typeof value === "string" ? value : JSON.stringify(value);
   const line = tame(written.replaceAll(/\s+/g, " "));

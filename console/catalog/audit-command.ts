@@ -1,4 +1,4 @@
-/** `audit`: who did what, and whether the log of it is what was written. */
+/** `audit`: lists, shows and verifies the audit log. */
 
 import type { ChainHead } from "../../coordination/log-chain.ts";
 import type { ConflictLog } from "../../runtime/api/conflict-log.ts";
@@ -19,9 +19,9 @@ import { gateOf } from "./operators-command.ts";
 const ACTIONS = ["list", "show", "verify"] as const;
 type Action = (typeof ACTIONS)[number];
 const OUTCOMES = ["begun", "done", "failed", "error", "refused"] as const;
-/** Entries of a shared store that are looked through, newest first. */
+/** Number of newest entries searched in a shared store. */
 const SHARED = 10_000;
-/** Entries that are listed unless somebody wants more. */
+/** Default number of entries listed. */
 const LISTED = 50;
 const MAX_CELL = 60;
 
@@ -39,7 +39,7 @@ type Outcome =
   | { readonly action: "list" | "show"; readonly entries: readonly ListedEntry[] }
   | ({ readonly action: "verify" } & AuditVerdict);
 
-/** An entry; from a shared store with the node that it was done at, when that is another one. */
+/** A listed entry. In a shared store, `elsewhere` names its node if that is not this one. */
 interface ListedEntry extends NumberedEntry {
   readonly elsewhere?: string;
 }

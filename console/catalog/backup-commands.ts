@@ -1,4 +1,4 @@
-/** `backup` and `restore`: a mesh as it was at one moment, its log of conflicts, and a way back (spec 10.1). */
+/** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 import { resolve } from "node:path";
 import {
   type FaceCommand,
@@ -38,7 +38,7 @@ type Outcome =
   | {
       readonly backup: Backup;
       readonly stoodMs: number;
-      /** Other nodes that have a log of conflicts of their own, which is not in it. */
+      /** Other nodes whose own conflict logs are not in this backup. */
       readonly logsElsewhere?: readonly string[];
     };
 

@@ -1,4 +1,4 @@
-/** `bench`: the benches, in a process of their own so that they measure nothing of this one. */
+/** `bench`: runs the benchmarks in a child process, so that this process does not affect them. */
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -29,7 +29,7 @@ async function runBenches(face: Face, words: readonly string[]): Promise<number>
       "the benches are not part of this installation: run them in a clone of the repository, after `npm ci`",
     );
   }
-  // Inherited streams where they are ours; a stand-in for a person gets its output piped.
+  // Inherit the process's real streams; pipe to substitutes, as in tests.
   const ours = face.stdout === process.stdout;
   const child = spawn(process.execPath, ["--expose-gc", script, ...words], {
     stdio: ours ? "inherit" : ["ignore", "pipe", "pipe"],
@@ -37,7 +37,7 @@ async function runBenches(face: Face, words: readonly string[]): Promise<number>
   });
   child.stdout?.pipe(face.stdout, { end: false });
   child.stderr?.pipe(face.stderr, { end: false });
-  // Ctrl-C reaches both of us; the benches decide, and we report how they ended.
+  // Forward signals to the child, and report its exit code.
   const onSignal = (signal: NodeJS.Signals): unknown => child.kill(signal);
   face.signals.on("SIGINT", onSignal).on("SIGTERM", onSignal);
   try {
@@ -50,7 +50,7 @@ async function runBenches(face: Face, words: readonly string[]): Promise<number>
   }
 }
 
-/** The built benches, seen from the built console or from its source. */
+/** Path of the built benchmarks, from either the build or the source tree. */
 function benchScript(): string | undefined {
   for (const place of ["../../bench/index.js", "../../dist/bench/index.js"]) {
     const path = fileURLToPath(new URL(place, import.meta.url));

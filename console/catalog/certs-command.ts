@@ -1,4 +1,4 @@
-/** `certs`: the certificates of TLS between machines, made, listed and renewed (spec 9.1). */
+/** `certs`: creates, lists and renews the TLS certificates used between machines. */
 import {
   DEFAULT_DAYS,
   MOST_DAYS,
@@ -31,9 +31,9 @@ interface Outcome {
   readonly action: Action;
   readonly dryRun: boolean;
   readonly folder: string;
-  /** Names of what was made or renewed, or would be. */
+  /** Names of the certificates created or renewed, or that would be in a dry run. */
   readonly made: readonly string[];
-  /** All that there is now; empty where a dry run of init has made nothing. */
+  /** All current certificates; empty after a dry run of `init`. */
   readonly certificates: readonly TierCertificate[];
 }
 
@@ -129,7 +129,7 @@ async function act(
   const { action = "list", dryRun = false } = given;
   const store = new TierCertificates(dataDir, env);
   const made = dryRun ? plan(store, given) : await change(store, given);
-  // A first look finds nothing, and what init would make is not there yet; all else needs the authority.
+  // Only `list` and a dry run of `init` work before the authority exists.
   const mayLack = action === "init" || action === "list";
   const certificates = store.exists || !mayLack ? store.list() : [];
   return { action, dryRun, folder: store.folder, made, certificates };

@@ -1,4 +1,4 @@
-/** `circuits`: the breakers that keep traffic from what fails. */
+/** `circuits`: lists, trips and resets circuit breakers. */
 import type { CircuitStatus } from "../../runtime/api/circuit-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text } from "../command/values.ts";
@@ -22,7 +22,7 @@ const COLUMNS: readonly Column[] = [
 
 interface Outcome {
   readonly circuits: readonly CircuitStatus[];
-  /** How the one was that was tripped or reset. */
+  /** The breaker's status before it was tripped or reset. */
   readonly before?: CircuitStatus;
 }
 

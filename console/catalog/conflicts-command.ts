@@ -1,4 +1,4 @@
-/** `conflicts`: what agents found to contradict what they know, and what was done about it. */
+/** `conflicts`: lists, shows and resolves the conflicts that agents reported, and verifies their log. */
 import {
   CONFLICT_TYPES,
   type ConflictPriority,
@@ -38,7 +38,7 @@ import { type Column, facts, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "resolve", "verify"] as const;
-/** Longest time that can be looked back, ms. */
+/** Maximum of `--last`, ms. */
 const TEN_YEARS_MS = 10 * 366 * 86_400_000;
 const MAX_SIGNERS = 1_000;
 
@@ -243,7 +243,7 @@ async function listed(conflicts: Readable, wanted: Wanted): Promise<readonly Rec
     ...(state !== undefined && { state }),
   };
   if (last === undefined) return conflicts.list({ ...filter, limit });
-  // By the log's own time: whoever reads it later, or elsewhere, has another clock.
+  // Count back from the newest entry, because the reader's clock may be later than or different from the log's.
   const [newest] = await conflicts.list({ ...filter, limit: 1 });
   if (newest === undefined) return [];
   return conflicts.list({ ...filter, limit, sinceMs: newest.record.atMs - last });

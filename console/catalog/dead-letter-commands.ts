@@ -1,4 +1,4 @@
-/** `dead-letters`: what could not be delivered, why, and a second try. */
+/** `dead-letters`: lists, counts and replays undeliverable messages. */
 
 import type { DeadLetter, DeadLetters } from "../../runtime/api/mesh-api.ts";
 import { DEAD_LETTER_REASONS } from "../../runtime/dispatch/dead-letter-code.ts";
@@ -110,7 +110,7 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
   if ("letters" in outcome) {
     const { letters } = outcome;
     const hasNodes = letters.some(({ node }) => node !== undefined);
-    // Ids are each node's own.
+    // Ids are unique only per node.
     const columns = hasNodes ? [{ heading: "NODE" }, ...COLUMNS] : COLUMNS;
     const rows = letters.map((letter) => [
       ...(hasNodes ? [letter.node ?? ""] : []),

@@ -1,4 +1,4 @@
-/** `doctor`: whether this machine can run a mesh. It needs none. */
+/** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
 
 import { type FaceCommand, faceCommand } from "../command/command.ts";
 import { dataFolder } from "../command/config.ts";
@@ -9,7 +9,7 @@ import { EXIT } from "../terminal/exit.ts";
 import { formatBytes, formatCount, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 
-/** How a part of the machine is for a mesh: a warning costs speed or comfort, a failure a promise. */
+/** Grade of a check: `warn` costs speed or convenience, `fail` breaks a guarantee. */
 export type MachineGrade = "ok" | "warn" | "fail";
 
 /** What `doctor --json` prints. */
@@ -20,18 +20,18 @@ export interface Diagnosis {
 }
 
 const GIB = 1024 ** 3;
-/** Agents of the mesh that the memory is measured by. */
+/** The mesh size that the memory advice assumes. */
 const STANDARD_AGENTS = 30_000;
-/** Below this a mesh of 30,000 agents has to be told to take less, bytes. */
+/** Below this, a mesh of 30,000 agents needs reduced settings, bytes. */
 const TIGHT_MEMORY = 2 * GIB;
-/** Below this there is no room for any mesh of use, bytes. */
+/** Below this, no useful mesh fits, bytes. */
 const LEAST_MEMORY = GIB / 4;
 const LEAST_NODE = 20;
 const FEW_FILES = 1_024;
 const LEAST_FILES = 256;
 const LITTLE_DISK = 2 * GIB;
 const LEAST_DISK = GIB / 8;
-/** Coarser clocks blur arrivals, which are planned to the millisecond, ms. */
+/** Coarsest acceptable clock step, ms. Arrivals are planned to the millisecond. */
 const COARSE_CLOCK_MS = 0.1;
 
 /** `doctor [--port N] [--data DIR]`. */
@@ -61,7 +61,7 @@ export const doctorCommand: FaceCommand = faceCommand({
   exitCode: ({ verdict }) => (verdict === "fail" ? EXIT.failure : EXIT.ok),
 });
 
-/** Says of each part of a machine how it is for a mesh. */
+/** Grades the facts about a machine. */
 export function diagnose(machine: Machine): Diagnosis {
   const checks = [
     cores(machine),

@@ -1,4 +1,4 @@
-/** `fork`: a copy of a mesh in a process of its own, beside the one that it was taken of. */
+/** `fork`: runs a copy of a mesh in a separate process, alongside the original. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
@@ -18,11 +18,11 @@ import { ControlClient } from "../control/control-client.ts";
 import { ConsoleError, NoMeshError, UsageError } from "../terminal/exit.ts";
 import { formatDuration } from "../terminal/format.ts";
 
-/** How long a copy may take until all its agents are ready, ms. */
+/** Timeout for a copy to become ready, ms. */
 const BOOT_MS = 120_000;
 const POLL_MS = 20;
 const MAX_FORKS = 1000;
-/** What `start` runs when it is not told of an agent. */
+/** The default agent module of `start`. */
 const TRACE_AGENT = /\/remote\/trace-agent\.[jt]s$/;
 
 /** A copy that runs, or one that was told to stop. */
@@ -34,11 +34,11 @@ interface Running {
   readonly data: string;
   readonly socket: string;
   readonly from: string;
-  /** How long the original stood still for it, ms; absent when it was taken of a file. */
+  /** How long the original was paused for the snapshot, ms; absent when forking from a file. */
   readonly stoodMs?: number;
 }
 
-/** What a copy has not got from settings: it is as large as what it is a copy of, and runs until it is stopped. */
+/** Settings that a copy does not inherit: its size comes from the snapshot, and it runs until it is stopped. */
 const NOT_COPIED: readonly (keyof Settings)[] = [
   "sectors",
   "clusters",
@@ -48,7 +48,7 @@ const NOT_COPIED: readonly (keyof Settings)[] = [
   "for",
 ];
 
-/** Settings of the copy that the command names. */
+/** Settings of the copy given on the command. */
 interface Named {
   readonly agent?: string | undefined;
   readonly workers?: number | undefined;
@@ -99,7 +99,7 @@ export const forkCommand: MeshCommand = meshCommand({
       throw new UsageError("fork: <file> and --stop do not go together", "fork");
   },
   changes: true,
-  // It runs a module that is named by whoever asks.
+  // These arguments run code chosen by the caller.
   destroys: ({ agent, config }) => agent !== undefined || config !== undefined,
   touches: ({ file, stop }) => (file === undefined && stop === undefined ? "all" : null),
   inverse: (_args, outcome: Outcome) =>
@@ -135,7 +135,7 @@ export const forkCommand: MeshCommand = meshCommand({
         `To stop: mesh-30k fork --stop ${outcome.id}`,
 });
 
-/** Settings of a copy as variables: those of the mesh that is asked, where one is, and over them what was named. */
+/** The copy's settings as variables: the running mesh's, if any, overridden by the command's arguments. */
 function settingsOf({ agent, workers, config }: Named, mesh?: Mesh): Variables {
   const sources = { flags: { agent, workers }, env: {}, cwd: process.cwd(), file: config };
   const { variables } = readConfig(sources);
@@ -144,7 +144,7 @@ function settingsOf({ agent, workers, config }: Named, mesh?: Mesh): Variables {
   return { ...(variablesOf(mesh) ?? (isTold ? {} : agentOf(mesh))), ...variables };
 }
 
-/** The agents of a mesh that a program has made, as `start` is told of them. */
+/** The agent settings, as variables, of a mesh that was created through the API. */
 function agentOf({ modules, agentOptions }: Mesh): Variables {
   const [module, ...others] = modules;
   const isTrace = TRACE_AGENT.test(module);
@@ -170,7 +170,7 @@ interface Place {
   readonly data: string;
 }
 
-/** Starts a copy in a folder of its own, of which nothing is left when that fails. */
+/** Starts a copy in a new directory, which is removed if the start fails. */
 async function inNewFolder(
   dataDir: string,
   start: (place: Place) => Promise<Running>,
@@ -197,7 +197,7 @@ async function startFork({ id, data }: Place, file: string, settings: Variables)
     {
       detached: true,
       stdio: ["ignore", "ignore", said],
-      // Not as flags, which everybody on the machine can read.
+      // Pass settings as variables, because every user on the machine can read command-line flags.
       env: { ...process.env, ...settings, ...unset },
     },
   );
@@ -208,12 +208,12 @@ async function startFork({ id, data }: Place, file: string, settings: Variables)
   return { id, pid: child.pid as number, data, socket, from: file };
 }
 
-/** Where the copies of a mesh have their folders. */
+/** The directory that holds a mesh's copies. */
 function forksOf(dataDir: string): string {
   return join(dataDir, "forks");
 }
 
-/** The first number that is free; whoever makes its folder has it. */
+/** Claims the lowest free fork number by creating its directory. */
 function newFolder(forks: string): Place {
   mkdirSync(forks, { recursive: true, mode: 0o700 });
   for (let number = 1; number <= MAX_FORKS; number++) {
@@ -229,7 +229,7 @@ function newFolder(forks: string): Place {
   throw new ConsoleError("CONSOLE_FORKS", `${forks} has ${MAX_FORKS} copies: remove some`);
 }
 
-/** Resolves when the copy says that it is ready; what it said instead is the error. */
+/** Resolves when the copy logs that it is ready. Otherwise rejects with its last log line. */
 async function untilReady(child: ChildProcess, log: string): Promise<void> {
   for (let waitedMs = 0; waitedMs < BOOT_MS; waitedMs += POLL_MS) {
     if (/^mesh ready/m.test(readFileSync(log, "utf8"))) return;
@@ -259,7 +259,7 @@ async function stopFork(dataDir: string, id: string): Promise<Outcome> {
   const data = join(forks, id);
   if (!/^fork-\d+$/.test(id) || !existsSync(pidPath(data)))
     throw noFork(`expected a copy that runs under ${forks}, got ${JSON.stringify(id)}`);
-  // Asked of the copy itself: the id of a process that was killed stays in its file, and may be another's by now.
+  // Get the pid from the copy itself: a stale pid file may name another process by now.
   const copy = await ControlClient.connect(data, process.env).catch((error) => {
     throw error instanceof NoMeshError ? noFork(`${id} has ended already`) : error;
   });

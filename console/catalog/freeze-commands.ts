@@ -1,4 +1,4 @@
-/** `freeze`, `thaw` and `diff`: a mesh stands still, goes on, and what was between two such moments. */
+/** `freeze`, `thaw` and `diff`: pause and resume a mesh, and compare two snapshots. */
 import { resolve } from "node:path";
 import type { FreezeResult, ThawResult } from "../../runtime/api/freeze-api.ts";
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
@@ -59,7 +59,7 @@ export const freezeCommand: MeshCommand = meshCommand({
   render: renderFreeze,
   inverse: (_args, { scope }) => ({ command: "thaw", args: { scope } }),
   failed: ({ late }) => late.length > 0,
-  // Who is late stops too.
+  // Late workers still pause, so this is a change even when it fails.
   changed: () => true,
 });
 
@@ -91,7 +91,7 @@ function renderFreeze(result: FreezeResult, paint: Paint): string {
   return lines.join("\n");
 }
 
-/** With what had been frozen, the whole mesh first: parts are not frozen any more once that is. */
+/** Adds what was frozen before and what still is. The whole mesh comes first, because freezing it clears the parts. */
 type Thawed = ThawResult & {
   readonly frozen: readonly string[];
   readonly still: readonly string[];
@@ -116,15 +116,15 @@ export const thawCommand: MeshCommand = meshCommand({
   },
   examples: ["thaw", "thaw sector-7"],
   changes: true,
-  // All that is frozen may be a part of the mesh, or none.
+  // Thawing `all` affects only what is frozen, which may be a part of the mesh or nothing.
   touches: ({ scope = ALL }, mesh) => (scope === ALL ? frozenIn(mesh) : scope),
-  // Freezing is easy, thawing is not: whoever froze it had a reason.
+  // Thawing needs more privilege than freezing, because the freeze had a reason.
   destroys: true,
   run: async ({ mesh }, { scope = ALL }): Promise<Thawed> => {
     const all = frozenIn(mesh);
     const thawed = await mesh.thaw(scope);
     const frozen = scope === ALL ? all : [scope];
-    // Another node tells a second later that it has thawed.
+    // Other nodes report their thaw about a second later, so filter out the thawed scopes here.
     return { ...thawed, frozen, still: frozenIn(mesh).filter((part) => !frozen.includes(part)) };
   },
   render: ({ scope, agents, stoodMs, still }, paint) =>
@@ -135,17 +135,17 @@ export const thawCommand: MeshCommand = meshCommand({
     ].join("\n"),
   inverse: (_args, { frozen }) => {
     const ways = frozen.map((scope) => ({ command: "freeze", args: { scope } }));
-    // What another node has frozen may not be known here yet.
+    // Another node's frozen scopes may not be known here yet.
     return ways.length > 0 ? ways : undefined;
   },
 });
 
-/** Agents and messages that are named unless somebody wants more. */
+/** Default number of agents and messages listed by name. */
 const NAMED = 20;
-/** The running mesh, where the path of a file could stand. */
+/** Keyword for the running mesh, accepted in place of a file. */
 const LIVE = "live";
 
-/** Where the person is, a path is known as they mean it. */
+/** Resolves a path on the client, against the user's working directory. */
 function pathOf(written: string): string {
   return written === LIVE ? LIVE : resolve(written);
 }
@@ -181,7 +181,7 @@ export const diffCommand: MeshCommand = meshCommand({
     },
   },
   examples: ["diff monday.mesh tuesday.mesh", "diff monday.mesh"],
-  // Who is looked at while it runs has to stand still for a moment.
+  // Comparing with the running mesh pauses it briefly.
   changes: ({ second = LIVE }) => second === LIVE,
   changed: false,
   touches: () => "all",

@@ -1,4 +1,4 @@
-/** `heal`: finds what is wrong, says what it will do, does it, and sees whether that helped. */
+/** `heal`: finds problems, reports its plan, repairs them, and checks the result. */
 import type { HealFinding, HealRemedy, HealResult } from "../../runtime/api/heal-api.ts";
 import { type OperationsMet, operationsMet } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -6,10 +6,10 @@ import { flag, text } from "../command/values.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 
-/** What it did, or with `--dry-run` what it would do and the operations that this would meet. */
+/** What was done. With `--dry-run`, the plan and the operations it would affect. */
 type Healing = HealResult & Partial<OperationsMet>;
 
-/** Findings and failures that people are shown. */
+/** Maximum findings and failures shown in the text report. */
 const SHOWN = 20;
 
 const REMEDIES: Readonly<Record<HealRemedy, string>> = Object.freeze({
@@ -23,7 +23,7 @@ const REMEDIES: Readonly<Record<HealRemedy, string>> = Object.freeze({
   none: "left to you: see dead-letters",
 });
 
-/** Nothing is done to those. */
+/** Remedies that take no action. */
 const LEFT: ReadonlySet<HealRemedy> = new Set(["wait", "leave-open", "none"]);
 
 /** `heal [auto|sector-12|sector-12/cluster-3|…/agent-4|worker-1] [--dry-run]`. */
@@ -61,7 +61,7 @@ export const healCommand: MeshCommand = meshCommand({
     restarted + replaced + workers.length + broughtHome.length + circuits.length > 0,
 });
 
-/** What was done, in the words of spec 7.1: a line only for what was. */
+/** Renders the result, with one line for each kind of repair that was made. */
 export function renderHealing(result: Healing, paint: Paint): string {
   const name = result.target.toUpperCase();
   if (result.dryRun) return renderPlan(name, result, paint);
@@ -105,7 +105,7 @@ function renderPlan(name: string, { plan, found, notes = [] }: Healing, paint: P
   return [...lines, ...notes].join("\n");
 }
 
-/** How much of each remedy, in one line. */
+/** Summarizes a plan as a count per remedy. */
 function planLine(plan: readonly HealFinding[], found: number): string {
   const counts = new Map<HealRemedy, number>();
   for (const { remedy } of plan) counts.set(remedy, (counts.get(remedy) ?? 0) + 1);

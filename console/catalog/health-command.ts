@@ -1,4 +1,4 @@
-/** `health`: the daily check (spec 10.1). */
+/** `health`: the daily check. */
 import { systemClock } from "../../runtime/machine/clock.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { type HealthReport, healthOf } from "../reports/health.ts";
@@ -6,7 +6,7 @@ import { renderLines } from "../terminal/check-line.ts";
 import type { Paint } from "../terminal/paint.ts";
 import { tame } from "../terminal/text-width.ts";
 
-/** Things to do that are shown; the lines have them all. */
+/** Maximum items in the to-do list. The check lines show all of them. */
 const MOST_TODO = 5;
 
 /** `health`. */

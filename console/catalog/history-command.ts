@@ -1,4 +1,4 @@
-/** `history`: how operations went, of all nodes that share a store. */
+/** `history`: lists finished operations, across all nodes that share a store. */
 import type { RecordedOperation } from "../../runtime/api/trace-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { wholeNumber } from "../command/values.ts";
