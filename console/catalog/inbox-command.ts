@@ -1,4 +1,4 @@
-/** `inbox`: what waits for a person's word. */
+/** `inbox`: lists and decides the approvals and questions that wait for a person. */
 import type { HumanInbox, InboxItem } from "../../runtime/api/conflict-api.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, flag, text } from "../command/values.ts";

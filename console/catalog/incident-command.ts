@@ -1,4 +1,4 @@
-/** `incident`: the runbook for a sector that does not respond (spec 10.3), walked as far as a machine can walk it. */
+/** `incident`: runs the automatable steps of the runbook for an unresponsive sector. */
 import { systemClock } from "../../runtime/machine/clock.ts";
 import { type Command, type MeshCommand, meshCommand } from "../command/command.ts";
 import { flag, text } from "../command/values.ts";
@@ -8,14 +8,14 @@ import { sentenceOf, UsageError } from "../terminal/exit.ts";
 import { type Paint, paintState } from "../terminal/paint.ts";
 import { tame } from "../terminal/text-width.ts";
 
-/** A command that the runbook wants, and what became of it. */
+/** A command that the runbook recommends, and its outcome. */
 export interface IncidentCommand {
-  /** As one types it. */
+  /** The command line. */
   readonly typed: string;
   readonly command: string;
   readonly arguments: Readonly<Record<string, unknown>>;
   readonly why: string;
-  /** `wanted`: nobody has said yes; `person`: only a person may run it. */
+  /** `wanted`: not yet confirmed. `person`: only a person may run it. */
   readonly state: "wanted" | "person" | "done" | "failed";
   /** Why it failed. */
   readonly error?: string;
@@ -36,7 +36,7 @@ export interface IncidentReport {
   readonly target: string;
   readonly atMs: number;
   readonly steps: readonly IncidentStep[];
-  /** Whether nothing is wrong there. */
+  /** Whether the sector is healthy. */
   readonly resolved: boolean;
 }
 
@@ -94,17 +94,17 @@ export const incidentCommand: MeshCommand = meshCommand({
       target,
       atMs: systemClock.nowMs(),
       steps,
-      // The last step has looked again, after whatever was done.
+      // The last step checks the sector again, after any repairs.
       resolved: steps.at(-1)?.state === "ok" && steps[1].state === "ok",
     };
   },
   render: renderIncident,
   failed: ({ resolved }) => !resolved,
-  // What it does is remembered command by command.
+  // Its nested commands are recorded for `undo` individually.
   changed: () => false,
 });
 
-/** Whether data of a command is a walk through the runbook. */
+/** Whether a command's data is an incident report. */
 export function isIncidentReport(data: unknown): data is IncidentReport {
   return typeof data === "object" && data !== null && "steps" in data && "resolved" in data;
 }
@@ -114,7 +114,7 @@ async function stepOf(
   run: (proposal: Proposal) => Promise<IncidentCommand>,
 ): Promise<IncidentStep> {
   const commands: IncidentCommand[] = [];
-  // One after the other: who is restarted has been isolated before.
+  // Run in order, so that a target is isolated before it is restarted.
   for (const proposal of proposals) commands.push(await run(proposal));
   return { step, state, found, commands, decide };
 }

@@ -1,4 +1,4 @@
-/** `keys`: the identities of a mesh, made, listed, renewed and revoked (spec 9.1). */
+/** `keys`: creates, lists, renews and revokes the identities of a mesh. */
 
 import { MeshError } from "../../actors/errors.ts";
 import { addressOf, indexOfAddress } from "../../coordination/address.ts";
@@ -19,12 +19,12 @@ import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["init", "list", "rotate", "revoke"] as const;
 type Action = (typeof ACTIONS)[number];
-/** Identities that are listed one by one; of more only the counts are. */
+/** Maximum identities listed individually. Above this, only counts are shown. */
 const MOST_LISTED = 1_000;
 
 const UNUSED = "The mesh that runs was started without them: start it again to use them";
 
-/** Scopes that are named as staying revoked; of more only how many. */
+/** Maximum still-revoked scopes listed by name. */
 const MOST_NAMED = 5;
 const NOBODY = { agents: 0, by: [] };
 
@@ -50,19 +50,19 @@ interface Outcome extends Partial<OperationsMet> {
   readonly scope: string;
   /** Hexadecimal; null where a dry run has not made one. */
   readonly meshId: string | null;
-  /** Of the root's key: what an outsider pins. */
+  /** Fingerprint of the root key, which outside verifiers pin. */
   readonly root: string | null;
   readonly sectors: number;
   /** Agents that the scope names. */
   readonly agents: number;
   readonly states: Readonly<Record<"valid" | "due" | "expired" | "revoked", number>>;
-  /** Of these, whom a rotation leaves revoked, and the scopes by which they are: named to `rotate` they speak again. */
+  /** Agents that stay revoked after a rotation, and the revoked scopes. Passing one to `rotate` reinstates it. */
   readonly staying: { readonly agents: number; readonly by: readonly string[] };
-  /** Number of the list of what is revoked; 0 when nothing ever was. */
+  /** Sequence number of the revocation list; 0 if nothing was ever revoked. */
   readonly revocations: number;
-  /** When a mesh that runs renews what is due next, ms since 1970; null where nothing is issued. */
+  /** When a running mesh next renews keys, ms since 1970; null if none are issued. */
   readonly nextRotationMs: number | null;
-  /** A mesh runs that was started without them: it has to be started again to use them. */
+  /** The running mesh was started without these keys and must be restarted to use them. */
   readonly unused: boolean;
   readonly identities: readonly Listed[];
 }
@@ -163,7 +163,7 @@ export const keysCommand: MeshCommand = meshCommand({
     const outcome = await act(mesh.dataDir, args, asker, mesh.topology);
     const changed = args.action !== undefined && args.action !== "list" && args.dryRun !== true;
     if (changed) mesh.trust?.refresh();
-    // Whoever is revoked is heard by nobody any more, in the middle of an operation too.
+    // Messages from a revoked agent are refused immediately, even in the middle of an operation.
     const met = args.action === "revoke" && outcome.dryRun && operationsMet(mesh, [outcome.scope]);
     return { ...outcome, unused: !isUsed && outcome.meshId !== null, ...met };
   },
@@ -187,7 +187,7 @@ async function act(
     const store = await KeyStore.init(dataDir, shape, env, progress);
     return outcomeOf(store, dataDir, action, "all", rowsOf(topology, "all"), false);
   }
-  // A first look finds nothing; all else needs the keys.
+  // Only `list` works before the keys exist.
   if (action === "list" && !hasKeys(dataDir))
     return withoutKeys(dataDir, action, { sectors: 0, agents: 0 });
   const store = KeyStore.open(dataDir, env);
@@ -201,7 +201,7 @@ async function act(
   return { ...outcomeOf(store, dataDir, action, scope, rows, dryRun), staying };
 }
 
-/** Of the mesh that is started next: one that has been there has its reserve again. */
+/** The topology of the next mesh to start, including any growth reserve stored in the data directory. */
 function shapeOfNext(dataDir: string, given: Given): Shape {
   const size = {
     sectors: given.sectors ?? 100,
@@ -236,7 +236,7 @@ function rowsOf(topology: Topology, scope: string): IndexRange {
   );
 }
 
-/** What names these rows: the other way round of {@link rowsOf}. */
+/** The scope that names these rows: the inverse of {@link rowsOf}. */
 function scopeOf(topology: Topology, { from, to }: IndexRange): string {
   const { agents, agentsPerCluster, leadBase, coordinatorBase, agentsPerSector } = topology;
   const length = to - from;
@@ -249,7 +249,7 @@ function scopeOf(topology: Topology, { from, to }: IndexRange): string {
   );
 }
 
-/** Of a folder without keys: that there are none, or how many init would make. */
+/** The outcome for a directory without keys: an empty list, or what `init` would create. */
 function withoutKeys(
   dataDir: string,
   action: "init" | "list",

@@ -1,4 +1,4 @@
-/** `kpis`: how well the mesh does what it is for, against the targets of spec 11. */
+/** `kpis`: shows the key performance indicators against their targets. */
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
@@ -6,15 +6,15 @@ import { formatDuration, formatMs, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 import { type Column, table } from "../terminal/table.ts";
 
-/** One indicator, as it arrives; what has not been measured has no value. */
+/** One indicator as received. It has no value until it has been measured. */
 interface Indicator {
   readonly value?: number | null;
   readonly target: number;
   readonly sense: "at-least" | "at-most";
   readonly unit: "share" | "ms";
-  /** How many operations, agents, answers or incidents it is of; of an availability, ms. */
+  /** Sample size in operations, agents, answers or incidents; for an availability, ms. */
   readonly count: number;
-  /** Of a rate: the share of the selected agents that were skipped. */
+  /** For a rate: the share of the selected agents that were skipped. */
   readonly skippedShare?: number;
 }
 
@@ -75,7 +75,7 @@ function renderKpis(kpis: Indicators, paint: Paint): string {
 }
 
 function renderPresent(kpis: Indicators, paint: Paint): string {
-  // A mesh of an earlier version has no last hour.
+  // Older meshes do not report `lastHour`.
   if (kpis.lastHour === undefined) return kpiTable(kpis, paint);
   const lastHour = kpiTable(kpis.lastHour as Indicators, paint);
   return `Since the start\n${kpiTable(kpis, paint)}\n\nLast hour\n${lastHour}`;
@@ -137,7 +137,7 @@ function isMeasured(value: number | null | undefined): value is number {
 
 function figure({ unit, value }: Indicator): string {
   if (!isMeasured(value)) return "–";
-  // Targets such as 99.9% lie where tenths of a per cent decide.
+  // Two decimals, because targets such as 99.9% turn on tenths of a percent.
   return unit === "share" ? `${(value * 100).toFixed(2)}%` : formatMs(value);
 }
 
@@ -171,7 +171,7 @@ function measured(name: string, { count }: Indicator): string {
   return /availability$/i.test(name) ? formatDuration(count) : formatNumber(count);
 }
 
-/** Hours and days need no seconds, operations do. */
+/** Formats a UTC time to the second, as operations require. */
 function moment(atMs: number | undefined): string {
   return isMeasured(atMs) ? new Date(atMs).toISOString().slice(0, 19).replace("T", " ") : "–";
 }

@@ -1,4 +1,4 @@
-/** Commands that speak to agents without asking for a time: tell, broadcast. */
+/** Commands that send untimed messages: tell, broadcast. */
 import type { Receipt, ReceiptStatus } from "../../actors/receipt.ts";
 import type { BroadcastResult } from "../../runtime/api/mesh-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -10,22 +10,22 @@ import { formatNumber, formatShare } from "../terminal/format.ts";
 import { type Paint, paintState } from "../terminal/paint.ts";
 import { ADDRESS } from "./agent-commands.ts";
 
-/** Backpressure may last; a person wants to hear of it before it is over. */
+/** How long `tell` waits under backpressure before it reports `waiting`, ms. */
 const RECEIPT_WAIT_MS = 5_000;
-/** What the operator has to say to all is high (spec 7.1). */
+/** Operator broadcasts default to high priority. */
 const BROADCAST_PRIORITY = 2;
 
-/** What became of a `tell`. */
+/** The result of `tell`. */
 interface TellOutcome {
   readonly address: string;
   readonly status: ReceiptStatus;
 }
 
-/** What became of a `broadcast`. */
+/** The result of `broadcast`. */
 interface BroadcastOutcome extends BroadcastResult {
   /** Agents that it was sent to. */
   readonly received: number;
-  /** Agents that said READY or CONFLICT. */
+  /** Agents that answered READY or CONFLICT. */
   readonly acknowledged: number;
   readonly quorum: number;
   readonly achieved: boolean;
@@ -49,7 +49,7 @@ export const tellCommand: MeshCommand = meshCommand({
   failed: ({ status }) => status === "dropped" || status === "rejected",
 });
 
-/** `broadcast`: tells all, and counts who has heard. */
+/** `broadcast`: sends to all agents and counts acknowledgements. */
 export const broadcastCommand: MeshCommand = meshCommand({
   name: "broadcast",
   help: "Send a message to all agents, or to a selection, and count who acknowledged it.",
@@ -110,7 +110,7 @@ function renderBroadcast(outcome: BroadcastOutcome, paint: Paint): string {
   return lines.join("\n");
 }
 
-/** The final status of a receipt, or `waiting` when that takes too long or nobody waits any more. */
+/** The final status of a receipt, or `waiting` after the timeout or an abort. */
 async function settled(receipt: Receipt, signal: AbortSignal): Promise<ReceiptStatus> {
   if (receipt.status !== "waiting") return receipt.status;
   const patience = new AbortController();

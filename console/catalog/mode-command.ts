@@ -1,4 +1,4 @@
-/** `mode`: what the mesh still dares to do, and an operator's word on it. */
+/** `mode`: shows or overrides the operating mode and its restrictions. */
 import { MODES } from "../../coordination/operating-mode.ts";
 import type { ModeStatus } from "../../runtime/api/mode-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -11,7 +11,7 @@ import { facts } from "../terminal/table.ts";
 const ACTIONS = ["show", "set", "auto"] as const;
 const NAMES = MODES.map(({ mode }) => mode);
 
-/** With how it was before, where it was to change. */
+/** The mode status. `set` and `auto` add the previous one. */
 type Outcome = ModeStatus & { readonly before?: Pick<ModeStatus, "mode" | "forced"> };
 
 /** `mode [show|set MODE|auto]`. */

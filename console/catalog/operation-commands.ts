@@ -25,15 +25,15 @@ import {
 import { formatNumber } from "../terminal/format.ts";
 
 const STRATEGIES = ["wave", "parallel", "priority-first"] as const;
-/** A page shows so many and still its figures. */
+/** Default number of skipped agents listed, few enough to leave the figures on screen. */
 const SKIPS_LISTED = 10;
-/** Progress is for eyes. */
+/** Minimum interval between progress updates, ms. */
 const PROGRESS_EVERY_MS = 100;
 const REPORT_HELP =
   "p50Ms to p99Ms are of the time until the quorum was READY. With --count, counts are totals and errors over agents " +
   "are the medians of what they were in each. Exit code 1 when a quorum was missed.";
 
-/** `forecast`: what an operation would come to. */
+/** `forecast`: predicts the result of an operation. */
 export const forecastCommand: MeshCommand = meshCommand({
   name: "forecast",
   help: "Tell how many agents an operation would have READY in time; sends nothing.",
@@ -128,7 +128,7 @@ export const cascadeCommand: MeshCommand = meshCommand({
   failed: missed,
 });
 
-/** What the whole mesh is told to do; what it is asked to look at is no act. */
+/** Only `act` on the whole mesh requires a step-up; the other verbs do not. */
 function actsOnAll({
   verb,
   select = "all",
@@ -163,7 +163,7 @@ function gatherOptions(
   };
 }
 
-/** Runs an operation `count` times, one after another; whoever asked may call it off between and within. */
+/** Runs an operation `count` times in sequence. The caller can cancel between or during runs. */
 async function repeated(
   { tell, signal }: MeshSession,
   head: OperationHead,

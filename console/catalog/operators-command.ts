@@ -1,4 +1,4 @@
-/** `operators`: who may log in, and with what. */
+/** `operators`: manages the operators who may log in, and their credentials. */
 import { MeshError } from "../../actors/errors.ts";
 import {
   type CommandWatch,
@@ -33,10 +33,10 @@ interface Listed {
   readonly name: string;
   readonly role: Role;
   readonly authenticators: number;
-  /** Of these, which can be copied to other devices. */
+  /** How many of the authenticators can sync to other devices. */
   readonly synced: number;
   readonly sinceMs: number;
-  /** What is usual for them; anything else is an alarm. */
+  /** The operator's usual behaviour. Deviations raise an alarm. */
   readonly limits: Limits;
 }
 
@@ -45,16 +45,16 @@ interface Outcome {
   readonly dryRun: boolean;
   readonly operators: readonly Listed[];
   readonly hasBreakGlass: boolean;
-  /** Of `invite`. Whoever has it may enrol, once: it is shown here and nowhere else. */
+  /** From `invite`: a single-use bearer token for enrolling. It is shown only here. */
   readonly invitation?: string;
-  /** Where it is used; null while no HTTP face listens. */
+  /** The enrolment URL; null if no HTTP server is listening. */
   readonly url?: string | null;
   readonly untilMs?: number;
-  /** Of `break-glass`: shown once, and kept nowhere in the open. */
+  /** From `break-glass`: shown once, and never stored in plain text. */
   readonly breakGlass?: { readonly passphrase: string; readonly uri: string };
 }
 
-/** The gate of a session; ConsoleError where nobody keeps watch. */
+/** The session's gate. Throws ConsoleError if the mesh has none. */
 export function gateOf({ watch }: MeshSession, command: string): Gate {
   if (watch !== undefined) return watch.gate;
   throw new ConsoleError(
@@ -123,7 +123,7 @@ export const operatorsCommand: MeshCommand = meshCommand({
       throw new UsageError("operators: --role goes with invite only", "operators", "role");
     if ((from ?? within) !== undefined && action !== "limit")
       throw new UsageError("operators: --from and --hours go with limit only", "operators", "from");
-    // By a name, or a slip, her next login would be a thief's.
+    // A host name or a typo would never match, so the operator's next login would look like theft.
     const wrong = from?.find((each) => clientAddress(each) === undefined);
     if (wrong === undefined) return;
     const sentence = `operators: --from: expected addresses such as 10.0.0.7, got ${JSON.stringify(wrong)}`;
@@ -170,7 +170,7 @@ export const operatorsCommand: MeshCommand = meshCommand({
   render: renderOutcome,
 });
 
-/** Who can answer for it that a threat is over stays as it was, or whoever is in doubt would make somebody who does. */
+/** Keeps the set of operators fixed during an operator threat, so that a suspect cannot create one who lifts it. */
 function mayChange({ mesh }: MeshSession, name: string): void {
   const { held, suspended } = mesh.threats.status();
   if (!held || suspended.includes(name)) return;

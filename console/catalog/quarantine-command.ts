@@ -1,4 +1,4 @@
-/** `quarantine`: conflicting data that is kept from the mesh until somebody decides. */
+/** `quarantine`: manages conflicting data that is withheld from the mesh until someone decides on it. */
 import type {
   Quarantine,
   QuarantinedData,
@@ -149,7 +149,7 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
   }
 }
 
-/** Uncut: once it is handed out, this is the only copy. */
+/** Never truncated, because released data has no other copy. */
 function whole(value: unknown): string {
   return tame(JSON.stringify(value) ?? "nothing");
 }

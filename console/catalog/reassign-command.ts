@@ -1,11 +1,11 @@
-/** `reassign`: gives the delegated tasks that agents have to others (spec 7.2). */
+/** `reassign`: moves agents' delegated tasks to other agents. */
 import type { Reassignment, ReassignResult } from "../../runtime/api/task-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { duration, words } from "../command/values.ts";
 import { formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 
-/** Agents in one command, and tasks that people are shown. */
+/** Maximum agents per command, and (below) tasks shown in the text report. */
 const MOST = 20;
 const SHOWN = 10;
 const DAY_MS = 86_400_000;

@@ -1,9 +1,7 @@
 /**
- * Rehearsals in a process of their own, so that the mesh that is asked loses no time and no memory to them:
- *
- *     mesh ── request, a JSON document ──▶ process, less urgent than the mesh ── a JSON document a line ──▶ mesh
- *
- * One at a time, and each within its time.
+ * Runs `what-if` simulations in a lower-priority child process, so that they use none of the mesh's thread time or
+ * heap. The request is one JSON document on stdin, and the replies are JSON lines. One simulation runs at a time, with
+ * a timeout.
  */
 import { spawn } from "node:child_process";
 import { constants, setPriority } from "node:os";
@@ -16,33 +14,33 @@ import { ConsoleError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import type { WhatIfRequest } from "./what-if-command.ts";
 
-/** What the process is given. */
+/** The input of the child process. */
 export interface RehearsalTask extends WhatIfRequest {
   readonly picture: LivePicture;
 }
 
-/** What it says in the end: what the line printed last, and what became of all. */
+/** The final result: the data of the command's last run, and the outcome of the whole simulation. */
 export interface Rehearsed {
   readonly last: OperationDocument;
   readonly outcome: RehearsalOutcome;
 }
 
-/** A line of the process. */
+/** An output line of the child process. */
 export type RehearsalLine =
   | { readonly progress: string }
   | { readonly data: Rehearsed }
   | { readonly error: { readonly code: string; readonly message: string } };
 
-/** Longest that a rehearsal may take, ms. */
+/** Timeout of a simulation, ms. */
 const MOST_MS = 300_000;
-/** Memory of the process, MiB. */
+/** Heap limit of the child process, MiB. */
 const HEAP_MIB = 4096;
 const MAX_LINE_BYTES = 64 * 1024 * 1024;
 const MAX_TALK = 4000;
 
 let underWay = false;
 
-/** Runs it; CONSOLE_REHEARSAL when another is under way, it takes too long, or the process fails. */
+/** Runs a simulation. Rejects with CONSOLE_REHEARSAL if one is already running, or it times out or fails. */
 export async function runRehearsal(
   task: RehearsalTask,
   signal: AbortSignal,
@@ -98,23 +96,23 @@ function rehearsed(
       talk = `${talk}${chunk}`.slice(-MAX_TALK);
     });
     child.on("error", (error) => end(error.message));
-    // After an answer this changes nothing any more.
+    // Rejecting has no effect if the result has already arrived.
     child.on("close", (code) => {
       clearTimeout(timer);
       signal.removeEventListener("abort", onAbort);
       end(`the simulation ended with ${code}: ${talk.trim().split("\n").at(-1) ?? ""}`);
     });
-    // Whoever has died reads nothing; its end says why.
+    // A write fails if the child has died; the close handler reports why.
     child.stdin.on("error", () => {});
     child.stdin.end(JSON.stringify(task));
   });
 }
 
-/** Lets the mesh go first, where the machine can tell them apart. */
+/** Lowers the child's scheduling priority below the mesh's. */
 function giveWay(pid: number): void {
   try {
     setPriority(pid, constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
-    // It has ended already, which its exit tells.
+    // The child has already exited, which the close handler reports.
   }
 }

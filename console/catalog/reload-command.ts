@@ -1,4 +1,4 @@
-/** `reload`: changes agents over to what their module says now. */
+/** `reload`: switches agents to the current version of their module. */
 import { resolve } from "node:path";
 import type { ReloadResult } from "../../runtime/api/reload-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -45,13 +45,13 @@ export const reloadCommand: MeshCommand = meshCommand({
   changed: ({ modules }) => modules.some(({ outcome }) => outcome === "reloaded"),
 });
 
-/** A path starts where the person types, not where the mesh runs; a name and a URL are what they are. */
+/** Resolves a path against the client's working directory, not the mesh's. Names and URLs are left unchanged. */
 function moduleOf(written: string): string {
   const isPath = /[\\/]/.test(written) && !/^\w+:\/\//.test(written);
   return isPath ? resolve(written) : written;
 }
 
-/** What became of a module, in a line. */
+/** Renders a module's reload result in one line. */
 export function renderReload({ module, outcome, agents, why }: ReloadResult, paint: Paint): string {
   const name = tame(decodeURIComponent(module.split("/").at(-1) ?? module));
   const count = formatCount(agents, "agent");

@@ -1,4 +1,4 @@
-/** `route`: whom traffic goes around. */
+/** `route`: manages the agents and classes that traffic avoids. */
 import type { AvoidedRoute } from "../../runtime/api/operation-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text } from "../command/values.ts";
@@ -22,18 +22,18 @@ type Outcome =
   | {
       readonly avoided: string;
       readonly capability: string | undefined;
-      /** How it was avoided already. */
+      /** The previous route, if the target was already avoided. */
       readonly before: AvoidedRoute | undefined;
-      /** False when that is how it still is. */
+      /** False if the route is unchanged. */
       readonly changed: boolean;
     }
   | {
       readonly allowed: string;
       readonly capability: string | undefined;
       readonly before: AvoidedRoute | undefined;
-      /** Whether there was something to take back. */
+      /** Whether there was a route to remove. */
       readonly wasAvoided: boolean;
-      /** The conflict that goes on holding it. */
+      /** The conflict that still keeps the target avoided. */
       readonly heldFor: string | undefined;
     };
 
@@ -89,7 +89,7 @@ export const routeCommand: MeshCommand = meshCommand({
   },
   run: ({ mesh }, { action = "list", target, capability, reason }): Outcome => {
     const only = capability === undefined ? {} : { capability };
-    // What a conflict holds is none of ours.
+    // Ignore routes that a conflict owns.
     const before = mesh.route
       .list()
       .filter(({ conflictId }) => conflictId === undefined)

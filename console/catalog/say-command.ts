@@ -1,4 +1,4 @@
-/** `say`: what plain words mean, without doing it (spec 7.2). */
+/** `say`: shows the command for a natural-language sentence, without running it. */
 import { type FaceCommand, faceCommand } from "../command/command.ts";
 import { type Face, say } from "../command/face.ts";
 import { text } from "../command/values.ts";
@@ -16,9 +16,9 @@ import type { Paint } from "../terminal/paint.ts";
 
 interface Said {
   readonly understanding: Understanding;
-  /** A model was asked, and understood it. */
+  /** True if the interpretation came from the language model. */
   readonly proposed: boolean;
-  /** The command as one would type it; undefined when nothing was understood. */
+  /** The command line; undefined if the sentence was not understood. */
   readonly typed: string | undefined;
 }
 
@@ -55,7 +55,7 @@ export const sayCommand: FaceCommand = faceCommand({
   exitCode: ({ understanding }) => (understanding.understood ? 0 : 1),
 });
 
-/** A model that cannot be asked leaves the sentence as the grammar found it. */
+/** Asks the model. If that fails, prints the error and leaves the grammar's result in place. */
 async function ask(
   face: Face,
   model: LanguageModel,
@@ -79,7 +79,7 @@ function renderSaid({ understanding, typed, proposed }: Said, paint: Paint): str
   return `${paint.bold(typed)}  (${effect}${by})`;
 }
 
-/** What is said of a sentence that was not understood. */
+/** The message for a sentence that was not understood, with any suggestions. */
 export function notUnderstood({ nearest }: Understanding, paint: Paint): string {
   const offer = nearest.map((line) => paint.bold(line)).join(", ");
   return offer === ""

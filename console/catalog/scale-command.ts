@@ -1,4 +1,4 @@
-/** `scale`: more agents, or fewer, while the mesh runs (spec 10.2). */
+/** `scale`: adds or removes agents while the mesh runs. */
 import type { Mesh } from "../../runtime/api/mesh-api.ts";
 import type {
   GrowResult,
@@ -17,10 +17,10 @@ import type { Paint } from "../terminal/paint.ts";
 
 const ACTIONS = ["status", "add", "admit", "remove"] as const;
 const DAY_MS = 86_400_000;
-/** Clusters and agents that people are shown. */
+/** Maximum clusters and agents shown in the text report. */
 const SHOWN = 5;
 
-/** With `--dry-run` it tells the operations that it would meet, too. */
+/** With `--dry-run`, the result also lists the affected operations. */
 type Shrinking = ShrinkResult & Partial<OperationsMet>;
 type Outcome = ScaleStatus | GrowResult | Shrinking;
 
@@ -130,12 +130,12 @@ export const scaleCommand: MeshCommand = meshCommand({
       outcome.action === "remove"
         ? { action: "add", count: outcome.removed }
         : { action: "remove", count: outcome.action === "add" ? outcome.started : 0 };
-    // Whom a place was given or taken, that place gives or takes back.
+    // The inverse applies to the same sector or cluster.
     const args = { ...back, ...(within !== undefined && { within }) };
     return back.count > 0 ? { command: "scale", args } : undefined;
   },
   failed: (outcome) => "action" in outcome && !outcome.complete,
-  // Of those that are there, held back as they may be, the next command can be to take them away again.
+  // Started agents count even if they are held back, so that `undo` can remove them.
   changed: (outcome) =>
     "action" in outcome &&
     (outcome.action === "remove" ? outcome.removed > 0 : outcome.started > 0),
@@ -144,7 +144,7 @@ export const scaleCommand: MeshCommand = meshCommand({
 async function shrink(mesh: Mesh, count: number, options: ShrinkOptions): Promise<Shrinking> {
   const result = await mesh.scale.remove(count, options);
   if (options.dryRun !== true) return result;
-  // Of a cluster that keeps some agents it is not told who goes: what meets one of them may meet those.
+  // The result names clusters, not agents, so count every operation in those clusters as affected.
   const touched = result.clusters.map(({ cluster }) => cluster);
   return { ...result, ...operationsMet(mesh, touched) };
 }

@@ -1,4 +1,4 @@
-/** `sessions`: who is logged in to the dashboard, and ending it. */
+/** `sessions`: lists and ends dashboard sessions. */
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, flag, text } from "../command/values.ts";
 import { endMsOf, type LoginSession } from "../operator/login-sessions.ts";
@@ -25,7 +25,7 @@ interface Outcome {
   readonly action: Action;
   readonly dryRun: boolean;
   readonly atMs: number;
-  /** All that are open, or those that were ended. */
+  /** All active sessions, or those that were ended. */
   readonly sessions: readonly (LoginSession & { readonly endMs: number })[];
 }
 
@@ -53,7 +53,7 @@ export const sessionsCommand: MeshCommand = meshCommand({
   examples: ["sessions", "sessions kill s-0a1b2c3d4e5f", "sessions kill all"],
   changes: ({ action = "list", dryRun }) => action === "kill" && dryRun !== true,
   destroys: true,
-  // A stolen session has to be ended at once, from wherever an admin is.
+  // No step-up, so that an admin can end a stolen session immediately from anywhere.
   need: ({ action, dryRun }) => (action === "kill" && dryRun !== true ? { stepUp: false } : {}),
   check: ({ action = "list", which }) => {
     if ((action === "kill") === (which !== undefined)) return;

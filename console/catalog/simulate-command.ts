@@ -1,4 +1,4 @@
-/** `simulate`: the mesh's own code in virtual time, with faults, from one seed; or from many. */
+/** `simulate`: runs the real runtime code in virtual time with injected faults, for one seed or many. */
 import type { TraceMix } from "../../remote/traces.ts";
 import type { MeshStatus } from "../../runtime/api/mesh-api.ts";
 import { FAULT_PROFILES } from "../../simulator/faults.ts";
@@ -16,17 +16,17 @@ import { kpiTable, missedTargets } from "./kpis-command.ts";
 import { type SeedRange, type Sweep, sweep } from "./sweep.ts";
 
 const HOUR_MS = 3_600_000;
-/** What is run when nobody says how long, ms: a sweep of many short ones, a large mesh for a moment. */
+/** Default durations in ms: of each run in a sweep, and of a `--scale` run. */
 const SWEEP_MS = 20_000;
 const SCALE_MS = 10_000;
 const SWEEP_AGENTS = 60;
 const AGENTS = 30_000;
-/** The run was good, but the mesh was not as good as it should be. */
+/** Exit code when all invariants held but a KPI target was missed. */
 const TARGET_MISSED = 3;
 
 const PROFILE_NAMES = FAULT_PROFILES.map(({ name }) => name);
 
-/** What a run or a sweep is of. */
+/** Parameters of a run or a sweep. */
 export interface SimulationRequest {
   readonly agents: number;
   readonly forMs: number;
@@ -175,13 +175,13 @@ async function start(face: Face, given: Given): Promise<Outcome> {
   }
 }
 
-/** Runs one seed here. */
+/** Runs one seed in this process. */
 async function runOne(
   request: SimulationRequest,
   seed: number,
   progress?: SimulationProgress,
 ): Promise<RunDocument> {
-  // Not loaded by the other commands: it brings the whole runtime along.
+  // Imported lazily, because the simulator loads the whole runtime.
   const [{ simulate }, { loadWithin, shapeOf }, { loadTraceMix }] = await Promise.all([
     import("../../simulator/simulation.ts"),
     import("../../simulator/shape.ts"),
@@ -221,7 +221,7 @@ async function runOne(
 
 let traces: Promise<TraceMix> | undefined;
 
-/** Reads them once for all seeds of a sweep. */
+/** Loads the traces once for all seeds of a sweep. */
 function tracesOf(load: () => Promise<TraceMix>): Promise<TraceMix> {
   traces ??= load();
   return traces;
@@ -248,7 +248,7 @@ function readShape<S extends { readonly workers: number; readonly topology: { se
   return { ...shape, workers };
 }
 
-/** The command that does the same again. */
+/** The command line that replays a run. */
 function replayOf({ agents, forMs, faults, workers }: SimulationRequest, seed: number): string {
   const how = workers === undefined ? "" : ` --workers ${workers}`;
   return `mesh-30k simulate --agents ${agents} --for ${forMs}ms --faults ${faults}${how} --seed ${seed}`;

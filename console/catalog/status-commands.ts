@@ -1,4 +1,4 @@
-/** Commands that look at the mesh as a whole: status, tree, top. All read shared memory and nothing else. */
+/** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, group, text, wholeNumber } from "../command/values.ts";
 import { type PlaceReport, placeReport, renderPlace } from "../reports/place-report.ts";
@@ -15,7 +15,7 @@ import {
 import { renderTree, type TreeNode, treeOf } from "../reports/tree.ts";
 import { UsageError } from "../terminal/exit.ts";
 
-/** `status [target]`: the operator's box, or how one place of the mesh is. */
+/** `status [target]`: the status box of the mesh, or a report on one sector or cluster. */
 export const statusCommand: MeshCommand = meshCommand({
   name: "status",
   help: "Show how the mesh is, or one sector or cluster: agents, impedance, conflicts, what stands out.",

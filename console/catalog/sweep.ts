@@ -1,4 +1,4 @@
-/** Many seeds of one simulation: in this process, or shared among several of the same command. */
+/** Runs one simulation for many seeds, in this process or split across child processes. */
 import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
 import type { Face } from "../command/face.ts";
@@ -13,12 +13,12 @@ export interface SeedRange {
   readonly to: number;
 }
 
-/** What became of a sweep. */
+/** The result of a sweep. */
 export interface Sweep {
   readonly seeds: SeedRange;
-  /** How many were run: all, unless one has failed. */
+  /** Number of seeds run: all of them, unless one failed. */
   readonly run: number;
-  /** What really went wrong, in all of them. */
+  /** Counts of the faults that occurred, over all runs. */
   readonly happened: Readonly<Record<string, number>>;
   /** The run of the smallest seed that broke an invariant. */
   readonly smallest: RunDocument | null;
@@ -26,10 +26,10 @@ export interface Sweep {
 
 type RunOne = (request: SimulationRequest, seed: number) => Promise<RunDocument>;
 
-/** Seeds that one process runs before it is asked for its word. */
+/** Number of seeds per child process. */
 const SEEDS_A_PROCESS = 50;
 
-/** Runs the seeds in order until one fails, by several processes when there are cores for them. */
+/** Runs the seeds in order until one fails, in several processes if there are cores for them. */
 export async function sweep(
   face: Face,
   request: SimulationRequest,
@@ -64,7 +64,7 @@ async function runHere(
   return { seeds, run, happened, smallest: null };
 }
 
-/** Hands the seeds out in order, so that what is below the smallest failing one has been run when it is told. */
+/** Hands out seeds in order, so that all seeds below the smallest failing one have run by the time it is reported. */
 async function runShared(
   face: Face,
   request: SimulationRequest,
@@ -94,7 +94,7 @@ async function runShared(
   return { seeds, run, happened, smallest: failed[0] ?? null };
 }
 
-/** A part of the sweep in a process of its own, by the same command. */
+/** Runs a range of seeds in a child process, with the same command. */
 function runElsewhere(
   face: Face,
   { agents, forMs, faults, workers }: SimulationRequest,

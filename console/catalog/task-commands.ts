@@ -1,4 +1,4 @@
-/** Commands that give work to whoever does it best: delegate, pipeline. */
+/** Commands that give work to the best-suited agents: delegate, pipeline. */
 import type { Priority } from "../../actors/context.ts";
 import type { DelegationResult, PipelineResult } from "../../runtime/api/operation-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -8,9 +8,9 @@ import { formatMs } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 import { type Column, table } from "../terminal/table.ts";
 
-/** Stages of one pipeline, and capabilities of one task. */
+/** Maximum stages of a pipeline, and capabilities of a task. */
 const MAX_WORDS = 64;
-/** Whoever will have it done first. */
+/** Selects the agent expected to finish first. */
 const BEST = "best_available";
 
 const STAGE_COLUMNS: readonly Column[] = [

@@ -1,4 +1,4 @@
-/** `threats`: who attacks the mesh, what was done about it, and that it is over. */
+/** `threats`: lists detected attacks and the mesh's responses, and lifts them. */
 import { resolve } from "node:path";
 import type { Threat, ThreatStatus, Threats } from "../../runtime/api/threat-api.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
@@ -25,7 +25,7 @@ type Outcome =
   | { readonly status: ThreatStatus; readonly threats: readonly Threat[] }
   | {
       readonly threat: Threat;
-      /** Whose signature was taken from afar, for who lifts it at the console. */
+      /** The remote operator who signed for the lift, which must then be completed at the console. */
       readonly signedBy?: string;
     };
 
@@ -115,14 +115,14 @@ function threatOf(threats: Threats, id: string): Threat {
   return threat;
 }
 
-/** Who answers for it that a threat is over; that of an operator takes more than to say so. */
+/** Determines who vouches for lifting a threat. An operator compromise requires extra proof. */
 async function lifterOf(
   { mesh, watch }: MeshSession,
   { id, kind, state }: Threat,
   args: { readonly rootSecret?: string | undefined },
 ): Promise<{ readonly by: string } | { readonly signedBy: string }> {
   const who = operatorOf(watch?.caller);
-  // Another node refuses by itself what is to be lifted at its own console.
+  // Another node enforces the local-console rule for its own threats.
   const isElsewhere = id.includes("/");
   if (kind !== "orchestrator_compromise" || state !== "open" || (who.local && isElsewhere))
     return { by: who.name };
@@ -137,7 +137,7 @@ async function lifterOf(
     );
   }
   const { held, suspended } = mesh.threats.status();
-  // The program itself, and what was only told.
+  // No proof is needed from the embedding program, or for a threat that neither froze nor suspended anything.
   if (watch === undefined || !(held || suspended.length > 0)) return { by: who.name };
   const keysIn = mesh.trust?.status().kept ? mesh.dataDir : undefined;
   const what = { id, suspended, keysIn, rootSecret: args.rootSecret };
@@ -159,7 +159,7 @@ function renderList(
   return [table(COLUMNS, rows, "no threat was found", paint), ...inForce(status, paint)].join("\n");
 }
 
-/** What is not as it usually is. */
+/** The threat responses that are currently in force. */
 function inForce({ weightsLocked, held, suspended }: ThreatStatus, paint: Paint): string[] {
   const lines: string[] = [];
   if (weightsLocked) lines.push("impedance weights are locked");

@@ -1,4 +1,4 @@
-/** `tokens`: leave for one agent to have others do what they guard, for minutes (spec 9.1). */
+/** `tokens`: issues, narrows and shows short-lived capability tokens for calling guarded actions. */
 import type { TokenWish } from "../../actors/context.ts";
 import type { ReadToken, Trust } from "../../runtime/api/trust-api.ts";
 import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../trust/capability-token.ts";
@@ -14,7 +14,7 @@ const ACTIONS = ["grant", "narrow", "show"] as const;
 
 /** What `tokens --json` prints. */
 interface Outcome {
-  /** As it is sent along and shown again; base64url. */
+  /** The encoded token, base64url. */
   readonly written: string;
   readonly token: ReadToken;
 }

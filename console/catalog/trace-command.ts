@@ -1,4 +1,4 @@
-/** `trace`: what brought a message about, and the way of an operation, hop by hop with the time of each. */
+/** `trace`: shows a message's causal chain or an operation's paths, hop by hop with timings. */
 import type { Hop, OperationTrace, Trace } from "../../runtime/api/trace-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { text, wholeNumber } from "../command/values.ts";
@@ -16,7 +16,7 @@ const COLUMNS: readonly Column[] = [
   { heading: "MESSAGE" },
 ];
 
-/** Paths that may be asked for. */
+/** Maximum of `--limit`. */
 const MOST_PATHS = 10_000;
 const NEWEST = "last";
 
@@ -72,7 +72,7 @@ export const traceCommand: MeshCommand = meshCommand({
     "paths" in trace ? renderOperationTrace(trace, paint) : renderTrace(trace, paint),
 });
 
-/** An id of an operation has its moment, its mesh and its number; an address has no two dashes in a row of words. */
+/** An operation id has three dash-separated parts (time, mesh, number), which no address has. */
 function isOperation(target: string): boolean {
   return target === NEWEST || /^[0-9a-z]+-[0-9a-z]+-\d+$/.test(target);
 }

@@ -1,4 +1,4 @@
-/** `undo`: takes the last change back. */
+/** `undo`: reverts the last change. */
 import type { OperationsMet } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { lastDeeds, remember, takeLastDeeds } from "../command/deeds.ts";
@@ -10,17 +10,17 @@ import type { Paint } from "../terminal/paint.ts";
 
 interface Undone {
   readonly dryRun: boolean;
-  /** The commands that are taken back, the last first. */
+  /** The reverted commands, newest first. */
   readonly undone: readonly string[];
-  /** What takes them back, and what each gave. */
+  /** The inverse commands, each with its result. */
   readonly by: readonly {
     readonly command: string;
     readonly arguments: Readonly<Record<string, unknown>>;
-    /** The same as one would type it. */
+    /** The inverse as a command line. */
     readonly line: string;
     readonly data: unknown;
   }[];
-  /** Commands of the same yes that cannot be taken back. */
+  /** Commands that were confirmed with the others but cannot be undone. */
   readonly kept: readonly string[];
 }
 
@@ -72,7 +72,7 @@ function renderUndone({ dryRun, undone, by, kept }: Undone, paint: Paint): strin
   return [...lines, ...stays, ...(dryRun ? metBy(by) : [])].join("\n");
 }
 
-/** What the dry runs say of operations in flight; several ways back may meet the same. */
+/** The dry runs' notes on in-flight operations, deduplicated because several inverses may affect the same ones. */
 function metBy(by: Undone["by"]): Iterable<string> {
   return new Set(by.flatMap(({ data }) => (data as Partial<OperationsMet> | null)?.notes ?? []));
 }

@@ -1,4 +1,4 @@
-/** `evidence` and `verify`: one message, proved to somebody outside (spec 9.1). */
+/** `evidence` and `verify`: export and check proof of one message for a third party. */
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { MeshError } from "../../actors/errors.ts";
@@ -25,11 +25,11 @@ import { formatDuration } from "../terminal/format.ts";
 import type { Paint } from "../terminal/paint.ts";
 
 const WITHIN_MS = 10_000;
-/** Longer files are no evidence, bytes. */
+/** Maximum size of an evidence file, bytes. */
 const MAX_FILE_BYTES = 16 * 1024 * 1024;
 const HOUR_MS = 3_600_000;
 
-/** That no message came in time: what a script reads of anything that went wrong. */
+/** The result when no message came in time. It has the same shape as any other JSON error. */
 interface NoEvidence {
   readonly error: { readonly code: string; readonly message: string };
 }
@@ -74,14 +74,14 @@ export const evidenceCommand: MeshCommand = meshCommand({
 /** What `verify --json` prints. */
 interface Verdict {
   readonly holds: boolean;
-  /** Why not; null when it holds. */
+  /** Why verification failed; null if it succeeded. */
   readonly reason: string | null;
-  /** Whether the root was compared with one that the reader had. */
+  /** Whether the root was compared with one that the verifier already trusts. */
   readonly rootCompared: boolean;
-  /** Whether a list of what is revoked was looked at besides the one in the evidence. */
+  /** Whether a local revocation list was checked in addition to the one in the evidence. */
   readonly revocationsCompared: boolean;
   readonly proven: Proven | null;
-  /** Addresses, where the sizes of the mesh are known here; null otherwise. */
+  /** Addresses, if the mesh's topology is known here; otherwise null. */
   readonly sender: string | null;
   readonly target: string | null;
 }
@@ -149,7 +149,7 @@ export const verifyCommand: FaceCommand = faceCommand({
   exitCode: ({ holds }) => (holds ? EXIT.ok : EXIT.failure),
 });
 
-/** The document of a file; undefined when it is not JSON, which is no evidence. */
+/** Parses an evidence file; undefined if it is too large or not JSON. */
 function readEvidence(path: string): unknown {
   let bytes: Buffer;
   try {
@@ -172,7 +172,7 @@ interface KnownMesh {
   address(row: number): string | null;
 }
 
-/** The root of the keys in a data folder, whom it has revoked, and the names of its rows. */
+/** The root fingerprint, revocation list and row addresses from a data directory's keys. */
 function knownMesh(dataDir: string): KnownMesh | undefined {
   if (!hasKeys(dataDir)) return undefined;
   const { identities: path, revoked: revokedPath } = keyPaths(dataDir);

@@ -1,4 +1,4 @@
-/** `watch`: a command that looks, again and again, until somebody has seen enough. */
+/** `watch`: repeats a read-only command until the user quits. */
 import { emitKeypressEvents } from "node:readline";
 import { type Command, changesWith, type MeshCommand, meshCommand } from "../command/command.ts";
 import { type Face, paintOf, print, printJson } from "../command/face.ts";
@@ -57,7 +57,7 @@ export const watchCommand: MeshCommand = meshCommand({
     "watch -- kpis",
   ],
   changes: false,
-  // For faces that ask once and have no terminal: what the command itself gives.
+  // For one-off callers without a terminal: returns the watched command's own result.
   run: ({ commands, perform }, { line }): Promise<unknown> => {
     const { command, args } = lookingCommand(commands, line);
     return perform(command.name, args);
@@ -66,7 +66,7 @@ export const watchCommand: MeshCommand = meshCommand({
   show: (face, line, args) => showWatch(face, line, args),
 });
 
-/** Reads what is to be watched; UsageError for what changes the mesh, and for what has no end to wait for. */
+/** Parses the watched command. Throws UsageError unless it is a read-only mesh command that is not full-screen. */
 function lookingCommand(commands: readonly Command[], line: string): Looking {
   const { command, invocation } = readLineOf("watch", commands, line);
   const refuse = (why: string): UsageError =>
@@ -109,7 +109,7 @@ async function showWatch(face: Face, line: MeshLine, args: WatchArguments): Prom
   );
   try {
     await promise;
-    // As the watched command ended last.
+    // Exit with the result of the watched command's last run.
     return failed ? EXIT.failure : EXIT.ok;
   } finally {
     unwatch();
@@ -119,7 +119,7 @@ async function showWatch(face: Face, line: MeshLine, args: WatchArguments): Prom
   }
 }
 
-/** The other screen buffer: a picture overwrites the one before in one write, so that nothing flickers. */
+/** Draws in the alternate screen buffer. Each frame overwrites the last in one write to avoid flicker. */
 class Screen {
   readonly #face: Face;
   readonly #title: string;
@@ -128,7 +128,7 @@ class Screen {
     if (key?.name === "q" || key?.name === "escape" || (key?.ctrl === true && key.name === "c"))
       this.#end();
   };
-  // Even when something else ends the process, its last act gives the terminal back.
+  // Restores the terminal even if something else exits the process.
   readonly #giveBack = (): unknown => this.#face.stdout.write(LEAVE_SCREEN);
 
   constructor(face: Face, { line, every = STANDARD_MS }: WatchArguments) {
@@ -149,7 +149,7 @@ class Screen {
 
   draw(page: string): void {
     const { stdout } = this.#face;
-    // A terminal that does not know its size says 0.
+    // A terminal of unknown size reports 0.
     const width = stdout.columns || 80;
     const height = stdout.rows || 24;
     const lines = page.split("\n").slice(0, height - 1);
@@ -168,7 +168,7 @@ class Screen {
   }
 }
 
-/** What node:readline tells of a key. */
+/** A keypress as node:readline reports it. */
 interface Key {
   readonly name?: string;
   readonly ctrl?: boolean;

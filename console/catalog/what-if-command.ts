@@ -1,4 +1,4 @@
-/** `what-if`: what a line would come to on this mesh, tried on a simulated one that is like it. */
+/** `what-if`: predicts a command's result by running it on a simulated copy of this mesh. */
 import { setImmediate as turn } from "node:timers/promises";
 import { FAULT_PROFILES } from "../../simulator/faults.ts";
 import { takePicture } from "../../simulator/live-picture.ts";
@@ -18,12 +18,12 @@ import { runRehearsal } from "./rehearsal-run.ts";
 
 const HOUR_MS = 3_600_000;
 const EVERY_MS = 60_000;
-/** Commands whose operations can be tried. */
+/** Commands that can be simulated. */
 const TRIED: ReadonlySet<string> = new Set(["cascade", "scatter"]);
 const STANDARD_LINE = "cascade sync";
 const PROFILE_NAMES = FAULT_PROFILES.map(({ name }) => name);
 
-/** What is to be tried, as the process that tries it gets it. */
+/** The scenario that the child process simulates. */
 export interface WhatIfRequest {
   readonly line: string;
   readonly loss: Loss | undefined;
@@ -33,23 +33,23 @@ export interface WhatIfRequest {
   readonly seed: number;
 }
 
-/** What would come of it. */
+/** The predicted result. */
 export interface WhatIfDocument {
   readonly line: string;
   readonly agents: number;
   readonly lost: string | null;
   readonly faults: string;
   readonly seed: number;
-  /** How often the line was run, and over how much virtual time, ms. */
+  /** Number of runs of the command, and the virtual time they covered in ms. */
   readonly runs: number;
   readonly elapsedMs: number;
   /** What the last run of the line would print with --json. */
   readonly last: OperationDocument;
   readonly kpis: Readonly<Record<string, unknown>>;
   readonly missed: readonly string[];
-  /** How often what went wrong did. */
+  /** Counts of the faults that occurred. */
   readonly happened: Readonly<Record<string, number>>;
-  /** What must always hold and did not: a defect of the runtime, found before it mattered. */
+  /** An invariant that the simulation broke, which indicates a bug in the runtime. */
   readonly violation: Violation | null;
 }
 

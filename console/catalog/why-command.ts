@@ -1,4 +1,4 @@
-/** `why`: what agents are at, and what keeps them (spec 7.2). */
+/** `why`: shows what agents are processing and what is blocking them. */
 import type { ClassRecord, Misassignment } from "../../runtime/api/task-api.ts";
 import type { Why } from "../../runtime/api/why-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -7,13 +7,13 @@ import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts
 import { type Paint, paintState } from "../terminal/paint.ts";
 import { tame } from "../terminal/text-width.ts";
 
-/** Agents looked at in one command. */
+/** Maximum agents per command. */
 const MOST = 20;
 
 /** `why` as JSON prints it. */
 export interface WhyReport {
   readonly agents: readonly Why[];
-  /** Classes that are given work which they do not finish, of those agents. */
+  /** Classes of these agents that are assigned work which they do not finish. */
   readonly rootCauses: readonly Misassignment[];
 }
 
@@ -52,12 +52,12 @@ export const whyCommand: MeshCommand = meshCommand({
     ].join("\n"),
 });
 
-/** Whether data is that of `why`. */
+/** Whether a command's data is a `why` report. */
 export function isWhyReport(data: unknown): data is WhyReport {
   return typeof data === "object" && data !== null && "agents" in data && "rootCauses" in data;
 }
 
-/** As the conversation of spec 7.2 has it, with what it is concluded from. */
+/** Renders a root cause with the evidence for it. */
 function renderCause(cause: Misassignment, paint: Paint): string {
   const { capability, agentClass, description, agents, suited, records } = cause;
   const who = agents.length === 1 ? "This is a" : "These are";
