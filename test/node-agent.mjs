@@ -12,12 +12,15 @@ function isFirst(path) {
   }
 }
 
+const REFUSAL = { code: "NO", message: "refused", [Symbol.for("mesh-30k.refusal")]: true };
+
 const behavior = {
   capabilities: ["count"],
   guarded: (message) => (message?.guarded === true ? ["count"] : []),
   init: () => ({ total: 0 }),
   receive(state, message, ctx) {
     if (message?.pay !== undefined) ctx.tell(message.pay, { add: 1 }, { durable: true });
+    if (message?.refuses === true) throw REFUSAL;
     if (message?.blockMs > 0)
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, message.blockMs);
     if (message?.late === ctx.address || message?.late === "all" || isFirst(message?.onceIn))

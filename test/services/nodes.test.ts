@@ -100,6 +100,16 @@ describe("two nodes", () => {
     assert.equal(asked.state === 1 && asked.value.pid, (await count(a, inA)).pid);
   });
 
+  test("drop the durable send of a rolled-back turn, and count refusals", async () => {
+    const { total } = await count(b, inB);
+    const result = await b.do<BroadcastResult>("broadcast", { pay: inB, refuses: true });
+    assert.isAtLeast(result.addressed, 30);
+    assert.deepEqual([result.refused, result.transit], [result.addressed, result.addressed]);
+    // The ask cannot overtake what inA has sent before it.
+    const asked = await a.do<Counted>("ask", inA, { ask: inB });
+    assert.equal(asked.state === 1 && asked.value.total, total);
+  });
+
   test("broadcast and cascade as one mesh", async () => {
     const all = await b.do<BroadcastResult>("broadcast", { add: 0 });
     assert.equal(all.ready, all.addressed);
