@@ -1,4 +1,4 @@
-/** The one public door of mesh-30k. */
+/** The public entry point of mesh-30k. */
 export {
   type Behavior,
   type CleanupReason,

@@ -3,7 +3,7 @@ import type { RefusalError } from "./refusal.ts";
 import type { Conflict, Ready, Result } from "./result.ts";
 import type { Signal } from "./signal.ts";
 
-/** What `receive` may give back: a result, a refusal, nothing (which is READY without a value), or a promise of one. */
+/** What `receive` may return: a result, a refusal, nothing (READY without a value), or a promise of one of these. */
 export type Received<Answer> = Outcome<Answer> | Promise<Outcome<Answer>>;
 
 // biome-ignore lint/suspicious/noConfusingVoidType: a handler without a return statement returns void
@@ -22,9 +22,9 @@ export interface CleanupReason {
     | "stopped"
     /** The mesh stops. */
     | "shutdown"
-    /** Another node continues the agent. */
+    /** The agent moves to another node. */
     | "moved"
-    /** The agent continues, with a state that `restore` or `init` makes anew. */
+    /** The agent continues with a replacement state from `restore` or `init`. */
     | "rolled-back"
     /** The agent continues, with a state that another version of its module has restored. */
     | "reloaded";
@@ -33,24 +33,22 @@ export interface CleanupReason {
 }
 
 /**
- * What an actor is: the user's code, apart from its state. One behavior object serves every agent of a
- * shard, so it must keep nothing of its own; what an agent remembers lives in `State`
- * (OTP's callback module against its loop).
+ * An actor's code, separate from its state, like an OTP callback module. All agents of a shard share one behavior
+ * object, so it must be stateless: keep per-agent data in `State`.
  */
 export interface Behavior<State = unknown, Message = unknown, Answer = unknown> {
-  /** What this agent can do; at most 64 distinct names in a mesh. Used for routing and checked before it. */
+  /** What this agent can do; at most 64 distinct names in a mesh. Used for routing and checked before sending. */
   readonly capabilities?: readonly string[];
   /**
-   * What other agents may have this one do with a token only (`token` of a send), by name: capabilities that every
-   * message needs, or a function that tells them of one message. Who brings no token that is his own, names them and
-   * holds for this agent is answered CONFLICT, `CAPABILITY_MISMATCH`, and `receive` does not see the message. What
-   * comes from outside the mesh needs none.
+   * Capabilities that other agents need a token for (the `token` send option): a list that applies to every message, or
+   * a function that returns the list for one message. The token must belong to the sender, name these capabilities and
+   * be valid for this agent. Otherwise the answer is CONFLICT (`CAPABILITY_MISMATCH`) and `receive` is not called.
+   * Messages from outside the mesh need no token.
    */
   readonly guarded?: readonly string[] | ((message: Message) => readonly string[]);
   /**
-   * Its state is on disk before anyone is told what a turn came to: asks of this agent are answered after that. Needs
-   * `snapshot` and `restore`, and a mesh with a `dataDir`. Without it, states are on disk within the mesh's
-   * `checkpointMs`.
+   * Writes the state to disk before a turn's outcome is reported, so asks are answered only after the write. Requires
+   * `snapshot`, `restore` and a mesh with a `dataDir`. Without it, states reach disk within the mesh's `checkpointMs`.
    */
   readonly durable?: boolean;
   /**
@@ -59,7 +57,7 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    * in a mesh with a `dataDir`, `init` without one.
    */
   readonly onFailure?: "restore" | "init";
-  /** Makes a new state, whenever the agent starts without a snapshot. */
+  /** Creates the state whenever the agent starts without a snapshot. */
   init(ctx: ActorContext<Message>): State | Promise<State>;
   /**
    * Handles one message; never called again before it has settled. Return {@link ready},
@@ -71,22 +69,22 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
     ctx: ActorContext<Message, NoInfer<State>>,
   ): Received<Answer>;
   /**
-   * The moment itself: called at T for a message of an operation with a time, if `receive` was READY before
-   * (READY-hold), and at once if it is READY later. `receive` prepares, `act` does; `message` is the same. A behavior
-   * without it has acted when its result is let go.
+   * Performs the action of a timed operation. Called at T if `receive` was READY earlier (READY-hold), or immediately
+   * if it is READY after T. `receive` prepares and `act` executes; both get the same `message`. A behavior without
+   * `act` counts as having acted when its held result is released.
    */
   act?(
     state: State,
     message: Message,
     ctx: ActorContext<Message, NoInfer<State>>,
   ): Received<unknown>;
-  /** Hears of the end of a watched actor or of a child's failure. Without it, signals are dropped. */
+  /** Called when a watched actor terminates or a child fails. Without this hook, signals are dropped. */
   signal?(
     state: State,
     signal: Signal,
     ctx: ActorContext<Message, NoInfer<State>>,
   ): void | Promise<void>;
-  /** Runs when the agent is stopped in good order; bounded by the supervisor's shutdown time. */
+  /** Runs when the agent is stopped gracefully; limited by the supervisor's shutdown timeout. */
   stopped?(state: State, ctx: ActorContext<Message, NoInfer<State>>): void | Promise<void>;
   /**
    * Releases what `init` or `restore` opened: intervals, sockets, files. Runs once for each state that they returned,
@@ -109,49 +107,50 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    */
   restore?(snapshot: unknown, ctx: ActorContext<Message>): State;
   /**
-   * What this agent would make of `message` if `context` were its context: one branch of two that a conflict of
-   * contexts is reconciled by. Only looks: it changes neither the state nor its arguments, and sends nothing.
+   * Returns what this agent would conclude from `message` if its context were `context`. A context conflict is
+   * reconciled by comparing two such branches. Must be read-only: it changes neither the state nor its arguments, and
+   * sends nothing.
    *
    * Like `resend` and `provenance`, it is called between turns, also while a turn awaits.
    */
   branch?(state: State, context: unknown, message: unknown): unknown;
   /**
-   * The payload that this agent sent under this id (`envelope.messageId` at its receiver), sent again because what
-   * arrived had another hash than was promised. Only looks; undefined when it has it no more.
+   * Returns the payload that this agent sent under `messageId` (the receiver's `envelope.messageId`), or undefined if
+   * it no longer has it. Called when the received payload did not match its hash. Must be read-only.
    */
   resend?(state: State, messageId: string): unknown;
   /**
-   * How much work this message is, above 0, in whatever unit: how long the agent takes for more and less of it is
-   * learned, and sent ahead of T accordingly. Used where an operation says no `payloadWeight`; default 1 for all. Only
-   * looks, and at nothing but the message: it is called on main as well.
+   * The amount of work in `message`, above 0, in any unit. The mesh learns how the agent's processing time depends on
+   * the weight and adjusts the lead time. Used when an operation has no `payloadWeight`; default 1. Must be a pure
+   * function of the message, because it is also called on the main thread.
    */
   weigh?(message: Message): number;
   /**
-   * Whether twice the weight takes about twice as long. That is then believed from the first message on, and only what
-   * differs from it is learned; else it takes some hundred messages until weight tells. Default false.
+   * Whether processing time is roughly proportional to weight. If true, this is assumed from the first message and only
+   * deviations are learned. Otherwise weight affects predictions only after a few hundred messages. Default false.
    */
   readonly takesByWeight?: boolean;
-  /** Ids of messages, or addresses, from which this agent has `value`, one for each source of its own. Only looks. */
+  /** Message ids or addresses from which this agent got `value`, one per independent source. Must be read-only. */
   provenance?(state: State, value: unknown): readonly string[];
   /**
-   * What the agent has loaded and works from, and no turn changes (data, as in a message): instructions, a catalogue, the
-   * digest of a model. Its hash is looked at with every heartbeat; an agent whose context is no longer what it was is
-   * restarted, and quarantined if that does not bring it back (spec 6.1).
+   * The data that the agent has loaded and that no turn changes: instructions, a catalogue, a model digest. Plain data,
+   * as in a message. Its hash is checked at every heartbeat. If it has changed, the agent is restarted, and quarantined
+   * if the restart does not restore the context.
    *
    * It is hashed each time, so keep it small: return a digest of anything large. After `mesh.restart`, the newly loaded
    * context is the reference.
    */
   context?(state: State): unknown;
   /**
-   * Takes over the context of a healthy agent of the same module, where `init` does not bring it back: called by
-   * `mesh.heal` after `init` and before the first turn. Returns the state to go on with, whose `context` is then the
-   * same. The result is dropped if it would change a stored snapshot.
+   * Adopts the context of a healthy agent of the same module when `init` does not restore it. `mesh.heal` calls this
+   * after `init` and before the first turn. Returns the state to continue with, whose `context` must equal the given
+   * one. The result is dropped if it would change a stored snapshot.
    */
   adoptContext?(state: State, context: unknown, ctx: ActorContext<Message, NoInfer<State>>): State;
   /**
-   * For agents that stand for something elsewhere: asked at each heartbeat how far away and how slow the
-   * other side is. In-process agents need none: the runtime measures them. One that rejects, as one that does not
-   * settle, is a heartbeat missed (TRANSIENT_NETWORK); one that throws is a failure of the agent.
+   * For agents that proxy a remote system: called at each heartbeat to measure its latency and processing time.
+   * In-process agents need no probe, because the runtime measures them. A promise that rejects or never settles is a
+   * missed heartbeat (TRANSIENT_NETWORK). A synchronous throw is a failure of the agent.
    */
   probe?(
     state: State,
@@ -159,41 +158,41 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
   ): Probe | undefined | Promise<Probe | undefined>;
 }
 
-/** What a behavior says of how heavy messages are. */
+/** The parts of a behavior that describe message weight. */
 export type Weighing = Pick<Behavior, "weigh" | "takesByWeight">;
 
-/** What `behavior` says of the weight of `message`; 1 where it says nothing, or nothing that can be. */
+/** The weight of `message` according to `behavior`; 1 if `weigh` is missing, throws or returns an invalid value. */
 export function weightOf(behavior: Weighing | undefined, message: unknown): number {
   if (behavior?.weigh === undefined) return 1;
   try {
     const weight = behavior.weigh(message);
     return weight > 0 && weight <= MAX_WEIGHT ? weight : 1;
   } catch {
-    // A message that it cannot make sense of; its turn will say so.
+    // `weigh` cannot handle this message; its turn will report the error.
     return 1;
   }
 }
 
 /**
- * How many times as long as one of weight 1 a message is known to take at an agent of `behavior`. A predictor is told
- * delays divided by it, and what it says is multiplied with it.
+ * The known processing time of a message relative to one of weight 1, for agents of `behavior`. Delays are divided by
+ * this factor before the predictor learns them, and predictions are multiplied by it.
  */
 export function proportionOf(behavior: Weighing | undefined, weight: number): number {
   return behavior?.takesByWeight === true ? weight : 1;
 }
 
-/** As of `payloadWeight`. */
+/** The same limit as for `payloadWeight`. */
 const MAX_WEIGHT = 1e6;
 
-/** A measurement of something that is elsewhere (spec 4.1). */
+/** A measurement of a remote system. */
 export interface Probe {
-  /** Round trip to the other side, ms. */
+  /** Round-trip time to the remote system, ms. */
   readonly rttMs?: number;
-  /** How long the other side worked, ms. */
+  /** Processing time at the remote system, ms. */
   readonly processingMs?: number;
   /**
-   * The other side's clock when it received the probe, ms of the epoch: from it the mesh learns how far that
-   * clock is from its own, and tells T by it (`operation.localArrivalMs`).
+   * The remote clock's time when it received the probe, ms since the epoch. The mesh estimates the clock offset from it
+   * and converts T to that clock (`operation.localArrivalMs`).
    */
   readonly clockMs?: number;
 }

@@ -27,24 +27,24 @@ export interface SendOptions {
    */
   readonly ttlMs?: number;
   /**
-   * What whoever handles it has to be able to do. Looked at before the message is sent and again before its turn: who
-   * lacks one of these answers CONFLICT, `CAPABILITY_MISMATCH`.
+   * Capabilities that the receiver must have. Checked before sending and again before the turn. If one is missing, the
+   * answer is CONFLICT (`CAPABILITY_MISMATCH`).
    */
   readonly requiresCapabilities?: readonly string[];
   /**
-   * What the sender may have agents do that guard it (`guarded` of their behavior): of `mesh.trust.grant` or passed
-   * on, as bytes or as text (base64url), as `tokens grant` prints it.
+   * Capability token for an agent whose behavior has `guarded`, from `mesh.trust.grant` or `ctx.passOn`. Either bytes
+   * or base64url text, as `tokens grant` prints it.
    */
   readonly token?: Uint8Array | string;
 }
 
 export interface TellOptions extends SendOptions {
   /**
-   * The message outlives the process: the receipt is `accepted` only when it is on disk, and what was accepted is
-   * handled after a crash too. Only of a mesh with a `dataDir` (`MESH_NO_JOURNAL`).
+   * The message survives a process crash: the receipt is `accepted` only once the message is on disk, and an accepted
+   * message is handled even after a crash. Requires a mesh with a `dataDir` (else `MESH_NO_JOURNAL`).
    */
   readonly durable?: boolean;
-  /** At most once: the message is not delivered again when a worker dies that had it. Not together with `durable`. */
+  /** At-most-once delivery: the message is not redelivered if its worker dies. Cannot be combined with `durable`. */
   readonly volatile?: boolean;
 }
 
@@ -60,15 +60,15 @@ export interface AskOptions extends SendOptions {
   readonly signal?: AbortSignal;
 }
 
-/** What a token is to be for. */
+/** A request for a capability token. */
 export interface TokenWish {
-  /** Who is to hold it: nobody else can use it. */
+  /** The holder: the only agent that can use the token. */
   readonly to: Target;
-  /** What may be asked with it. Passed on: as much as was held, or less. */
+  /** The capabilities to grant. A delegated token may have only those of its parent, or fewer. */
   readonly capabilities: readonly string[];
-  /** Whom: an agent, a cluster, a sector, or `all`. Default: `all`; passed on, those that it was held for. */
+  /** Valid targets: an agent, a cluster, a sector or `all`. Default: `all`, or the parent's audience if delegated. */
   readonly audience?: string;
-  /** How long, ms, up to 15 minutes. Default 5 minutes; passed on, not longer than it was held for. */
+  /** Lifetime, ms, up to 15 minutes. Default 5 minutes. A delegated token does not outlive its parent. */
   readonly ttlMs?: number;
 }
 
@@ -93,11 +93,11 @@ export interface Timers<Message> {
   sleep(delayMs: number): Promise<void>;
 }
 
-/** What is known of the message of the current turn. */
+/** Metadata of the current turn's message. */
 export interface Envelope {
-  /** Who sent it; undefined when it came from outside the mesh. */
+  /** The sender; undefined when the message came from outside the mesh. */
   readonly sender: ActorRef | undefined;
-  /** The sender's own count of messages: with `sender`, the identity of the message. */
+  /** The sender's sequence number. Together with `sender` it identifies the message. */
   readonly sequence: number;
   readonly priority: Priority;
   /** When it was created, ms of the mesh clock. */
@@ -109,48 +109,48 @@ export interface Envelope {
    * external effects may have happened.
    */
   readonly redelivered: boolean;
-  /** Names the message in conflicts and traces: sender and sequence, or the operation's id. */
+  /** Identifies the message in conflicts and traces: sender and sequence, or the operation's id. */
   readonly messageId: string;
-  /** Lamport stamp as of now: greater than that of every message that led to this turn. */
+  /** The current Lamport timestamp: greater than that of every message that led to this turn. */
   readonly lamport: number;
   /**
-   * Names the message for good, to know it again: the same at each delivery, also by another node or process, and at
-   * a second attempt of an operation; another one for every other message. It and the next two are looked up when they
-   * are asked for: a copy, `{ ...envelope }`, has none of them.
+   * A permanent id for deduplication. It is unique to the message and the same for every delivery, even by another node
+   * or process, and for a retry of an operation. `originId`, `causationId` and `granted` are computed on access, so a
+   * copy such as `{ ...envelope }` lacks them.
    */
   readonly originId: string;
-  /** Id of the message whose turn sent this one; undefined when none did, or it is forgotten. */
+  /** Id of the message whose turn sent this one; undefined if there was none or it is no longer recorded. */
   readonly causationId: string | undefined;
   /**
-   * What the sender may have this agent do, by the token that came with the message: names of capabilities. Empty
-   * without a token; of a message from outside the mesh, which needs none, everything that this agent guards.
+   * Capabilities that the message's token grants the sender at this agent; empty without a token. A message from
+   * outside the mesh needs no token and is granted everything that this agent guards.
    */
   readonly granted: readonly string[];
-  /** The operation that the message is of; absent of all other messages. */
+  /** The operation that the message belongs to; absent for other messages. */
   readonly operation?: OperationEnvelope;
 }
 
-/** What an agent is told of an operation of many, besides its payload. */
+/** Metadata that an agent receives with the payload of a multi-agent operation. */
 export interface OperationEnvelope {
-  /** The same at all agents, and at a second attempt. */
+  /** The same for all agents and for retries. */
   readonly id: string;
   readonly verb: Verb;
-  /** T, when agents should be READY, ms of the mesh clock; undefined when as soon as they can. */
+  /** T, when agents should be READY, ms of the mesh clock; undefined means as soon as possible. */
   readonly arrivalMs: number | undefined;
   /**
-   * T by the clock of the system that the agent stands for, as far as its probes have told; by the mesh's where
-   * they have not. For adapters whose other side holds and acts by itself.
+   * T on the clock of the remote system that the agent proxies, as estimated from its probes; on the mesh clock if
+   * there is no estimate. For adapters whose remote side waits for T and acts itself.
    */
   readonly localArrivalMs: number | undefined;
   /** True in `act`, false in `receive`. */
   readonly acting: boolean;
-  /** The whole message; of the plan it has this agent's part only. Made when it is asked for. */
+  /** The full message, with only this agent's part of the plan. Built on demand. */
   message(): MeshMessage;
 }
 
 /**
- * An agent's view of the mesh. The same interface is given by the threads of `runtime/` and by the
- * simulator, so a behavior cannot tell one from the other. Valid for the life of the incarnation.
+ * An agent's view of the mesh. The runtime and the simulator implement the same interface, so a behavior cannot tell
+ * them apart. Valid for the life of the incarnation.
  *
  * A callback that outlives its turn may use `state` and `tell`; its changes reach a snapshot when the next turn
  * completes. After the incarnation has ended, `tell`, `ask`, `spawn` and `stop` throw MESH_INCARNATION_ENDED.
@@ -159,7 +159,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
   readonly self: ActorRef<Message>;
   /** `sector-7/cluster-4/agent-12` */
   readonly address: string;
-  /** The class of spec 2.2 that this agent belongs to. */
+  /** This agent's impedance class. */
   readonly impedanceClass: ImpedanceClass;
   /** The message of the current turn. */
   readonly envelope: Envelope;
@@ -182,7 +182,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
    * handler failed, on an ask cycle (AskCycleError names its path), and when `options.signal` aborts.
    */
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
-  /** Makes a child on the same shard, supervised by this actor. */
+  /** Creates a child on the same shard, supervised by this actor. */
   spawn<S, M, A>(behavior: Behavior<S, M, A>): ActorRef<M, A>;
   /**
    * Stops this actor after the current turn, or one of its children.
@@ -192,11 +192,12 @@ export interface ActorContext<Message = unknown, State = unknown> {
    */
   stop(child?: ActorRef): void;
   /**
-   * Death watch: `signal` is called once with `terminated` when the actor ends, and at once if it has ended or never
-   * existed. A restart, also a delayed one, is no end, nor is the death of a topology agent's worker.
+   * Death watch: `signal` is called once with `terminated` when the actor ends, and immediately if it has ended or
+   * never existed. A restart, even a delayed one, does not count as an end, nor does the death of a topology agent's
+   * worker.
    *
    * A watch is lost with the watcher's worker: set it again in `restore`. A spawned child that died with its worker is
-   * reported as `lost`, or as `stopped` once its place has been reused.
+   * reported as `lost`, or as `stopped` once its slot has been reused.
    */
   watch(actor: ActorRef): void;
   unwatch(actor: ActorRef): void;
@@ -214,15 +215,16 @@ export interface ActorContext<Message = unknown, State = unknown> {
   /** The same with a behavior that declares other types. */
   become(behavior: Pick<Behavior<never, never>, "receive">): void;
   /**
-   * Says for people what the current turn waits for ("GPU memory"): `why` and `inspect` show it until the turn ends, or
-   * says something else. At most 200 characters are kept.
+   * Describes what the current turn is waiting for ("GPU memory"). `why` and `inspect` show the text until the turn
+   * ends or replaces it. At most 200 characters are kept.
    */
   waitsFor(what: string): void;
   /**
-   * Passes a part of a token that this agent holds on to another one; who gets more than was held will be refused.
-   * Rejects with MESH_TOKEN when this agent does not hold it, and with MESH_KEYS where the mesh has no keys.
+   * Delegates all or part of a token that this agent holds to another agent. A token that exceeds its parent's
+   * permissions is rejected when used. Rejects with MESH_TOKEN if this agent is not the holder, and with MESH_KEYS if
+   * the mesh has no keys.
    */
   passOn(token: Uint8Array | string, grant: TokenWish): Promise<Uint8Array>;
-  /** Reports what was measured of the other side during this turn, instead of the runtime's own figures. */
+  /** Reports this turn's measurements of the remote system, which replace the runtime's own. */
   measured(rttMs: number, processingMs: number): void;
 }

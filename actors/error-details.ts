@@ -10,11 +10,11 @@ export interface ErrorDetails {
   /** The error's other own properties that are strings, finite numbers or booleans, such as `status` or `syscall`. */
   readonly properties?: Readonly<Record<string, string | number | boolean>>;
   readonly cause?: ErrorDetails;
-  /** Of an AggregateError. */
+  /** The errors of an AggregateError. */
   readonly errors?: readonly ErrorDetails[];
 }
 
-/** The most that details take as JSON, bytes. */
+/** Maximum size of the details as JSON, bytes. */
 export const MAX_DETAILS_BYTES = 8192;
 
 /** Limits of one attempt to fit an error into its size. */
@@ -42,7 +42,7 @@ const LIMITS: readonly Limits[] = [
 const NON_ERROR = "NonError";
 const MAX_NAME = 100;
 const MAX_FRAME = 400;
-/** Characters of a stack that is kept as it is, where there is room. */
+/** A stack of up to this many characters is kept unchanged, if it fits. */
 const WHOLE_STACK = 3000;
 const OWN_FIELDS = new Set(["name", "message", "code", "stack", "cause", "errors", "__proto__"]);
 const FIRST_FRAME = /\n\s+at /;
@@ -83,7 +83,7 @@ const BUILT_IN = new Map<string, new (message: string) => Error>(
 export function reviveError(details: ErrorDetails, depth: number = 0): Error {
   const { name, message, code, stack, properties, cause, errors } = details;
   const text = String(message);
-  // A stack of this place would only be formatted in order to be replaced, which is most of the cost.
+  // Skip capturing a stack: it would be replaced anyway, and formatting it is most of the cost.
   const { stackTraceLimit } = Error;
   Reflect.set(Error, "stackTraceLimit", undefined);
   const error = new (BUILT_IN.get(name) ?? Error)(text);

@@ -1,4 +1,4 @@
-/** Errors of the mesh carry a stable `code`; match on it, not on the sentence. */
+/** Base class of the mesh's errors. Match on the stable `code`, not on the message. */
 export class MeshError extends Error {
   readonly code: string;
 
@@ -9,10 +9,10 @@ export class MeshError extends Error {
   }
 }
 
-/** A configuration or an argument is wrong: `field`, the value, and what was expected are in the sentence. */
+/** An option or argument is invalid. The message names the `field`, the value and what was expected. */
 export class InvalidOptionError extends MeshError {
   readonly field: string;
-  /** The value, where it is text: anything else may hold secrets, and errors are logged whole. */
+  /** The value, if it is a string. Other values are omitted: they may contain secrets, and errors are logged whole. */
   readonly value: string | undefined;
 
   constructor(field: string, value: unknown, expected: string) {
@@ -43,21 +43,21 @@ export class PayloadTooLargeError extends MeshError {
   }
 }
 
-/** The handler of an ask threw; its supervisor has dealt with it. `cause` is a copy of what it threw. */
+/** The handler of an ask threw, and its supervisor has handled the failure. `cause` is a copy of what it threw. */
 export class AgentFailedError extends MeshError {
   constructor(address: string, reason: string, options?: ErrorOptions) {
     super("MESH_AGENT_FAILED", `${address} failed while handling the message: ${reason}`, options);
   }
 }
 
-/** The target could not take the message: stopped, quarantined, or its mailbox refused it. */
+/** The target could not accept the message: it is stopped or quarantined, or its mailbox refused it. */
 export class UndeliverableError extends MeshError {
   constructor(address: string, reason: string) {
     super("MESH_UNDELIVERABLE", `${address} did not take the message: ${reason}`);
   }
 }
 
-/** Each of these agents waits for the next one: the ask that would have closed the circle is refused. */
+/** The ask was refused because it would deadlock: each agent in `path` waits for the next. */
 export class AskCycleError extends MeshError {
   readonly path: readonly string[];
 
@@ -77,7 +77,7 @@ export class MeshStoppedError extends MeshError {
   }
 }
 
-/** What a turn's signal aborts with, and a sleep ends with, at the deadline of the message. */
+/** The error with which a turn's signal aborts, and a sleep rejects, at the message's deadline. */
 export function deadlineError(): MeshError {
   return new MeshError("MESH_DEADLINE", "the message's deadline has passed");
 }

@@ -1,15 +1,14 @@
 /**
- * The messages of the mesh as people and other systems see them (spec 2.4, Appendix B). Between threads none
- * of this is ever an object: frames carry numbers (`mailbox/frame.ts`), and what stands here is made from
- * them for whoever asks. Times are ISO 8601; names are those of the specification in camel case.
+ * The external representation of mesh messages, for users and other systems. Threads exchange binary frames
+ * (`mailbox/frame.ts`), and these objects are built from them on demand. Times are ISO 8601.
  */
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import type { Priority } from "./context.ts";
 import type { ConflictDetail, Trinary } from "./result.ts";
 
 /**
- * What a message asks of an agent (spec 2.4). `observe` and `orient` only look: they may be asked twice.
- * `decide`, `act`, `record` and `sync` change something: their effect is had once, by the operation's id.
+ * What a message asks an agent to do. `observe` and `orient` are read-only and safe to repeat. `decide`, `act`,
+ * `record` and `sync` have side effects, which happen once per operation id.
  */
 export type Verb = "observe" | "orient" | "decide" | "act" | "record" | "sync";
 
@@ -22,7 +21,7 @@ export const VERBS: readonly Verb[] = Object.freeze([
   "sync",
 ]);
 
-/** How a message finds its targets (spec 2.4). */
+/** How a message is routed to its targets. */
 export type RoutingStrategy = "direct" | "broadcast" | "scatter-gather" | "pipeline";
 
 export const ROUTING_STRATEGIES: readonly RoutingStrategy[] = Object.freeze([
@@ -32,7 +31,7 @@ export const ROUTING_STRATEGIES: readonly RoutingStrategy[] = Object.freeze([
   "pipeline",
 ]);
 
-/** How the sending of a message was adjusted for one target (spec 2.4 `compensation_applied`). */
+/** How a message's send time was adjusted for one target. */
 export interface Compensation {
   /** How long before the target arrival time it was sent, ms. */
   readonly leadTimeMs: number;
@@ -42,23 +41,23 @@ export interface Compensation {
   readonly confidence: number;
 }
 
-/** A message with its coordination data (spec 2.4). */
+/** A message with its coordination data. */
 export interface MeshMessage<Payload = unknown> {
-  /** Unique; begins with the time of its making. */
+  /** Unique; starts with the creation time. */
   readonly messageId: string;
   /** Groups related messages. */
   readonly correlationId: string;
-  /** What brought this message about; its own id when nothing did. */
+  /** Id of the message that caused this one; its own id if there was none. */
   readonly causationId: string;
   readonly sourceAgentId: string;
   readonly targetAgentIds: readonly string[];
   readonly routingStrategy: RoutingStrategy;
   readonly createdAt: string;
-  /** When its targets should be READY; as soon as they can when absent. */
+  /** When its targets should be READY; absent means as soon as possible. */
   readonly targetArrivalTime?: string;
   readonly ttlMs: number;
   readonly priority: Priority;
-  /** Complexity of the payload against a usual one, which weighs 1. */
+  /** Complexity of the payload relative to a typical one, which weighs 1. */
   readonly payloadWeight: number;
   readonly requiresCapabilities: readonly string[];
   /** By address. A target sees its own entry only; the whole plan is on the operation's result. */
@@ -77,7 +76,7 @@ export interface HeartbeatMessage {
   readonly impedance: AgentImpedance;
 }
 
-/** One message for many: the sector, the cluster and the agent read their own part of it. */
+/** One message for many agents: each sector, cluster and agent reads its own part. */
 export interface CoordinationMessage<Payload = unknown> {
   readonly type: "COORDINATE";
   readonly messageId: string;
@@ -113,7 +112,7 @@ export interface FreezeMessage {
   readonly preserveStateTo: string;
 }
 
-/** Ends a FREEZE; the specification has none. */
+/** Ends a FREEZE. */
 export interface ThawMessage {
   readonly type: "THAW";
   readonly scope: "cluster" | "sector" | "global";
@@ -124,7 +123,7 @@ export interface AskMessage<Payload = unknown> {
   readonly type: "ASK";
   readonly messageId: string;
   readonly payload: Payload;
-  /** No answer is waited for after this. */
+  /** The caller stops waiting for an answer at this time. */
   readonly deadline: string;
 }
 
@@ -138,7 +137,7 @@ export interface DelegateMessage<Payload = unknown> {
 
 export interface AnswerMessage<Value = unknown> {
   readonly type: "ANSWER";
-  /** Of the ASK or DELEGATE. */
+  /** Id of the ASK or DELEGATE message. */
   readonly messageId: string;
   readonly agentId: string;
   readonly trinaryState: Trinary;
@@ -146,7 +145,7 @@ export interface AnswerMessage<Value = unknown> {
   readonly conflictDetail?: ConflictDetail;
 }
 
-/** Every message of the protocol (Appendix B, and those that it lacks). */
+/** Any message of the protocol. */
 export type ProtocolMessage =
   | HeartbeatMessage
   | CoordinationMessage

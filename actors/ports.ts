@@ -1,16 +1,16 @@
-/** Time comes in through this port, so that the simulator can hold the clock. */
+/** The source of time, injected so that the simulator can control it. */
 export interface Clock {
   /** Milliseconds since the epoch, with fractions, monotonic within the mesh and equal on all its threads. */
   nowMs(): number;
 }
 
-/** Chance comes in through this port, so that a seed replays a run. */
+/** The source of randomness, injected so that a seed reproduces a run. */
 export interface Random {
   /** Uniform in [0, 1). */
   next(): number;
 }
 
-/** Structured log of an actor: fields first, then the sentence. */
+/** An actor's structured log: fields first, then the message. */
 export interface Log {
   debug(fields: object, sentence: string): void;
   info(fields: object, sentence: string): void;

@@ -10,8 +10,8 @@
 export type ReceiptStatus = "accepted" | "waiting" | "dropped" | "rejected";
 
 /**
- * Awaiting it resolves to the final status: `accepted`, `dropped` or `rejected`. That of a durable message rejects
- * when the journal cannot be written (`MESH_JOURNAL_DISK`); the message is then never delivered.
+ * Awaiting a receipt gives the final status: `accepted`, `dropped` or `rejected`. A durable message's receipt rejects
+ * if the journal cannot be written (`MESH_JOURNAL_DISK`); the message is then never delivered.
  */
 export interface Receipt extends PromiseLike<ReceiptStatus> {
   readonly status: ReceiptStatus;
@@ -45,10 +45,10 @@ export class WaitingReceipt implements Receipt {
     });
   }
 
-  /** What the receipt stands for cannot be promised: whoever awaits it gets `error`. */
+  /** Marks the send as rejected; awaiting the receipt throws `error`. */
   fail(error: Error): void {
     this.status = "rejected";
-    // Who does not look at a receipt is not to be ended by it.
+    // An ignored receipt must not cause an unhandled rejection.
     this.#promise.catch(() => {});
     this.#reject(error);
   }

@@ -7,9 +7,9 @@ export type ActorRef<Message = unknown, Answer = unknown> = number & ActorTypes<
 
 /** Exists only for the type checker. */
 interface ActorTypes<Message, Answer> {
-  // A method, so that a ref of known messages fits where any ref is taken.
+  // Declared as a method so that a typed ref is assignable to an untyped one.
   __types?(message: Message): Answer;
 }
 
-/** Whatever names an actor: a ref, or its address such as `sector-7/cluster-4/agent-12`. */
+/** Identifies an actor: a ref, or an address such as `sector-7/cluster-4/agent-12`. */
 export type Target<Message = unknown, Answer = unknown> = ActorRef<Message, Answer> | string;

@@ -1,8 +1,8 @@
 import type { ConflictDetail, ConflictType } from "../coordination/conflict.ts";
 
 /**
- * The trinary outcome of a message at one agent (spec 1.4): READY +1, TRANSIT 0, CONFLICT −1.
- * TRANSIT is never returned by a handler: it is what everyone else sees while nothing is known yet.
+ * The outcome of a message at one agent: READY +1, TRANSIT 0, CONFLICT −1. A handler never returns TRANSIT: it is what
+ * others see while the outcome is unknown.
  */
 export type Trinary = 1 | 0 | -1;
 
@@ -28,24 +28,24 @@ export interface Transit {
   readonly waitedMs: number;
 }
 
-/** Longest name of a type that is made of something else. */
+/** Maximum length of a conflict type that is converted from a non-string value. */
 const MAX_TYPE = 200;
 
 const READY_WITHOUT_VALUE: Ready<undefined> = Object.freeze({ state: 1, value: undefined });
 
-/** READY: arrived, integrated, done; the optional value is the answer to an `ask`. */
+/** READY: the message was handled. The optional value is the answer to an `ask`. */
 export function ready(): Ready<undefined>;
 export function ready<Value>(value: Value): Ready<Value>;
 export function ready<Value>(value?: Value): Ready<Value | undefined> {
   return value === undefined ? READY_WITHOUT_VALUE : { state: 1, value };
 }
 
-/** CONFLICT: arrived and understood, but it contradicts what this agent knows (spec 5.1). */
+/** CONFLICT: the message was understood, but contradicts what this agent knows. */
 export function conflict(detail: ConflictDetail): Conflict {
   return { state: -1, conflict: detail };
 }
 
-/** What a handler returned, as a result; TypeError when it is none. Nothing is READY without a value. */
+/** Converts a handler's return value to a result: undefined is READY without a value. TypeError if it is invalid. */
 export function asResult(returned: unknown): Result {
   if (returned === undefined) return ready();
   const { state } = returned as Result;
@@ -56,14 +56,14 @@ export function asResult(returned: unknown): Result {
   );
 }
 
-/** A detail that has a type: behaviors in plain JavaScript return anything. */
+/** Ensures that the detail has a string `type`: plain JavaScript behaviors can return anything. */
 function asDetail(detail: ConflictDetail): ConflictDetail {
   if (typeof detail !== "object" || detail === null) return { type: typeNamed(detail) };
   return typeof detail.type === "string" ? detail : { ...detail, type: typeNamed(detail.type) };
 }
 
 function typeNamed(given: unknown): ConflictType {
-  // Not every object can be made a text.
+  // `String()` throws for some objects.
   const name = typeof given === "object" && given !== null ? "object" : String(given);
   return name.slice(0, MAX_TYPE) as ConflictType;
 }

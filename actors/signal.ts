@@ -1,6 +1,6 @@
 import type { ActorRef } from "./ref.ts";
 
-/** What an actor hears of others' lives; delivered before waiting messages. */
+/** A system notification to an actor, such as another actor's termination. Delivered before waiting messages. */
 export type Signal =
   | {
       /** A watched actor has ended and will not come back under this incarnation. */
@@ -10,8 +10,8 @@ export type Signal =
     }
   | {
       /**
-       * Two values for the same fact were traced to their origins, and the other one stands on firmer ground: whoever
-       * keeps `instead` should keep `value` (spec 5.1, PROVENANCE_TRACE).
+       * A provenance trace (PROVENANCE_TRACE) compared two values for the same fact and found `value` better supported.
+       * An agent that stores `instead` should replace it with `value`.
        */
       readonly type: "value-superseded";
       readonly conflictId: string;
@@ -19,7 +19,7 @@ export type Signal =
       readonly instead: unknown;
     }
   | {
-      /** A child that this actor spawned has failed; what the supervisor decided. */
+      /** A child that this actor spawned has failed; `decision` is the supervisor's. */
       readonly type: "child-failed";
       readonly actor: ActorRef;
       readonly error: string;

@@ -4,10 +4,10 @@ import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import type { Mesh } from "./mesh-api.ts";
 
-/** Where an agent comes from: the URL or path of a module, or a kind that is ready made, with its options. */
+/** Where an agent's code comes from: the URL or path of a module, or a built-in kind with its options. */
 export type AgentSource = string | URL | AgentKind;
 
-/** Agents that are ready made, by what they stand for, and the user's own module with options of its own. */
+/** A built-in adapter, keyed by the system that it proxies, or a user module with its own options. */
 export type AgentKind =
   | { readonly a2a: A2aAgentOptions }
   | { readonly http: HttpAgentOptions }
@@ -19,10 +19,11 @@ export type AgentKind =
   | { readonly module: string | URL; readonly options?: unknown };
 
 /**
- * Agents whose code is not trusted: it runs in a process of its own (one for each thread and module) without shared
- * memory, environment or handles. Linux namespaces keep other processes, sockets and the network from it, Node's
- * permission model files, threads and programs; it may read its module's folder, but what only its owner can read. Its
- * death is a failure of the agents whose turns it had (docs/semantics.md).
+ * Agents with untrusted code. The code runs in a separate process (one per thread and module) without shared memory,
+ * environment variables or handles. Linux namespaces block access to other processes, sockets and the network. Node's
+ * permission model blocks files, threads and child processes. The code may read its module's directory, except for
+ * files that only their owner can read. If the process dies, the agents whose turns it was running fail
+ * (docs/semantics.md).
  *
  * - The process is started on first use, and has 15 s to load the module.
  * - It may only send a `tell`, an `ask` or a log line, in an open turn and in the name of that turn's agent: at most
@@ -35,38 +36,38 @@ export type AgentKind =
  *   worker.
  */
 export interface IsolatedAgentOptions {
-  /** URL or path of the module; it is loaded in that process alone, so its `capabilities` stand here. */
+  /** URL or path of the module. Only the isolated process loads it, so declare its `capabilities` here. */
   readonly module: string | URL;
   readonly isolation: "process";
-  /** For `configure` and `createAgent` of the module; cloneable. */
+  /** Passed to the module's `configure` and `createAgent`; must be cloneable. */
   readonly options?: unknown;
   readonly capabilities?: readonly string[];
-  /** As of a behavior. */
+  /** See {@link Behavior.guarded}. */
   readonly guarded?: readonly string[];
-  /** As of a behavior; the module's own is not read. */
+  /** See {@link Behavior.onFailure}. The module's own value is ignored. */
   readonly onFailure?: "restore" | "init";
-  /** Its heap, MiB, 16 to 65,536; 160 MiB more in all, or it is killed. Default 128. */
+  /** Heap limit, MiB, 16 to 65,536. The process is killed if its total memory is 160 MiB above this. Default 128. */
   readonly memoryMb?: number;
-  /** One turn, ms, 10 to 3,600,000; beyond it the process is killed. Default 5,000. */
+  /** Time limit of one turn, ms, 10 to 3,600,000; the process is killed when it is exceeded. Default 5,000. */
   readonly turnMs?: number;
-  /** Folders and files that it may read as well. */
+  /** Additional directories and files that the process may read. */
   readonly read?: readonly string[];
-  /** It may use the network, that of this machine included. Default false. */
+  /** Allows network access, including to this machine. Default false. */
   readonly network?: boolean;
-  /** It may send with priority 3, as others may; otherwise that is 2. Default false. */
+  /** Allows sends with priority 3, which are otherwise lowered to 2. Default false. */
   readonly critical?: boolean;
   /**
-   * Starts it also where there are no namespaces to run it in (no Linux, no `unshare`, a container that forbids them),
-   * which is an error otherwise. **Then it can end the mesh, and reach the network and whatever listens on sockets for
-   * this user.** Default false.
+   * Starts the process even if namespaces are unavailable (not Linux, no `unshare`, or a container that forbids them),
+   * which is otherwise an error. **The code can then kill the mesh, and reach the network and any socket that this user
+   * can.** Default false.
    */
   readonly allowWithoutNamespaces?: boolean;
 }
 
-/** A source for each impedance class, and one for those that are not named. */
+/** A source for each impedance class, and a `default` for the classes that are not listed. */
 export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: AgentSource };
 
-/** A secret: its text, or the environment variable that has it. */
+/** A secret, or the name of the environment variable that contains it. */
 export type Secret = string | { readonly env: string };
 
 /**
@@ -88,11 +89,11 @@ export type Secret = string | { readonly env: string };
  * time counts as work.
  */
 export interface HttpAgentOptions {
-  /** Where to POST; `{address}`, `{sector}`, `{cluster}`, `{agent}` (numbers from 1) stand for the agent's own. */
+  /** The URL to POST to. `{address}`, `{sector}`, `{cluster}` and `{agent}` (numbered from 1) are placeholders. */
   readonly url: string;
   /**
-   * Signs each request as Standard Webhooks has it: HMAC-SHA256 with `whsec_…` (base64) or any text of 16 bytes and
-   * more, Ed25519 with `whsk_…` (base64) or a private key as PEM. Default: not signed.
+   * Signs each request according to Standard Webhooks: HMAC-SHA256 with `whsec_…` (base64) or any text of at least 16
+   * bytes, Ed25519 with `whsk_…` (base64) or a PEM private key. Default: unsigned.
    */
   readonly secret?: Secret;
   /** Sent with each request. */
@@ -100,8 +101,8 @@ export interface HttpAgentOptions {
   /** How long one attempt may take, ms, 1 to 3,600,000. Default 10,000. */
   readonly timeoutMs?: number;
   /**
-   * Attempts with the same idempotency key before the agent has failed, 1 to 1,000, of a message without a deadline;
-   * one with a deadline is tried until then, and is TRANSIT to its asker after it. Default 10.
+   * Attempts with the same idempotency key before the agent fails, 1 to 1,000. Default 10. Applies to messages without
+   * a deadline. A message with a deadline is retried until then, and its ask then resolves TRANSIT.
    */
   readonly attempts?: number;
   /** Wait before the second attempt, ms; it doubles, with jitter, up to `maxBackoffMs`. Default 100 and 5,000. */
@@ -109,7 +110,7 @@ export interface HttpAgentOptions {
   readonly maxBackoffMs?: number;
   /** An answer longer than this is refused, bytes, 1 to 64 MiB. Default 64 KiB. */
   readonly maxResponseBytes?: number;
-  /** Connections that each thread keeps to one origin, 1 to 10,000. Default 64. */
+  /** Connections per thread and origin, 1 to 10,000. Default 64. */
   readonly connections?: number;
   /**
    * Fetched with GET at each heartbeat to measure latency, once per thread for all agents that share it. A connection
@@ -130,70 +131,71 @@ export interface HttpAgentOptions {
  * answer within `timeoutMs` is retried as for HTTP.
  */
 export interface NatsAgentOptions {
-  /** URL of a server, or of several of one cluster: `nats://[user:password@]host:4222`, `tls://…`. */
+  /** URL of a server, or of several servers in one NATS cluster: `nats://[user:password@]host:4222`, `tls://…`. */
   readonly url: string | readonly string[];
   /**
-   * Begins all subjects; names of letters, digits, `-` and `_` with dots between them. Agent 3 of cluster 2 of sector
-   * 1 is asked at `PREFIX.ask.1.2.3`. Default `mesh.agents`.
+   * Prefix of all subjects: dot-separated names of letters, digits, `-` and `_`. Requests for agent 3 of cluster 2 of
+   * sector 1 go to `PREFIX.ask.1.2.3`. Default `mesh.agents`.
    */
   readonly prefix?: string;
   /**
-   * An agent is asked only while its process was heard of within this time, ms, 10 to 3,600,000, at `PREFIX.here`, or
-   * `PREFIX.here.1`, `….1.2`, `….1.2.3` for a part of the mesh. Default: asked in any case.
+   * Sends requests only if the remote process has announced its presence within this time, ms, 10 to 3,600,000. It
+   * announces at `PREFIX.here`, or at `PREFIX.here.1`, `….1.2` or `….1.2.3` for a part of the mesh. Default: presence
+   * is not checked.
    */
   readonly presenceMs?: number;
-  /** Heartbeats ask at `PREFIX.probe` how far away the other side is, once a thread for all agents. Default false. */
+  /** Measures latency at each heartbeat with a request to `PREFIX.probe`, once per thread. Default false. */
   readonly probe?: boolean;
   /** How long one attempt may take, ms, 1 to 3,600,000. Default 10,000. */
   readonly timeoutMs?: number;
-  /** As of {@link HttpAgentOptions}; an absent server and an absent process count as no attempt. */
+  /** See {@link HttpAgentOptions}. An unreachable server or a missing subscriber does not count as an attempt. */
   readonly attempts?: number;
   readonly backoffMs?: number;
   readonly maxBackoffMs?: number;
   /** An answer longer than this is refused, bytes, 1 to 64 MiB. Default 64 KiB. */
   readonly maxResponseBytes?: number;
-  /** Path of a `.creds` file, or name and password, or a token. */
+  /** Path of a `.creds` file. Alternatives: `user` and `password`, or `token`. */
   readonly credentials?: string;
   readonly user?: string;
   readonly password?: Secret;
   readonly token?: Secret;
-  /** Paths of PEM files: the authority that signed the server's certificate, and one's own certificate and key. */
+  /** Paths of PEM files: the CA of the server's certificate, and the client certificate and key. */
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
   /** What these agents can do. Default `["nats"]`. */
   readonly capabilities?: readonly string[];
 }
 
 /**
- * Agents that are remote agents of the A2A protocol, version 1.0 or 0.3: the card is fetched, each message is sent, and
- * its task is followed to its end. Needs the package `@a2a-js/sdk`.
+ * Proxies for remote A2A agents, protocol version 1.0 or 0.3. The adapter fetches the agent card, sends each message
+ * and polls its task until it ends. Requires the package `@a2a-js/sdk`.
  *
  * A message is one `SendMessage`, followed by `GetTask` until the task ends. Connection errors, 408, 425, 429, 5xx and
  * internal errors are retried as for HTTP; other protocol errors and oversized answers fail the agent at once. A
  * redelivered message keeps its `messageId`, so deduplication is up to the remote agent.
  *
  * The card is cached for five minutes. A card with the mesh's impedance extension also serves as a probe, unless each
- * agent has its own URL; failing to fetch it is no missed heartbeat.
+ * agent has its own URL; a failed fetch does not count as a missed heartbeat.
  */
 export interface A2aAgentOptions {
-  /** Below it is `/.well-known/agent-card.json`; `{address}` may stand in it, as of {@link HttpAgentOptions}. */
+  /** Base URL of `/.well-known/agent-card.json`. May contain `{address}`, as in {@link HttpAgentOptions}. */
   readonly url: string;
   /**
-   * Which of the card's skills is meant, by its id: goes with each message as `metadata.skill`. Where the agent is a
-   * mesh, only who has that capability gets it.
+   * Id of one of the card's skills, sent with each message as `metadata.skill`. If the remote agent is a mesh, it
+   * routes the message only to agents with that capability.
    */
   readonly skill?: string;
   /** Sent with each request, such as `authorization`. */
   readonly headers?: Readonly<Record<string, Secret>>;
   /**
-   * Origins beside that of `url`, such as `https://api.example`, to which its card may send messages and `headers`.
-   * Default: none, for the card is written by the other side.
+   * Origins other than that of `url`, such as `https://api.example`, to which the card may direct messages and
+   * `headers`. Default: none, because the remote side controls the card.
    */
   readonly origins?: readonly string[];
   /** How long one request may take, ms, 1 to 3,600,000. Default 30,000. */
   readonly timeoutMs?: number;
-  /** As of {@link HttpAgentOptions}. */
+  /** See {@link HttpAgentOptions}. */
   readonly attempts?: number;
-  /** Wait before a request is made again or a task is asked for, ms; it doubles up to `maxBackoffMs`. */
+  /** Delay before retrying a request or polling a task, ms; it doubles up to `maxBackoffMs`. */
   readonly backoffMs?: number;
   readonly maxBackoffMs?: number;
   /** An answer longer than this is refused, bytes, 1 to 64 MiB. Default 1 MiB. */
@@ -202,11 +204,11 @@ export interface A2aAgentOptions {
   readonly capabilities?: readonly string[];
 }
 
-/** Money and tokens that may be used; not limited where absent. */
+/** A spending limit. An absent field is unlimited. */
 export interface LlmLimit {
   /** US dollars. */
   readonly usd?: number;
-  /** Of prompts and answers. */
+  /** Prompt and completion tokens together. */
   readonly tokens?: number;
 }
 
@@ -229,17 +231,17 @@ export interface LlmAgentOptions {
   /** Sent as a bearer token. */
   readonly apiKey?: Secret;
   readonly headers?: Readonly<Record<string, Secret>>;
-  /** Put before each prompt. */
+  /** System prompt, sent before each prompt. */
   readonly system?: string;
   readonly temperature?: number;
-  /** Tokens of an answer at most, where the message says nothing else, 1 to 1,000,000. Default 512. */
+  /** Maximum completion tokens, unless the message overrides it, 1 to 1,000,000. Default 512. */
   readonly maxTokens?: number;
-  /** What the endpoint calls that bound. Default `max_tokens`. */
+  /** The endpoint's name for that parameter. Default `max_tokens`. */
   readonly maxTokensField?: "max_tokens" | "max_completion_tokens";
-  /** US dollars for a million tokens of prompt and of answer. Default 0. */
+  /** US dollars per million prompt (`input`) and completion (`output`) tokens. Default 0. */
   readonly price?: { readonly input: number; readonly output: number };
   /**
-   * What all agents may use together, those of any one sector, those of any one cluster, in one run of the mesh.
+   * Budgets for one run of the mesh: for all agents together, per sector and per cluster.
    *
    * A call first reserves its maximum from all three: a token per byte of prompt, 16 per message, and `maxTokens`. The
    * unused part is returned. A call waits up to `timeoutMs` for reservations of others; when the budget is spent it is
@@ -255,15 +257,15 @@ export interface LlmAgentOptions {
     readonly sector?: LlmLimit;
     readonly cluster?: LlmLimit;
   };
-  /** What a token of prompt takes of the time of one of the answer, 0 to 1. Default 0.05. */
+  /** Time per prompt token relative to a completion token, 0 to 1. Default 0.05. */
   readonly promptCost?: number;
   /** How long a call may take, ms. Default 120,000. */
   readonly timeoutMs?: number;
-  /** As of {@link HttpAgentOptions}. */
+  /** See {@link HttpAgentOptions}. */
   readonly attempts?: number;
   readonly backoffMs?: number;
   readonly maxBackoffMs?: number;
-  /** All of a stream, bytes. Default 4 MiB. */
+  /** Maximum size of a whole response stream, bytes. Default 4 MiB. */
   readonly maxResponseBytes?: number;
   /**
    * Concurrent calls per thread, 1 to 10,000, of which at most 1,024 run at once. Further calls queue; their
@@ -276,32 +278,32 @@ export interface LlmAgentOptions {
 
 /** A message to a language model. */
 export interface LlmMessage {
-  /** This, or `messages`. */
+  /** Set either this or `messages`. */
   readonly prompt?: string;
   readonly messages?: readonly { readonly role: string; readonly content: string }[];
   readonly system?: string;
   readonly temperature?: number;
   readonly maxTokens?: number;
-  /** How long the answer will probably be, tokens: the lead of an operation grows with it. Default 100. */
+  /** Expected length of the answer, tokens. An operation's lead time grows with it. Default 100. */
   readonly expectedTokens?: number;
 }
 
 /** What a language model answers. */
 export interface LlmAnswer {
   readonly text: string;
-  /** Why it ended: `stop`, `length`, …; empty when the endpoint did not say. */
+  /** The finish reason: `stop`, `length`, …; empty if the endpoint gave none. */
   readonly finish: string;
   readonly promptTokens: number;
   readonly completionTokens: number;
   readonly usd: number;
-  /** From the request to the first piece of the answer, and to its end, ms. */
+  /** Time from the request to the first token, ms. `totalMs` is the time to the end of the answer. */
   readonly firstTokenMs: number;
   readonly totalMs: number;
 }
 
 /**
- * Agents that are people: what they are asked lands in the inbox of the mesh (dashboard, REPL, HTTP, MCP), and the
- * answer comes when somebody has decided, also after a restart. A message is text, or {@link HumanQuestion}.
+ * Agents that proxy people. A question goes to the mesh's inbox (dashboard, REPL, HTTP, MCP) and is answered when a
+ * person decides, even after a restart. A message is a string or a {@link HumanQuestion}.
  *
  * A question is stashed until it is decided, so up to 512 wait at one agent and are answered in any order. They count
  * as in flight, and `mesh.stop` waits its `deadlineMs` for them. A message of an operation blocks the agent instead,
@@ -311,21 +313,21 @@ export interface LlmAnswer {
  * item again, open or decided.
  */
 export interface HumanAgentOptions {
-  /** Time to decide where the message has none, ms. Default: the message's deadline, else for ever. */
+  /** Time to decide, unless the message sets one, ms. Default: the message's deadline, else unlimited. */
   readonly withinMs?: number;
   /** `kind` of the items in the inbox. Default `ask`. */
   readonly kind?: string;
-  /** Brings open items to mind this often, ms, 1,000 and more, besides once at three quarters of their time. */
+  /** Interval between reminders for open items, ms, at least 1,000. One is also sent at 75% of an item's time. */
   readonly remindEveryMs?: number;
   /**
-   * Where a POST goes when an item of this kind is opened, is brought to mind, is overdue or is decided.
+   * A webhook that gets a POST when an item of this kind is opened, has a reminder, is overdue or is decided.
    *
    * The body is `{ event, item }`. Each notice is tried 10 times and then logged. At most 1,000 are pending, and those
    * are lost when the process ends.
    */
   readonly notify?: {
     readonly url: string;
-    /** Signs it, as of {@link HttpAgentOptions}. */
+    /** Signs the request, as in {@link HttpAgentOptions}. */
     readonly secret?: Secret;
     readonly headers?: Readonly<Record<string, Secret>>;
   };
@@ -336,12 +338,12 @@ export interface HumanAgentOptions {
 /** A question to a person. */
 export interface HumanQuestion {
   readonly text: string;
-  /** Names it: who asks again with this id, also after a restart, gets the answer of the first time. */
+  /** Idempotency key: asking again with this id, even after a restart, returns the first answer. */
   readonly id?: string;
   readonly about?: unknown;
   /** Time to decide, ms. */
   readonly withinMs?: number;
-  /** Who is told the {@link HumanDecision} as well. */
+  /** Address of an agent that also receives the {@link HumanDecision}. */
   readonly replyTo?: string;
 }
 
@@ -350,7 +352,7 @@ export interface HumanDecision {
   readonly itemId: string;
   readonly approved: boolean;
   readonly by: string;
-  /** What was said last; empty when nothing was. */
+  /** The comment given with the decision; empty if there was none. */
   readonly comment: string;
   /** ms since the epoch. */
   readonly decidedMs: number;
@@ -359,47 +361,47 @@ export interface HumanDecision {
 /** What a module may export. */
 export interface AgentModule {
   readonly default?: Behavior;
-  /** Called once on each thread with the options, before any agent is made. */
+  /** Called once on each thread with the options, before any agent is created. */
   readonly configure?: (options: unknown) => void | Promise<void>;
   /**
-   * Makes the behavior from the options, instead of `default`: on each thread, and on main, which runs no agent but
-   * has the options checked. Throws InvalidOptionError.
+   * Creates the behavior from the options, instead of `default`. Called on each worker, and on the main thread, which
+   * runs no agents, to validate the options. Throws InvalidOptionError.
    */
   readonly createAgent?: (options: unknown, host: AgentHost) => Behavior;
-  /** Bytes of memory that these agents share on all threads (main is thread 0), zero at the start. */
+  /** Bytes of zero-initialized memory that these agents share across all threads (main is thread 0). */
   readonly sharedBytes?: (options: unknown, topology: Topology, threads: number) => number;
-  /** Main's side of these agents; called when the mesh runs. */
+  /** Creates the module's main-thread service; called once the mesh is running. */
   readonly attend?: (mesh: Mesh, options: unknown, host: DeskHost) => AgentDesk;
 }
 
-/** What the maker of a behavior is given of its mesh. */
+/** The mesh facilities that are passed to `createAgent`. */
 export interface AgentHost {
-  /** Whose agents are made: 0 for main, which runs none. */
+  /** The thread that the behavior is created for; 0 is the main thread, which runs no agents. */
   readonly thread: number;
   readonly topology: Topology;
   readonly clock: Clock;
-  /** Of the thread: what an agent has to say of itself goes to `ctx.log`. */
+  /** The thread's log. Use `ctx.log` for lines about one agent. */
   readonly log: Log;
-  /** What `sharedBytes` asked for; empty where it asked for nothing. */
+  /** The memory requested by `sharedBytes`; empty if none was requested. */
   readonly shared: SharedArrayBuffer;
-  /** Asks main's side ({@link AgentDesk}): at most once, answered when the mesh runs. */
+  /** Calls the main-thread service ({@link AgentDesk}), at most once. It answers once the mesh is running. */
   call(request: unknown): Promise<unknown>;
 }
 
-/** What main's side of agents is given. */
+/** The mesh facilities that are passed to `attend`. */
 export interface DeskHost {
-  /** Place of the module among the mesh's, the same at all nodes. */
+  /** Index of the module among the mesh's modules; the same on all nodes. */
   readonly module: number;
-  /** As of {@link AgentHost}. */
+  /** See {@link AgentHost}. */
   readonly shared: SharedArrayBuffer;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Main's side of the agents of one module. */
+/** The main-thread service of one agent module. */
 export interface AgentDesk {
-  /** Answers an agent's `host.call`; both sides must be cloneable. */
+  /** Handles an agent's `host.call`. The request and the response must be cloneable. */
   call?(request: unknown): Promise<unknown>;
-  /** The mesh has stopped. */
+  /** Called when the mesh has stopped. */
   close?(): void | Promise<void>;
 }

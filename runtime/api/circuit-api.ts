@@ -10,21 +10,21 @@ export type { CircuitLevel, CircuitState };
  */
 export type BreakerOptions = Partial<BreakerSettings>;
 
-/** How a circuit stands. */
+/** The status of one circuit breaker. */
 export interface CircuitStatus {
   readonly level: CircuitLevel;
   /** Address of the cluster or the sector; `orchestrator` for the whole mesh. */
   readonly target: string;
   readonly state: CircuitState;
-  /** Since when, ms of the mesh clock; 0 when it never changed. */
+  /** When it entered this state, ms of the mesh clock; 0 if it never changed. */
   readonly sinceMs: number;
-  /** Failures within the window, as many as count. */
+  /** Failures counted within the window. */
   readonly failures: number;
   /** How often it has opened. */
   readonly openings: number;
   /** Why it is not CLOSED. */
   readonly reason?: string;
-  /** True when somebody opened it, and not the mesh itself. */
+  /** True if it was opened manually. */
   readonly byHand?: true;
   /** When it is probed next, or closed after its trial, ms of the mesh clock; absent when neither is due. */
   readonly dueMs?: number;
@@ -33,7 +33,7 @@ export interface CircuitStatus {
 /** How many circuits of each level are not CLOSED. */
 export type OpenCircuits = Readonly<Record<CircuitLevel, number>>;
 
-/** A circuit has changed: the message of the protocol, and when. */
+/** A breaker changed state: the protocol message and its time. */
 export interface CircuitEvent extends CircuitBreakerMessage {
   readonly atMs: number;
 }
@@ -55,14 +55,14 @@ export interface CircuitEvent extends CircuitBreakerMessage {
  * CIRCUIT_BREAKER_CLOSED.
  */
 export interface Circuits {
-  /** All that are not CLOSED, in the order in which they opened. */
+  /** All breakers that are not CLOSED, in the order in which they opened. */
   list(): readonly CircuitStatus[];
-  /** The circuit of a cluster, a sector or the orchestrator, by address; of an agent that of its cluster. */
+  /** The breaker of a cluster, a sector or the orchestrator, by address. For an agent, its cluster's breaker. */
   state(address: string): CircuitStatus;
-  /** Opens one; it is probed as if it had opened by itself. UnknownActorError when the address has no circuit. */
+  /** Opens a breaker, which is then probed as usual. UnknownActorError if the address has no breaker. */
   trip(address: string, reason?: string): Promise<CircuitStatus>;
   /**
-   * Closes one and forgets its failures.
+   * Closes a breaker and clears its failures.
    *
    * Fails with MESH_HELD while the region is isolated for a threat.
    */

@@ -34,43 +34,43 @@ export type {
   Verification,
 };
 
-/** What `mesh.conflicts.on` tells of. */
+/** Events of `mesh.conflicts.on`. */
 export interface ConflictEvents {
-  /** A conflict is on disk (in memory, without a data folder): from now on it is there whatever happens. */
+  /** A conflict is durably on disk (in memory, without a data directory). */
   recorded: ConflictRecord;
-  /** A conflict of priority 3 or more was put before the sector's coordinator, of 4 before the orchestrator too. */
+  /** A conflict was escalated: at priority 3 to the sector's coordinator, at 4 to the orchestrator too. */
   escalated: { readonly record: ConflictRecord; readonly to: string };
-  /** Something was done about a conflict, or it waits for a person. */
+  /** A resolution entry was added, or the conflict now waits for a person. */
   resolution: Resolution;
-  /** A conflict is still open though its time is over. */
+  /** A conflict is still open after its deadline. */
   overdue: ConflictRecord;
 }
 
 /** How many conflicts there are, and how far the log is behind. */
 export interface ConflictCounts {
-  /** Told by agents since the mesh started. */
+  /** Conflicts reported by agents since the mesh started. */
   readonly told: number;
-  /** Entries of the log, of all kinds, since the mesh started. */
+  /** Log entries of all kinds written since the mesh started. */
   readonly recorded: number;
   /** Entries that wait to be written. */
   readonly waiting: number;
-  /** Known by their number only, and not in the log yet. */
+  /** Conflicts whose details were dropped and whose count is not in the log yet. */
   readonly lost: number;
-  /** In the queue of those to be resolved by themselves. */
+  /** Conflicts queued for automatic resolution. */
   readonly queued: number;
   /** Escalated since the mesh started. */
   readonly escalated: number;
 }
 
-/** How `resolve` goes about it. */
+/** Options of `resolve`. */
 export interface ResolveOptions {
   /** Default: the one that was suggested when the conflict was recorded. */
   readonly method?: ResolutionMethod;
-  /** With it the conflict is resolved as the operator says: no strategy runs, and this value holds. */
+  /** Resolves the conflict manually with this value; no strategy runs. */
   readonly value?: unknown;
-  /** With it the conflict is resolved as the operator says, in these words. */
+  /** Resolves the conflict manually with this description of the outcome. */
   readonly outcome?: string;
-  /** Who says so. Default `operator`. */
+  /** The person who resolves it. Default `operator`. */
   readonly by?: string;
 }
 
@@ -89,20 +89,20 @@ export interface ResolveOptions {
  *   also if the process ends at that moment. Resolving the conflict otherwise closes the review.
  */
 export interface Conflicts {
-  /** Newest first, 100 unless told otherwise. */
+  /** Newest first; at most 100 by default. */
   list(filter?: ConflictFilter): Promise<readonly Conflict[]>;
-  /** A conflict and all that was said about it; undefined when there is none of this id. */
+  /** A conflict and its history; undefined for an unknown id. */
   get(conflictId: string): Promise<ConflictHistory | undefined>;
   /**
-   * Runs a strategy, or takes the operator's word; what came of it is added to the log, never written over what was
-   * there. What several say at once is taken one after the other. Rejects with MESH_NO_CONFLICT when there is none of
-   * this id, with MESH_DECIDED when a strategy was wanted and somebody has resolved the conflict before its turn.
+   * Runs a strategy or applies the operator's decision, and appends the outcome to the log. Concurrent calls run one at
+   * a time. Rejects with MESH_NO_CONFLICT for an unknown id, and with MESH_DECIDED if a strategy was requested and the
+   * conflict was resolved before it could run.
    */
   resolve(conflictId: string, options?: ResolveOptions): Promise<Resolution>;
-  /** Follows the whole chain of the log up to its last signature, and says where it is not what it was. */
+  /** Verifies the log's hash chain up to its last signature, and reports where it was altered. */
   verify(expected?: LogExpectation): Promise<Verification>;
   counts(): ConflictCounts;
-  /** Resolves when all that is known now is recorded. */
+  /** Resolves when all conflicts known so far are recorded. */
   settled(): Promise<void>;
   on<E extends keyof ConflictEvents>(
     event: E,
@@ -111,43 +111,43 @@ export interface Conflicts {
 }
 
 /**
- * Data in quarantine, as it is listed.
+ * A list entry for quarantined data.
  *
- * Holds a detail's `conflictingData`, by default the message, up to 10,000 items and 128 MiB. Only data of resolved
- * conflicts is evicted, oldest first. Otherwise new data is not held, and its record says so.
+ * The quarantine holds a detail's `conflictingData`, by default the message, up to 10,000 items and 128 MiB. Only data
+ * of resolved conflicts is evicted, oldest first. Otherwise new data is not held, and its record says so.
  */
 export interface QuarantinedItem {
   readonly conflictId: string;
   readonly atMs: number;
-  /** As it is written. */
+  /** Serialized size. */
   readonly bytes: number;
 }
 
-/** The data itself. */
+/** A quarantined item with its data. */
 export interface QuarantinedData extends QuarantinedItem {
   readonly value: unknown;
-  /** Who reported the conflict, and the message that it was handling. */
+  /** The agent that reported the conflict; `messageId` is the message that it was handling. */
   readonly agent: string;
   readonly messageId: string;
 }
 
-/** What a release did. */
+/** The result of a release. */
 export interface Release {
   readonly conflictId: string;
-  /** `accepted` when the agent was given the message again; `handed-out` when the value went to who asked. */
+  /** `accepted`: the message was sent to the agent again. `handed-out`: the value was returned to the caller. */
   readonly delivery: "accepted" | "handed-out" | "refused";
   readonly value: unknown;
 }
 
-/** What conflicts keep from the mesh until somebody decides (spec 5.1). */
+/** Conflicting data that is withheld from the mesh until a decision is made. */
 export interface Quarantine {
-  /** Newest first; at most 100 unless told otherwise. */
+  /** Newest first; at most 100 by default. */
   list(limit?: number): Promise<readonly QuarantinedItem[]>;
   /** Undefined when nothing is held for this conflict. */
   show(conflictId: string): Promise<QuarantinedData | undefined>;
   /**
-   * Lets the data go. `to: "agent"` (the default when it is the message itself) tells it to the agent again; `to:
-   * "caller"` hands it out. It stays when the agent refuses it. MESH_NOT_QUARANTINED when nothing is held.
+   * Releases the data. `to: "agent"` (the default if the data is the message itself) sends it to the agent again; `to:
+   * "caller"` returns it. The data stays quarantined if the send is refused. MESH_NOT_QUARANTINED if nothing is held.
    *
    * The agent gets a new message. With a data directory it is durable, and the data is dropped once it is on disk: a
    * crash in between leaves both, never neither.
@@ -156,16 +156,16 @@ export interface Quarantine {
     conflictId: string,
     options?: { readonly to?: "agent" | "caller"; readonly by?: string },
   ): Promise<Release>;
-  /** Throws the data away; the record stays. False when nothing was held. */
+  /** Deletes the data and keeps the record. False if nothing was held. */
   discard(
     conflictId: string,
     options?: { readonly by?: string; readonly reason?: string },
   ): Promise<boolean>;
-  /** Items and bytes held now, and what did not find room because nothing that was resolved could make some. */
+  /** Items and bytes held now, and items turned away because the quarantine was full of unresolved conflicts. */
   counts(): { readonly held: number; readonly bytes: number; readonly turnedAway: number };
 }
 
-/** A question to people. */
+/** A question in the human inbox. */
 export interface InboxItem {
   readonly itemId: string;
   /** `conflict-review`, `approval`, … */
@@ -173,9 +173,9 @@ export interface InboxItem {
   readonly text: string;
   readonly about: unknown;
   readonly openedMs: number;
-  /** ms since the epoch; absent when it may wait for ever. */
+  /** ms since the epoch; absent if there is no deadline. */
   readonly deadlineMs?: number;
-  /** `closed`: what it was about was settled otherwise. */
+  /** `closed`: the matter was settled in another way. */
   readonly state: "open" | "approved" | "denied" | "closed";
   readonly decidedBy?: string;
   readonly decidedMs?: number;
@@ -187,7 +187,7 @@ export interface InboxItem {
   }[];
 }
 
-/** What was said with the decision; empty when nothing was. Comments from before belong to the talk. */
+/** The comment given with the decision; empty if there was none. Earlier comments are only discussion. */
 export function decidingComment({ comments, decidedBy, decidedMs }: InboxItem): string {
   const last = comments.at(-1);
   return last !== undefined && last.atMs === decidedMs && last.by === decidedBy ? last.text : "";
@@ -198,17 +198,17 @@ export interface Question {
   readonly kind: string;
   readonly text: string;
   readonly about?: unknown;
-  /** From now, ms; default never. */
+  /** Time to decide, ms from now. Default: unlimited. */
   readonly withinMs?: number;
-  /** Fixed by who asks, so that asking again finds the question that is there. */
+  /** Idempotency key: opening a question with the same id again returns the existing item. */
   readonly itemId?: string;
 }
 
-/** What `mesh.inbox.on` tells of. */
+/** Events of `mesh.inbox.on`. */
 export interface InboxEvents {
   opened: InboxItem;
   decided: InboxItem;
-  /** Three quarters of its time are over. */
+  /** Three quarters of the item's time have passed. */
   reminder: InboxItem;
   overdue: InboxItem;
 }
@@ -219,10 +219,7 @@ export interface InboxEvents {
  * A question that is overdue can still be decided.
  */
 export interface HumanInbox {
-  /**
-   * Open ones, those with the earliest deadline first; with `all`, the decided ones too; with `here`, of several nodes
-   * only those that wait at this one.
-   */
+  /** Open items, earliest deadline first. `all` includes decided items. `here` lists only this node's items. */
   list(options?: {
     readonly all?: boolean;
     readonly here?: boolean;
@@ -230,13 +227,13 @@ export interface HumanInbox {
   show(itemId: string): Promise<InboxItem | undefined>;
   /** Resolves when the question is recorded. MESH_INBOX_FULL when 10,000 are open. */
   open(question: Question): Promise<InboxItem>;
-  /** Decides. MESH_NO_ITEM when there is none of this id, MESH_DECIDED when it was decided before. */
+  /** Decides an item. MESH_NO_ITEM for an unknown id, MESH_DECIDED if it is already decided. */
   approve(itemId: string, options?: Decision): Promise<InboxItem>;
   deny(itemId: string, options?: Decision): Promise<InboxItem>;
-  /** Ends a question whose answer nobody needs any more. Rejects as {@link approve}. */
+  /** Closes a question whose answer is no longer needed. Rejects like {@link approve}. */
   close(itemId: string, decision: Decision): Promise<InboxItem>;
   comment(itemId: string, text: string, options?: { readonly by?: string }): Promise<InboxItem>;
-  /** Resolves when it is decided, also by who decides after a restart. Rejects when there is none of this id. */
+  /** Resolves when the item is decided; this also works after a restart. Rejects for an unknown id. */
   decision(itemId: string): Promise<InboxItem>;
   on<E extends keyof InboxEvents>(event: E, listener: (item: InboxEvents[E]) => void): () => void;
 }

@@ -17,34 +17,34 @@ import type { StoredAudit } from "./store-api.ts";
 /** An entry to be appended, with the quarantined data that goes with a conflict. */
 export interface Append {
   readonly entry: LogEntry;
-  /** Written value (`coordination/written-value.ts`) to be held in quarantine under the conflict's id. */
+  /** Serialized value (`coordination/written-value.ts`) to quarantine under the conflict's id. */
   readonly data?: string;
 }
 
-/** Which conflicts are wanted; all that is given must fit. */
+/** Selects conflicts; all given fields must match. */
 export interface ConflictFilter {
   readonly agent?: string;
   readonly type?: ConflictType;
-  /** Of this priority. */
+  /** Exactly this priority. */
   readonly priority?: ConflictPriority;
   readonly state?: ConflictState;
   /** From this time on, ms since the epoch. */
   readonly sinceMs?: number;
   /** Before this time, ms since the epoch. */
   readonly untilMs?: number;
-  /** Only what this node recorded. Default: what all nodes of the mesh did. */
+  /** Only conflicts that this node recorded. Default: those of all nodes. */
   readonly own?: boolean;
   /** Default 100. */
   readonly limit?: number;
 }
 
-/** A conflict as it stands. */
+/** A conflict with its current state. */
 export interface Conflict {
   readonly record: ConflictRecord;
   readonly state: ConflictState;
-  /** The last word on it. */
+  /** The latest resolution entry. */
   readonly resolution?: Resolution;
-  /** The node that recorded it, when that is another one. */
+  /** The node that recorded it, unless that is this node. */
   readonly elsewhere?: string;
 }
 
@@ -53,7 +53,7 @@ export interface Held {
   readonly conflictId: string;
   readonly atMs: number;
   readonly bytes: number;
-  /** As it was written. */
+  /** The serialized value. */
   readonly data: string;
 }
 
@@ -63,88 +63,88 @@ export interface HeldSums {
   readonly bytes: number;
 }
 
-/** How an operation went, as a log has it. */
+/** The logged result of an operation. */
 export interface RecordedOperation extends OperationEntry {
-  /** The node that recorded it, when that is another one of a shared store. */
+  /** The node that recorded it, if that is another node of a shared store. */
   readonly elsewhere?: string;
 }
 
-/** What a log is held against, beside its own chain and signatures. */
+/** External facts to verify a log against, in addition to its hash chain and signatures. */
 export interface LogExpectation {
-  /** Fingerprints of keys; one of them has to have signed. Default: the one that is kept beside the log. */
+  /** Key fingerprints, one of which must have signed the log. Default: the key stored next to the log. */
   readonly signers?: readonly string[];
   /** A head that was noted earlier: the log has to contain it. */
   readonly head?: ChainHead;
 }
 
-/** What a look at the whole log found. */
+/** The result of verifying the whole log. */
 export interface Verification {
   readonly ok: boolean;
-  /** Entries found right. */
+  /** Entries that passed verification. */
   readonly entries: number;
   readonly head: ChainHead;
-  /** Fingerprint of the key that signed the last entry; absent of a log in memory. */
+  /** Fingerprint of the key that signed the last entry; absent for an in-memory log. */
   readonly signer?: string | undefined;
   /**
-   * So many first entries were written before logs were signed: that they were changed since the log was taken over is
-   * found, and not what was done before.
+   * Number of leading entries that were written unsigned. Changes to them are detected only if they were made after the
+   * log was first signed.
    */
   readonly takenOver?: number | undefined;
-  /** The chain of each node; absent of a log of one. */
+  /** The chain of each node; absent for a single-node log. */
   readonly chains?: readonly (ChainHead & {
     readonly node: string;
     readonly signer?: string | undefined;
   })[];
-  /** What is wrong, and where it first is. */
+  /** The first fault and its position. */
   readonly fault?: string;
   readonly elapsedMs: number;
 }
 
-/** Everything that was said about one conflict. */
+/** A conflict with all its resolution and quarantine entries. */
 export interface ConflictHistory extends Conflict {
   readonly resolutions: readonly Resolution[];
   readonly quarantine: readonly QuarantineNote[];
 }
 
 /**
- * Where conflicts are kept (a port): appended, never changed. What {@link append} has resolved for is there after
- * any end of the process. Every implementation passes `test/conflict-log-contract.ts`.
+ * The port for append-only conflict storage. Once {@link append} resolves, its entries survive a crash of the process.
+ * Every implementation passes `test/conflict-log-contract.ts`.
  */
 export interface ConflictLog {
   /**
-   * Adds entries, all or none; resolves when they are safe. Rejects when they could not be written, or when it is not
-   * known whether they were: then the same call with `after`, the length of the log before, adds them once.
+   * Appends entries atomically and resolves when they are durable. Rejects if the write failed or its outcome is
+   * unknown. To retry without duplicates, repeat the call with `after`, the length of the log before the write.
    */
   append(entries: readonly Append[], after?: number): Promise<ChainHead>;
-  /** How long the log is. */
+  /** The head of the hash chain, which gives the length of the log. */
   head(): Promise<ChainHead>;
   /** Newest first. */
   list(filter: ConflictFilter): Promise<readonly Conflict[]>;
-  /** The conflict of this id and all that was said about it. */
+  /** The conflict with this id, and its history. */
   get(conflictId: string): Promise<ConflictHistory | undefined>;
-  /** Questions to people: their notes in order; of those still open only, or of all. */
+  /** Notes of inbox items, in order: of open items only, or of all. */
   inbox(openOnly: boolean): Promise<readonly InboxNote[]>;
   /** Quarantined data, newest first, without the data itself. */
   held(limit: number): Promise<readonly Omit<Held, "data">[]>;
   heldOf(conflictId: string): Promise<Held | undefined>;
-  /** Drops quarantined data; what the log says of it stays. */
+  /** Deletes quarantined data; the log entries about it remain. */
   drop(conflictIds: readonly string[]): Promise<void>;
   /** How much is held. */
   heldSums(): Promise<HeldSums>;
-  /** Makes room in the quarantine: ids of what would have to go, the oldest of resolved conflicts first. */
+  /** Ids of the quarantined data to evict to meet these limits: resolved conflicts only, oldest first. */
   surplus(maxCount: number, maxBytes: number): Promise<readonly string[]>;
-  /** How operations went, newest first. */
+  /** Operation results, newest first. */
   operations(limit: number): Promise<readonly RecordedOperation[]>;
-  /** What was done to the meshes that share it, or by `own` to this node's, newest first. */
+  /** Audit entries of all meshes that share the log, or with `own` only this node's; newest first. */
   audits(limit: number, own?: boolean): Promise<readonly StoredAudit[]>;
   /** How many entries there are of a kind. */
   count(kind: EntryKind): Promise<number>;
-  /** Follows the whole chain. */
+  /** Verifies the whole hash chain. */
   verify(expected?: LogExpectation): Promise<Verification>;
   close(): Promise<void>;
 }
 
-/** The same done at once, for the thread that owns the file and for memory. */
+/** The synchronous form of {@link ConflictLog}, for the thread that owns the file and for the in-memory log. */
 export type ConflictFile = {
   readonly [Name in keyof ConflictLog]: (
     ...args: Parameters<ConflictLog[Name]>
@@ -169,18 +169,18 @@ export const LOG_VERBS: readonly (keyof ConflictLog)[] = Object.freeze([
   "close",
 ]);
 
-/** The entry as it is written: a conflict's record says what its data hashes to. */
+/** Serializes an entry. A conflict's record includes the hash of its quarantined data. */
 export function entryText({ entry, data }: Append): string {
   if (data === undefined || entry.kind !== "conflict") return writeValue(entry);
   return writeValue({ ...entry, record: { ...entry.record, dataHash: dataHash(data) } });
 }
 
-/** SHA-256 of quarantined data as it is written. */
+/** SHA-256 of serialized quarantined data. */
 export function dataHash(data: string): string {
   return createHash("sha256").update(data).digest("hex");
 }
 
-/** A conflict with all that was said about it. */
+/** Builds a conflict's history; the last resolution gives its state. */
 export function historyOf(
   record: ConflictRecord,
   resolutions: readonly Resolution[],
@@ -194,7 +194,7 @@ export function historyOf(
 /** Conflicts listed when no limit is given. */
 export const DEFAULT_LIMIT = 100;
 
-/** A log behind promises, from one that does it at once. */
+/** Wraps a synchronous log in the asynchronous interface. */
 export function promised(file: ConflictFile): ConflictLog {
   const log: Record<string, unknown> = {};
   for (const verb of LOG_VERBS) {

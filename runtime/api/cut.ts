@@ -17,9 +17,9 @@ import type { AvoidedRoute } from "./operation-api.ts";
 import type { Threat } from "./threat-api.ts";
 
 /**
- * A mesh at one moment, as plain data: what the successors of all its workers would find, had all of them died
- * between two cycles at once; and what agents have besides: timers, spawned children, death watches. An unfinished turn
- * has not happened, its message waits. A mesh can be started from one, with another number of workers.
+ * A consistent snapshot of a whole mesh, as plain data. It holds what replacement workers would recover if all workers
+ * died between two cycles at once, plus the agents' timers, spawned children and death watches. An unfinished turn
+ * counts as not started, so its message is still waiting. A mesh can start from a cut, with any number of workers.
  *
  * When a mesh starts from one:
  * - Messages are delivered in order, as `redelivered`, with their remaining TTL. States and durable messages are
@@ -36,37 +36,37 @@ import type { Threat } from "./threat-api.ts";
  */
 export interface Cut {
   readonly version: typeof CUT_VERSION;
-  /** When, ms of the mesh clock, which is that of the world: it goes on in another process. */
+  /** When it was taken, ms of the mesh clock. That is wall-clock time, so it is comparable across processes. */
   readonly takenMs: number;
   readonly topology: TopologySize & Pick<TopologyOptions, "classes">;
-  /** Highest incarnation of any of its threads: a mesh that starts from it counts on, so that no id comes twice. */
+  /** Highest epoch of any thread. A mesh that starts from the cut continues from it, so that ids stay unique. */
   readonly epoch: number;
-  /** Shapes by number (`mailbox/shapes.ts`) of all payloads below. */
+  /** The shapes (`mailbox/shapes.ts`) of all payloads in the cut, by number. */
   readonly shapes: readonly Shape[];
   /** States of the agents that save them, by index. */
   readonly snapshots: readonly CutSnapshot[];
-  /** What was accepted and not finished, in the order in which each target gets it. */
+  /** Accepted, unfinished messages, in delivery order for each target. */
   readonly messages: readonly CutMessage[];
   /** Durable messages that became dead letters, oldest first; absent in a cut of 0.1.0. */
   readonly deadLetters?: readonly CutDeadLetter[];
-  /** What agents have besides states and messages, in the order in which they came by it; a child after its parent. */
+  /** The agents' timers, children, watches and open sends, in creation order; a child comes after its parent. */
   readonly belongings: readonly Belonging[];
-  /** Parts of operations at their sectors. */
+  /** Each sector's part of the running operations. */
   readonly operations: readonly CutOperation[];
-  /** Operations that are out, as the orchestrator had them: who starts from the cut goes on with them. */
+  /** The orchestrator's state of running operations. A mesh that starts from the cut resumes them. */
   readonly gathers: readonly CutGather[];
-  /** Of the registry's rows. */
+  /** The registry's rows. */
   readonly registry: CutRegistry;
-  /** What is known of the agents' arrivals. */
+  /** The learned arrival predictions. */
   readonly arrivals: CutArrivals;
-  /** Whom traffic goes around. */
+  /** Targets that traffic is routed around. */
   readonly routes: readonly AvoidedRoute[];
-  /** What is isolated, restricted and suspended; absent of what has recovered from a crash. */
+  /** Isolations, restrictions and suspensions; absent in a cut recovered from a crash. */
   readonly guards?: CutGuards;
   readonly counts: CutCounts;
 }
 
-/** A mesh at one moment, and for how long it stood still for that, ms: 0 when it does not go on. */
+/** A cut of a running mesh, and how long the mesh paused for it, ms: 0 if the mesh stays frozen. */
 export interface LiveCut {
   readonly cut: Cut;
   readonly stoodMs: number;
@@ -82,7 +82,7 @@ export interface CutSnapshot {
 
 export type CutMessageKind = "tell" | "ask" | "signal";
 
-/** One message that waits for its turn. Of an ask only the question is left: nobody waits for the answer. */
+/** A message that waits for its turn. Only the request of an ask is kept: its caller is gone. */
 export interface CutMessage {
   readonly kind: CutMessageKind;
   readonly target: number;
@@ -93,17 +93,17 @@ export interface CutMessage {
   /** With the sender it identifies the message. */
   readonly sequence: number;
   readonly createdMs: number;
-  /** Time to live that was left when the cut was taken, ms; Infinity without a bound. */
+  /** TTL that was left when the cut was taken, ms; Infinity if there is none. */
   readonly leftMs: number;
-  /** What the payload is: `bytes`, `number`, or nothing at all. */
+  /** Encoded bytes, a number, or no payload. */
   readonly payload: { readonly bytes: Uint8Array } | { readonly number: number } | undefined;
   /** It has been in a dead worker's custody. */
   readonly redelivered: boolean;
   /** Workers that died while it ran. */
   readonly deaths: number;
-  /** How it is called where it was made, if that was another node: see `mailbox/first-name.ts`. */
+  /** The message's origin id, if it was created on another node: see `mailbox/first-name.ts`. */
   readonly firstName?: FirstName;
-  /** Of a durable message: its origin (`mailbox/journal-entry.ts`), under which the journal has it. */
+  /** For a durable message: its origin (`mailbox/journal-entry.ts`), under which it is journaled. */
   readonly origin?: number;
 }
 
@@ -113,7 +113,7 @@ export interface CutDeadLetter
   /** With `sequence` it names the letter in the journal. */
   readonly origin: number;
   readonly reason: DeadLetterReason;
-  /** When it became one, ms since the epoch. */
+  /** When it was dead-lettered, ms since the epoch. */
   readonly atMs: number;
 }
 
@@ -122,24 +122,24 @@ export interface CutOperation {
   /** Number of the operation. */
   readonly operation: number;
   readonly sector: number;
-  /** T, ms of the mesh clock; 0 when as soon as can be. */
+  /** T, ms of the mesh clock; 0 means as soon as possible. */
   readonly arrivalMs: number;
   /** ms of the mesh clock; 0 for none. */
   readonly deadlineMs: number;
   readonly addressed: number;
   readonly done: number;
-  /** Its agents that are done, in CONFLICT, failed, skipped, have acted: words of one bitmap after the other. */
+  /** Concatenated bitmaps, as 32-bit words, of the agents that are done, in CONFLICT, failed, skipped, have acted. */
   readonly progress: readonly number[];
 }
 
-/** An operation that is out. Times are ms of the mesh clock. */
+/** A running operation. Times are ms of the mesh clock. */
 export interface CutGather {
   readonly operation: number;
-  /** Number of the first attempt, of an operation that is tried again. */
+  /** For a retry: the number of the first attempt. */
   readonly root?: number;
   readonly kind: OperationKind;
   readonly createdMs: number;
-  /** T; 0 when as soon as can be. */
+  /** T; 0 means as soon as possible. */
   readonly arrivalMs: number;
   readonly closeMs: number;
   readonly deadlineMs: number;
@@ -148,68 +148,68 @@ export interface CutGather {
   readonly priority: number;
   /** `OperationFlag`s (`mailbox/operation-frame.ts`). */
   readonly flags: number;
-  /** Sectors that have to confirm before anything goes out; 0 when they have. */
+  /** Sectors that must confirm before any agent gets the message; 0 once they have. */
   readonly threshold: number;
   readonly thresholds: {
     readonly requiredReadyRate: number;
     readonly maxConflictRate: number;
     readonly maxTransitRate: number;
   };
-  /** Of a cascade by priority: the classes that are still to come. */
+  /** For a priority-first cascade: the remaining classes. */
   readonly next?: CutClasses;
   /** Agents that were selected and are in none of its shares, by reason; absent when there are none. */
   readonly leftOut?: Readonly<Record<string, number>>;
-  /** What its agents get, and what travels beside it, encoded. */
+  /** The encoded payload and its metadata. */
   readonly payload: Uint8Array;
   readonly shares: readonly CutShare[];
 }
 
-/** The classes of a cascade by priority that are still to come. */
+/** The remaining classes of a priority-first cascade. */
 export interface CutClasses {
-  /** The place of the first one in the order of classes. */
+  /** Position of the first remaining class in the class order. */
   readonly from: number;
   readonly at: Arrival;
   readonly hold: boolean;
-  /** When the order is void, ms of the mesh clock; null without such a moment. */
+  /** When the cascade expires, ms of the mesh clock; null for never. */
   readonly expiresMs: number | null;
   readonly timeoutMs: number;
-  /** Of whom they are; null for the whole mesh. */
+  /** The cascade's selection; null for the whole mesh. */
   readonly select: string | null;
-  /** Share of each that must be READY, where somebody has chosen it; else that of the class. */
+  /** Share of each class that must be READY, if the caller set it. Default: the class's own quorum. */
   readonly quorum?: number;
 }
 
 /** What the orchestrator knows of one sector's part. */
 export interface CutShare {
   readonly sector: number;
-  /** Whom it addresses, a bit for each agent of the sector. */
+  /** The addressed agents, one bit for each agent of the sector. */
   readonly map: readonly number[];
-  /** As `progress` of its part. */
+  /** The same layout as {@link CutOperation.progress}. */
   readonly maps: readonly number[];
-  /** The sector has told its last. */
+  /** The sector has sent its final report. */
   readonly final: boolean;
-  /** The sector has its part, or had it. */
+  /** The sector has been sent its part. */
   readonly sent: boolean;
 }
 
-/** What was done about failures and threats, and is still in force. */
+/** Responses to failures and threats that are still in force. */
 export interface CutGuards {
   /** Circuits that are not closed, in the order in which they opened. */
   readonly circuits: readonly CutCircuit[];
-  /** The operating mode, when a person has chosen it. */
+  /** The operating mode, if an operator set it. */
   readonly mode?: OperatingMode;
-  /** Threats that nobody has lifted; not floods, which do not come along. */
+  /** Open threats, except floods, which are not preserved. */
   readonly threats: readonly Threat[];
-  /** Operators who may only look and freeze, and the threat for which. */
+  /** Suspended operators, who may only read and freeze, each with the threat that caused it. */
   readonly suspended: readonly (readonly [name: string, threat: string])[];
 }
 
-/** A circuit that lets nothing or little through. */
+/** An OPEN or HALF_OPEN circuit breaker. */
 export interface CutCircuit {
   /** Address of the cluster or sector, or the orchestrator's. */
   readonly target: string;
   readonly reason: string;
-  /** Time that was left until its next probe, ms; 0 when it was on trial, which begins anew. */
+  /** Time that was left until its next probe, ms; 0 if it was on trial, which then starts over. */
   readonly probeInMs: number;
 }
 
@@ -219,7 +219,7 @@ export interface CutRegistry {
   readonly columns: Readonly<Record<string, Uint8Array>>;
 }
 
-/** The predictors' memory, by the thread that kept it. */
+/** The predictors' state, by the thread that owned it. */
 export interface CutArrivals {
   readonly kind: string;
   readonly shares: readonly ArrivalShare[];
@@ -239,23 +239,23 @@ export interface CutCounts {
   readonly heartbeats: number;
 }
 
-/** A cut from which no mesh can be started: says in which part, and why. */
+/** No mesh can start from this cut. The message names the invalid part and the reason. */
 export class CutError extends MeshError {
   constructor(part: string, sentence: string) {
     super("MESH_CUT", `${part}: ${sentence}`);
   }
 }
 
-/** Longest wait of a timer, ms; what is asked of one more is its own time to be late. */
+/** Maximum delay or period of a timer in a cut, and the most by which one may be overdue, ms. */
 const MAX_TIMER_MS = 2 ** 41;
-/** Agent modules of a mesh are counted in 16 bits. */
+/** Module indices are 16 bits. */
 const MAX_MODULES = 65_535;
-/** Above this the ids of a thread's incarnations run out. */
+/** Thread incarnation ids overflow above this epoch. */
 const MAX_EPOCH = 8000;
 
 /**
- * Throws CutError unless the cut is whole: nothing in it points outside of its topology, and
- * accepted = handled + expired + deadLettered + what it holds.
+ * Throws CutError unless the cut is consistent: every index is within its topology, and accepted = handled + expired +
+ * deadLettered + the messages and operation parts in the cut.
  */
 export function checkCut(cut: Cut): void {
   if (cut.version !== CUT_VERSION)

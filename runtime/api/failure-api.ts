@@ -2,17 +2,17 @@ import type { FailureClass, FailureClassEntry } from "../../supervisors/failure-
 
 export type { FailureClass };
 
-/** How often a class of failures (spec 6.1) was found since the start. */
+/** How often a failure class has occurred since the start. */
 export interface FailureCount extends FailureClassEntry {
   readonly count: number;
-  /** How often it was more than its recovery is for. */
+  /** How often it exceeded what the class's automatic recovery handles. */
   readonly escalated: number;
-  /** When it was last found, ms of the mesh clock; absent when it never was. */
+  /** The last occurrence, ms of the mesh clock; absent if there was none. */
   readonly lastMs?: number;
 }
 
-/** What the mesh has found out about failures. */
+/** Failure statistics of the mesh. */
 export interface FailureReport {
-  /** All six classes, in the order of the specification. */
+  /** All six classes, always in the same order. */
   classes(): readonly FailureCount[];
 }

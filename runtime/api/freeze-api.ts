@@ -1,12 +1,12 @@
-/** What `mesh.freeze` may be told. */
+/** Options of `mesh.freeze`. */
 export interface FreezeOptions {
   /**
-   * Where the state is preserved: a file's path, or false for nowhere. Default: a file of its own in `frozen/` of
-   * the mesh's data folder, nowhere without one. Only a whole mesh has a state to preserve.
+   * Path of the file to save the state to, or false to save none. Default: a new file in `frozen/` of the data
+   * directory, or none without a data directory. State is saved only when the whole mesh is frozen.
    */
   readonly file?: string | false;
   /**
-   * How long to wait for all workers to stand still, ms. Default 10,000.
+   * How long to wait for all workers to pause, ms. Default 10,000.
    *
    * A worker that is late is named and pauses at its next boundary, or is replaced by the watchdog. No state is saved
    * until a freeze reaches all workers.
@@ -14,36 +14,36 @@ export interface FreezeOptions {
   readonly timeoutMs?: number;
 }
 
-/** How a mesh, or a part of it, was frozen (spec 7.1). */
+/** The result of freezing a mesh or a part of it. */
 export interface FreezeResult extends Frozen {
-  /** From the order until every worker stood still, ms. */
+  /** Time from the request until every worker had paused, ms. */
   readonly barrierMs: number;
-  /** Turns that await something, and go on when the mesh does. */
+  /** Turns that are awaiting something; they continue after the thaw. */
   readonly suspended: number;
-  /** What is preserved; undefined for a part of a mesh, and while somebody is late. */
+  /** The saved state; undefined for a partial freeze, and while a worker is late. */
   readonly preserved?: Preserved;
 }
 
-/** What a cut holds. */
+/** A summary of a cut's contents. */
 export interface Preserved {
-  /** Where; undefined when it is nowhere but in this process. */
+  /** The file; undefined if the cut is only in this process's memory. */
   readonly file?: string;
   readonly bytes?: number;
   /** How long it took to write, ms. */
   readonly writeMs?: number;
   readonly snapshots: number;
-  /** Agents whose state is not saved: from the file they begin anew, by `init`. */
+  /** Agents whose state is not saved: after a start from the file they begin with `init`. */
   readonly withoutSnapshot: number;
   readonly messages: number;
   readonly timers: number;
   /** Spawned children. */
   readonly children: number;
   /**
-   * Timers and spawned children that are not preserved: the behavior of a child is no export of an agent module, or
-   * custody has no room. From the file a child that is missing is told of as `lost`.
+   * Timers and spawned children that are not saved, because a child's behavior is not exported by an agent module or
+   * custody is full. After a start from the file, a missing child is reported as `lost`.
    */
   readonly unkept: number;
-  /** Operations that are out: who starts from the file goes on with them. */
+  /** Running operations. A mesh that starts from the file resumes them. */
   readonly operations: number;
 }
 
@@ -54,7 +54,7 @@ export interface Frozen {
   readonly sinceMs: number;
   /** Agents that get no turns. */
   readonly agents: number;
-  /** Workers that do not stand still yet; each stops at its next boundary. */
+  /** Workers that have not paused yet; each pauses at its next boundary. */
   readonly late: readonly LateWorker[];
   readonly file?: string;
 }
@@ -63,19 +63,19 @@ export interface Frozen {
 export interface LateWorker {
   /** `worker-1` */
   readonly worker: string;
-  /** Who holds it up, where that is known. */
+  /** The agent that is blocking it, if known. */
   readonly address?: string;
-  /** How long it has not come to a boundary, ms. */
+  /** Time since it last reached a boundary, ms. */
   readonly sinceMs: number;
 }
 
-/** How a mesh goes on. */
+/** The result of a thaw. */
 export interface ThawResult {
   readonly scope: string;
-  /** Who goes on: not who is frozen with another part as well, or with the whole mesh. */
+  /** Agents that resume. Excludes those that are still frozen with another part or with the whole mesh. */
   readonly agents: number;
-  /** How long it stood still, ms: its timers and times to live are as much later. */
+  /** How long it was frozen, ms. Its timers and TTLs are postponed by this time. */
   readonly stoodMs: number;
-  /** From the order until every worker goes again, ms. */
+  /** Time from the request until every worker had resumed, ms. */
   readonly thawMs: number;
 }

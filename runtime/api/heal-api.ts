@@ -1,27 +1,27 @@
-/** What is wrong with something that `heal` looks at. */
+/** A problem that `heal` can detect. */
 export type HealProblem =
-  /** An agent is expected to be there and is not: it waits for a restart, or has not begun. */
+  /** An agent should be running and is not: it waits for a restart, or has not started. */
   | "offline"
-  /** An agent has ended and does not come back by itself. */
+  /** An agent has stopped and will not restart automatically. */
   | "stopped"
-  /** An agent is kept from work. */
+  /** An agent is quarantined. */
   | "quarantined"
   /** A worker has been in one turn for more than a second. */
   | "blocked"
-  /** A worker's successor is on its way. */
+  /** A worker's replacement is starting. */
   | "restarting"
   /** A worker died too often before its agents were up, and waits for its next retry. */
   | "given-up"
-  /** Another cluster's lead cares for the agents of a cluster. */
+  /** A cluster's agents are supervised by another cluster's lead. */
   | "adopted"
-  /** A circuit keeps traffic away. */
+  /** A circuit breaker is blocking traffic. */
   | "circuit-open"
   /** A message that killed its worker too often is held as a dead letter. */
   | "poison-held";
 
 /**
- * What `heal` does about it; `none`: a person decides. `leave-open`: a circuit above what is healed is closed by
- * healing its own address, one that is held for a threat by lifting that.
+ * What `heal` does about a problem. `none`: an operator must decide. `leave-open`: the breaker is above the healed
+ * target (heal its own address to close it), or is held open for a threat (lift the threat).
  */
 export type HealRemedy =
   | "restart"
@@ -33,7 +33,7 @@ export type HealRemedy =
   | "leave-open"
   | "none";
 
-/** One thing that is wrong, and what is done about it. */
+/** One problem and its remedy. */
 export interface HealFinding {
   /** An address, or `worker-1`. */
   readonly subject: string;
@@ -43,9 +43,9 @@ export interface HealFinding {
 
 /** Options of `mesh.heal`. */
 export interface HealOptions {
-  /** Only says what it would do. */
+  /** Reports the plan without changing anything. */
   readonly dryRun?: boolean;
-  /** Hears the plan before anything is done. */
+  /** Called with the plan before anything is changed. */
   readonly onPlan?: (plan: readonly HealFinding[]) => void;
 }
 
@@ -60,24 +60,24 @@ export interface HealResult {
   /** `mesh`, an address, or `worker-1`. */
   readonly target: string;
   readonly dryRun: boolean;
-  /** What was wrong, the first 1,000; `found` counts all. */
+  /** The first 1,000 problems; `found` counts all. */
   readonly plan: readonly HealFinding[];
   readonly found: number;
-  /** Agents that were stopped or offline and began anew. */
+  /** Stopped or offline agents that were restarted. */
   readonly restarted: number;
-  /** Agents in quarantine for which a new incarnation stands, with a clean record. */
+  /** Quarantined agents that were replaced by a new incarnation with a clean failure record. */
   readonly replaced: number;
   /** Workers that were replaced. */
   readonly workers: readonly string[];
-  /** Where agents got the context from that they had lost, and how many. */
+  /** The agents from which lost contexts were copied, and how many agents got each. */
   readonly contexts: readonly { readonly from: string; readonly agents: number }[];
-  /** Clusters that have a lead of their own again. */
+  /** Adopted clusters that have their own lead again. */
   readonly broughtHome: readonly string[];
   /** Circuits that were reset. */
   readonly circuits: readonly string[];
-  /** What is not well for all that, and how that was seen; the first 1,000. */
+  /** The first 1,000 problems that remain, each with the check that failed. */
   readonly failed: readonly { readonly subject: string; readonly why: string }[];
-  /** Whether all that was found wrong is well, seen after it was done; of a dry run whether nothing was found. */
+  /** Whether every problem is verified as fixed. For a dry run, whether no problem was found. */
   readonly healthy: boolean;
   readonly elapsedMs: number;
 }

@@ -1,7 +1,7 @@
 import type { ErrorDetails } from "../../actors/error-details.ts";
 import type { FailureClass } from "../../supervisors/failure-classes.ts";
 
-/** The `error` of an end that an operator wanted: it is no failure. */
+/** The `error` of a kill that an operator requested, which does not count as a failure. */
 export const BY_OPERATOR = "killed by the operator";
 
 /** A failure and its supervisor's decision. */
@@ -10,7 +10,7 @@ export interface Incident {
   /** Address of the agent, or `worker-1`. */
   readonly subject: string;
   readonly error: string;
-  /** What was thrown, with its code, stack and causes, in at most 4 KiB; absent where nothing was. */
+  /** What was thrown, with its code, stack and causes, in at most 4 KiB; absent if nothing was thrown. */
   readonly exception?: ErrorDetails;
   /** The agent failed before its first turn: its `init` threw. */
   readonly isStartFailure?: true;
@@ -26,31 +26,31 @@ export interface Incident {
     | "keep-state"
     /** An unhandled rejection, or an exception outside any turn, on the subject's thread: the worker continues. */
     | "continue"
-    /** It is asked again after a while. */
+    /** The subject is tried again after a delay. */
     | "retry"
-    /** Nothing yet: several of these make the subject a rogue agent. */
+    /** No action yet; several of these mark the subject as a rogue agent. */
     | "watch"
-    /** Operations go to others until it has recovered. */
+    /** Operations avoid the subject until it has recovered. */
     | "route-around"
     /** The breaker of the sector was opened. */
     | "isolate"
-    /** Its context was loaded again. */
+    /** The subject's context was reloaded. */
     | "reload"
-    /** Somebody else holds the role of the subject. */
+    /** The subject's role passed to a new holder. */
     | "promote"
-    /** Another cluster's lead cares for the agents of the subject. */
+    /** Another cluster's lead supervises the subject's agents. */
     | "adopt"
-    /** The mesh stands still until a person has looked. */
+    /** The mesh is frozen until an operator has reviewed the incident. */
     | "freeze"
-    /** What agents say of their own timing does not count until a person has looked. */
+    /** Agents' self-reported timings are ignored until an operator has reviewed the incident. */
     | "lock-weights"
-    /** Low priorities are refused where there is no room. */
+    /** Low-priority messages are refused where capacity is exhausted. */
     | "shed";
   readonly delayMs: number;
-  /** Name of the node that noted it; absent where the mesh is one process. */
+  /** Name of the node that recorded it; absent in a single-process mesh. */
   readonly node?: string;
-  /** Of spec 6.1; absent for what an operator wanted, and for the mesh itself. */
+  /** The failure class; absent for operator actions and for incidents of the mesh itself. */
   readonly class?: FailureClass;
-  /** It is more than the recovery of its class is for. */
+  /** The failure exceeds what its class's automatic recovery handles. */
   readonly escalated?: boolean;
 }

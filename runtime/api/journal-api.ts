@@ -1,16 +1,16 @@
-/** What outlives the process, as people see it. */
+/** The status of the journal, which stores durable messages and states. */
 export interface JournalStatus {
   /** `failing`: the disk cannot be written, and nothing durable is accepted until it can. */
   readonly state: "running" | "failing" | "stopped";
   /** Why it is failing. */
   readonly error?: string;
-  /** Which run of the mesh on its folder this is, from 1. */
+  /** Number of this run of the mesh on its data directory, from 1. */
   readonly run: number;
   /** Batches written by this run; each waits for the disk once. */
   readonly batches: number;
-  /** Of all segments, rounded up to whole KiB. */
+  /** Size of all segments, rounded up to whole KiB. */
   readonly bytes: number;
-  /** With what this run began. */
+  /** What this run recovered at its start. */
   readonly restored: JournalRestored;
 }
 
@@ -20,19 +20,19 @@ export interface JournalRestored {
   readonly agents: number;
   /** Messages that were delivered again. */
   readonly messages: number;
-  /** Operations that were gone on with. */
+  /** Operations that were resumed. */
   readonly operations: number;
   /** Time that reading took, ms. */
   readonly elapsedMs: number;
-  /** Bytes of a batch that was never finished, and promised to nobody. */
+  /** Bytes of a partly written batch, which had not been acknowledged. */
   readonly tornBytes: number;
-  /** The run before stopped in good order; true when there was none. */
+  /** The previous run stopped gracefully; true if there was none. */
   readonly cleanly: boolean;
 }
 
 /** `mesh.journal`: undefined on a mesh without a `dataDir`. */
 export interface Journal {
   status(): JournalStatus;
-  /** Resolves when all that was handed over until now is on disk; rejects (MESH_JOURNAL_DISK) when it cannot be. */
+  /** Resolves when everything submitted so far is on disk; rejects with MESH_JOURNAL_DISK if the write fails. */
   flushed(): Promise<void>;
 }

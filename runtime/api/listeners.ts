@@ -1,8 +1,8 @@
-/** Who listens to which event; a listener that throws is its own problem, not that of who tells. */
+/** A typed event emitter. A listener's exception is rethrown in a microtask, so it does not reach the emitter. */
 export class Listeners<Events> {
   readonly #listeners = new Map<keyof Events, Set<(detail: never) => void>>();
 
-  /** Returns the function that takes the listener away again. */
+  /** Returns a function that removes the listener. */
   on<E extends keyof Events>(event: E, listener: (detail: Events[E]) => void): () => void {
     const set = this.#listeners.get(event) ?? new Set();
     this.#listeners.set(event, set);

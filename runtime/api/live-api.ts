@@ -1,4 +1,4 @@
-/** The mesh as a picture: types of `mesh.live`. Everything is read from shared memory when it is asked for. */
+/** Types of `mesh.live`, the data for visualizations. Everything is read from shared memory on demand. */
 import type { Verb } from "../../actors/message.ts";
 import type { ActorRef } from "../../actors/ref.ts";
 import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
@@ -6,31 +6,32 @@ import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
 /** What a cell shows of its agent, as a byte: see {@link Live.cells}. */
 export type CellColumn = "impedance" | "state" | "class" | "operation";
 
-/** Reads the mesh for pictures and gauges; nothing is computed while nobody asks. */
+/** Data for charts and gauges, computed only on demand. */
 export interface Live {
   /**
-   * Writes a byte for each agent, in the order of their indices:
-   * `impedance` the score ÷ 4, 0 to 250, 254 for a vacant place, or 255 for who is not up; `state` the code of the
-   * state, 0 to 7 (4 also for who is slow); `class` 0 to 5; `operation` the {@link OperationMark} of the newest
-   * operation's agents, else 0.
-   * RangeError when `into` is shorter than the mesh has agents.
+   * Writes one byte per agent, in index order. Throws RangeError if `into` is too short.
+   *
+   * - `impedance`: the score ÷ 4, 0 to 250; 254 for a vacant place; 255 for an agent that is not up.
+   * - `state`: the state code, 0 to 7; 4 also for a slow agent.
+   * - `class`: 0 to 5.
+   * - `operation`: the {@link OperationMark} for agents of the newest operation, else 0.
    */
   cells(column: CellColumn, into: Uint8Array): void;
-  /** Operations that are out, newest first, at most eight of them. */
+  /** Running operations, newest first, at most eight. */
   operations(): readonly LiveOperation[];
-  /** Those that are out in which any of these agents takes part; of several nodes, those that this one knows of. */
+  /** Running operations that involve any of these agents. With several nodes, only those known to this node. */
   operationsOf(agents: readonly ActorRef[]): AgentOperations;
-  /** The last 60 that have ended, oldest first. */
+  /** The last 60 ended operations, oldest first. */
   endedOperations(): readonly EndedOperation[];
   /** Grows by one with each operation that ends. */
   readonly endedCount: number;
-  /** What the agents of each cluster or sector have to do, in the order of their addresses, vacant ones included. */
+  /** The load of each cluster or sector, vacant ones included, in address order. */
   loads(level: GroupLevel): readonly GroupLoad[];
-  /** How many arrivals, since the start, were less than each of the rising `boundsMs` from T. */
+  /** For each of the ascending `boundsMs`, how many arrivals since the start were less than that from T. */
   arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts;
 }
 
-/** What agents are added up by. */
+/** The level at which agents are aggregated. */
 export type GroupLevel = "cluster" | "sector";
 
 /** How many agents are in which state. */
@@ -42,18 +43,18 @@ export interface AgentCounts {
   readonly quarantined: number;
 }
 
-/** What the agents of a cluster or a sector have to do, added up. */
+/** The total load of the agents of a cluster or a sector. */
 export interface GroupLoad {
   readonly address: string;
   readonly agents: AgentCounts;
-  /** Agents that have a message in work or waiting. */
+  /** Agents that are handling a message or have one waiting. */
   readonly busy: number;
   /** Messages and bytes that wait in mailboxes. */
   readonly messages: number;
   readonly bytes: number;
   /**
-   * Messages handled a second since loads of this level were last read; null when that was not in the last ten
-   * seconds, and of agents that another node has.
+   * Messages handled per second since this level's loads were last read. Null if the last read was over ten seconds
+   * ago, and for agents on another node.
    */
   readonly handledPerS: number | null;
   readonly meanImpedance: number;
@@ -61,12 +62,12 @@ export interface GroupLoad {
   readonly meanDelayMs: number | null;
 }
 
-/** How the agents of an operation stand. */
+/** An operation's agents, counted by status. */
 export interface OperationCounts {
   readonly selected: number;
   /** Addressed, and not yet sent to. */
   readonly planned: number;
-  /** TRANSIT: sent, and not heard of. */
+  /** TRANSIT: sent, with no answer yet. */
   readonly sent: number;
   /** READY, those that have acted included. */
   readonly ready: number;
@@ -76,14 +77,14 @@ export interface OperationCounts {
   readonly skipped: number;
 }
 
-/** An operation that is out. Times are ms of the mesh clock. */
+/** A running operation. Times are ms of the mesh clock. */
 export interface LiveOperation {
   readonly id: string;
   readonly verb: Verb;
   /** `wave` confirms by tiers; `broadcast` goes to all at once. */
   readonly strategy: "wave" | "broadcast" | "scatter-gather";
   readonly createdMs: number;
-  /** T; undefined when it was to be as soon as possible. */
+  /** T; undefined means as soon as possible. */
   readonly arrivalMs: number | undefined;
   readonly hold: boolean;
   readonly sectors: { readonly expected: number; readonly confirmed: number };
@@ -91,26 +92,26 @@ export interface LiveOperation {
   readonly agents: OperationCounts;
 }
 
-/** Operations that are out in which some agents take part. */
+/** The running operations that involve a set of agents. */
 export interface AgentOperations {
   readonly count: number;
   /** At most eight of them, newest first. */
   readonly newest: readonly LiveOperation[];
 }
 
-/** One that has ended. */
+/** An operation that has ended. */
 export interface EndedOperation extends LiveOperation {
   readonly endedMs: number;
   readonly end: "reported" | "timeout" | "gate-failed" | "aborted" | "mesh-stopped";
-  /** Another node has begun it: here are its agents of this one. */
+  /** Another node started the operation; this entry covers only this node's agents. */
   readonly isPart?: true;
-  /** Of one with a T. */
+  /** Undefined for an operation without a T. */
   readonly moments: OperationMoments | undefined;
 }
 
 /**
- * When agents were sent to, were READY and acted, less T: counts by bins of `binMs`, the first of which begins at
- * `fromMs`; the outermost two take what lies beyond.
+ * Histograms of the times, relative to T, at which agents were sent to, were READY and acted. Bins are `binMs` wide and
+ * start at `fromMs`. The first and last bins include everything out of range.
  */
 export interface OperationMoments {
   readonly fromMs: number;
@@ -118,7 +119,7 @@ export interface OperationMoments {
   readonly released: readonly number[];
   readonly ready: readonly number[];
   readonly acted: readonly number[];
-  /** Quantiles of |READY − T| and |acting − T|, ms; NaN over none. */
+  /** Quantiles of |READY − T| and |acting − T|, ms; NaN without samples. */
   readonly readyError: MomentQuantiles;
   readonly actError: MomentQuantiles;
 }

@@ -52,11 +52,11 @@ import type { Traces } from "./trace-api.ts";
 import type { Trust, TrustLevel, TrustStatus } from "./trust-api.ts";
 import type { Why } from "./why-api.ts";
 
-/** What `status` shows: spec 7.1's box and what stands behind it. Read from shared memory; costs the agents nothing. */
+/** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
 export interface MeshStatus {
   readonly agents: AgentCounts;
   readonly sectors: { readonly total: number; readonly healthy: number };
-  /** ms on the 0–1000 scale of spec 2.3. */
+  /** Mean impedance score, on a scale of 0 to 1,000. */
   readonly meanImpedance: number;
   readonly p95Impedance: number;
   /** Since the mesh started. */
@@ -73,37 +73,37 @@ export interface MeshStatus {
     readonly inFlight: number;
     /** Delivered again after the death of a worker. */
     readonly redelivered: number;
-    /** Refused, by priority 0 to 2, because of a flood or of the operating mode; their senders still have them. */
+    /** Messages of priority 0, 1 and 2 that were refused at the sender, because of a flood or the operating mode. */
     readonly shed: readonly [background: number, normal: number, high: number];
     readonly conflicts: number;
-    /** Frames refused because they made no sense. */
+    /** Frames rejected as malformed. */
     readonly corrupt: number;
   };
   /** accepted − handled − expired − dead-lettered − in flight: 0, always. */
   readonly lost: number;
   readonly restarts: { readonly agents: number; readonly workers: number };
-  /** Of this node; those of others are with them in `nodes`. */
+  /** This node's workers; those of other nodes are in `nodes`. */
   readonly workers: readonly WorkerStatus[];
   readonly uptimeMs: number;
-  /** Conflicts reported within the last hour; absent while nobody counts them. */
+  /** Conflicts reported within the last hour; absent while they are not counted. */
   readonly conflictsLastHour?: number;
-  /** The operating mode (spec 6.3), when something has decided it; otherwise it follows from the active rate. */
+  /** The operating mode, once it has been determined; otherwise it follows from the active rate. */
   readonly mode?: "FULL" | "DEGRADED_LIGHT" | "DEGRADED_MODERATE" | "DEGRADED_SEVERE" | "EMERGENCY";
   /** How long ago the last cascade ended, ms; absent when there was none. */
   readonly lastCascadeMs?: number;
-  /** `frozen` when the whole mesh stands still. */
+  /** `frozen` only when the whole mesh is frozen. */
   readonly state: "starting" | "running" | "frozen" | "stopping" | "stopped";
-  /** Signatures between threads; absent where nothing is signed. */
+  /** Signing between threads; absent when signing is off. */
   readonly trust?: TrustStatus;
-  /** Where the log of conflicts is kept, and whether it can be reached. */
+  /** Where the conflict log is stored, and whether it is reachable. */
   readonly store?: StoreStatus;
   /** This node's journal; absent without a `dataDir`. */
   readonly journal?: JournalStatus;
   /** Log lines of this process, from all threads, that were dropped because the log could not be written. */
   readonly droppedLogLines?: number;
-  /** Threats that are open and what is in force because of them; absent when there was none. */
+  /** Open threats and the responses in force; absent if no threat has been detected. */
   readonly threats?: ThreatStatus;
-  /** Agents behind these count as active, and get no traffic or little; absent when all are CLOSED. */
+  /** Agents behind these breakers count as active but get little or no traffic; absent when all are CLOSED. */
   readonly openCircuits?: OpenCircuits;
   /** Agents for which those circuits refuse traffic; they still count as active. Absent when there are none. */
   readonly isolatedAgents?: number;
@@ -111,7 +111,7 @@ export interface MeshStatus {
   readonly unrestored?: { readonly count: number; readonly addresses: readonly string[] };
   /** What is frozen, the mesh or parts of it; absent when nothing is. */
   readonly frozen?: readonly Frozen[];
-  /** The nodes that run the mesh; absent where it is alone by itself. */
+  /** The nodes that run the mesh; absent for a standalone mesh. */
   readonly nodes?: NodesStatus;
 }
 
@@ -145,22 +145,22 @@ export interface Inspection {
   readonly generation: number;
   readonly handled: number;
   readonly failed: number;
-  /** The message being handled and since when, if one is. */
+  /** The message being handled, if any, and since when. */
   readonly current?: {
     readonly sequence: number;
     readonly sinceMs: number;
     readonly waitsOn: readonly string[];
-    /** Awaiting something, its thread free for others. */
+    /** The turn is awaiting something, so its thread is free for other agents. */
     readonly suspended: boolean;
   };
   readonly queue: { readonly depth: number; readonly bytes: number };
   /** Last failures and what the supervisor decided, newest first; bounded. */
   readonly incidents: readonly Incident[];
-  /** The agent's state as its shard printed it, or why it cannot be had (its shard is blocked). */
+  /** The agent's state as its shard printed it, or why it is unavailable (its shard is blocked). */
   readonly state: { readonly value: string } | { readonly unavailable: string };
   readonly cluster?: ClusterSummary;
   readonly sector?: SectorSummary;
-  /** Who leads its cluster, and who coordinates its sector. */
+  /** The lead of its cluster; `coordinator` is that of its sector. */
   readonly lead?: LeadReport;
   readonly coordinator?: CoordinatorReport;
 }
@@ -179,7 +179,7 @@ export type DeadLetterReason =
   | "circuit-open"
   /** A `volatile` message whose worker died. */
   | "volatile"
-  /** Its sender is revoked, or does not live where it was sent from (see {@link MeshOptions.trust}). */
+  /** Its sender is revoked, or does not run on the thread that sent it (see {@link MeshOptions.trust}). */
   | "untrusted"
   /** It was for an agent whose keys are revoked. */
   | "revoked"
@@ -188,7 +188,7 @@ export type DeadLetterReason =
 
 export interface DeadLetter {
   readonly id: number;
-  /** Name of the node that has it, whose ids are its own; absent where the mesh is one process. */
+  /** Name of the node that holds the letter; ids are per node. Absent in a single-process mesh. */
   readonly node?: string;
   readonly atMs: number;
   readonly reason: DeadLetterReason;
@@ -196,7 +196,7 @@ export interface DeadLetter {
   readonly sender: string | undefined;
   readonly sequence: number;
   readonly priority: number;
-  /** Decoded when still at hand and decodable. */
+  /** The decoded message, if it is still stored and can be decoded. */
   readonly message: unknown;
   /** Present when the message was durable: the letter is stored, and is listed again after a restart, with a new id. */
   readonly durable?: true;
@@ -209,16 +209,16 @@ export interface DeadLetters {
     readonly target?: string;
     readonly limit?: number;
   }): readonly DeadLetter[];
-  /** Counts by reason since start, and in the window that is still open; `node` for those of this node alone. */
+  /** Counts by reason, since the start and in the current window. With `node`, for this node only. */
   summary(of?: "mesh" | "node"): {
     readonly total: Readonly<Record<DeadLetterReason, number>>;
     readonly window: Readonly<Record<DeadLetterReason, number>>;
     readonly windowMs: number;
   };
   /**
-   * Sends a dead letter again to its target; true when it was accepted and so left the list. Of another node's letter
-   * its name goes along; MESH_NODE_SILENT when that does not answer. A durable letter is sent durably and at most
-   * once, also across a crash; MESH_JOURNAL_DISK when the journal cannot be written, and then the letter stays.
+   * Resends a dead letter to its target. True if it was accepted, which removes it from the list. For another node's
+   * letter pass that node's name; MESH_NODE_SILENT if it does not answer. A durable letter is sent durably and at most
+   * once, even across a crash. If the journal cannot be written (MESH_JOURNAL_DISK), the letter stays.
    *
    * A durable letter is sent from outside the mesh, with its priority and without a TTL. If it is refused at once, for
    * example by an open breaker, the result is false and the letter stays; if it dies later, it becomes a new letter. A
@@ -240,18 +240,18 @@ export interface AgentFilter {
   readonly limit?: number;
 }
 
-/** What `mesh.on` tells of. */
+/** Events of `mesh.on`. */
 export interface MeshEvents {
   incident: Incident;
   deadLetter: DeadLetter;
   workerLost: { readonly worker: string; readonly reason: string };
   workerBack: { readonly worker: string; readonly afterMs: number; readonly redelivered: number };
-  /** An agent was made ready while starting: how many are, of how many. */
+  /** Startup progress: how many agents are ready, and the total. */
   progress: { readonly ready: number; readonly total: number };
   state: MeshStatus["state"];
   frozen: Frozen;
   thawed: ThawResult;
-  /** A circuit breaker has opened, is tried, or has closed. */
+  /** A circuit breaker has become OPEN, HALF_OPEN or CLOSED. */
   circuit: CircuitEvent;
   /** `mesh.restart`, or the `restart` command, has restarted agents. A restart after a failure is an `incident`. */
   restart: { readonly address: string; readonly restarted: number };
@@ -266,96 +266,93 @@ export interface MeshEvents {
   };
   /** The operating mode has changed. */
   mode: ModeEvent;
-  /** A module was reloaded, or was not. */
+  /** A module reload has succeeded or failed. */
   reload: ReloadResult;
-  /** A threat was found, answered, lifted, or is over. */
+  /** A threat was detected, contained or lifted, or has ended. */
   threat: Threat;
 }
 
 /** A running mesh. `await using mesh = await createMesh(…)` stops it at the end of the block. */
 export interface Mesh extends AsyncDisposable {
   readonly topology: Topology;
-  /** Folder of what outlives the process; undefined when nothing does. */
+  /** The data directory; undefined if nothing is persisted. */
   readonly dataDir: string | undefined;
   /** Its agent modules, as URLs. */
   readonly modules: readonly string[];
-  /** What they were configured with. */
+  /** The options that the modules were configured with. */
   readonly agentOptions: unknown;
-  /**
-   * How the mesh is, whatever node is asked; `node` for what this one counts by itself, where somebody else adds up
-   * what several count.
-   */
+  /** The mesh-wide status, on any node. With `node`, only this node's counts, for callers that sum over nodes. */
   status(of?: "mesh" | "node"): MeshStatus;
   stats(): GlobalStats;
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt;
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
   /**
-   * Asks a sample of the agents that a selection names, and groups their answers by value. Rejects with
-   * MESH_NO_AGENT when nobody fits.
+   * Asks a sample of the selected agents and groups their answers by value. Rejects with MESH_NO_AGENT if no agent
+   * matches.
    */
   ask<Value = unknown>(
     selection: AskSelection,
     message: unknown,
     options?: AskOptions,
   ): Promise<AskGroups<Value>>;
-  /** Tells what an operation would probably come to; sends nothing. */
+  /** Predicts the outcome of an operation without sending anything. */
   forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast>;
-  /** Has the agents of a selection READY at the same time, and gathers how they were (spec 3.2). */
+  /** Sends to the selected agents so that they are READY at the same time, and gathers their outcomes. */
   scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult>;
-  /** The same down the tree, tier by tier or class by class (spec 4.3). */
+  /** Like `scatterGather`, but down the supervision tree, tier by tier or class by class. */
   cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult>;
-  /** Gives a task to the one agent that will have it done first, and waits for its answer (spec 7.1). */
+  /** Sends a task to the agent that is predicted to finish it first, and waits for the answer. */
   delegate<Value = unknown>(
     task: unknown,
     options?: DelegateOptions,
   ): Promise<DelegationResult<Value>>;
-  /** Passes a message through stages (addresses, classes, capabilities): each gets what the one before answered. */
+  /** Passes a message through stages (addresses, classes, capabilities); each gets the previous one's answer. */
   pipeline<Value = unknown>(
     message: unknown,
     stages: readonly string[],
     options?: PipelineOptions,
   ): Promise<PipelineResult<Value>>;
-  /** How well the mesh has done what it is for (spec 11). */
+  /** The mesh's key performance indicators. */
   kpis(): Kpis;
-  /** The mesh as a picture. */
+  /** Data for charts and gauges. */
   readonly live: Live;
-  /** Whom traffic goes around. */
+  /** The agents that traffic is routed around. */
   readonly route: Routes;
-  /** The circuit breakers (spec 6.2). */
+  /** The circuit breakers. */
   readonly circuits: Circuits;
-  /** What the mesh still dares to do (spec 6.3). */
+  /** The operating mode, which restricts what a degraded mesh does. */
   readonly mode: Modes;
-  /** What kinds of failures were found (spec 6.1). */
+  /** Failure counts by class. */
   readonly failures: FailureReport;
-  /** Who attacks the mesh (spec 9.2), and what is done about it. */
+  /** Security threats and the responses to them. */
   readonly threats: Threats;
   /** Tells every agent of the selection down the tree, one frame a sector, and gathers their outcomes. */
   broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult>;
-  /** Addresses by selection, `sector-7`, `sector-7/cluster-4`, a class, a capability. */
+  /** Refs of the agents that a selection matches: `sector-7`, `sector-7/cluster-4`, a class or a capability. */
   select(selection: string): readonly ActorRef[];
   ref(address: string): ActorRef;
   address(ref: ActorRef): string;
   inspect(address: string): Promise<Inspection>;
-  /** What an agent is at and what keeps it: message, whom it waits for, the stack of a blocked worker. */
+  /** What an agent is processing and what blocks it: its message, pending asks, and a blocked worker's stack. */
   why(address: string): Promise<Why>;
   agents(filter?: AgentFilter): readonly AgentImpedance[];
   clusters(sector: string): readonly ClusterSummary[];
   sectors(): readonly SectorSummary[];
   findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[];
   readonly deadLetters: DeadLetters;
-  /** What outlives the process; undefined without a `dataDir`. */
+  /** The journal of durable messages and states; undefined without a `dataDir`. */
   readonly journal: Journal | undefined;
-  /** What agents found to contradict what they know: recorded for good, and resolved (spec 5.1). */
+  /** Conflicts that agents have reported: their permanent records and their resolution. */
   readonly conflicts: Conflicts;
-  /** Conflicting data, kept from the mesh until somebody decides. */
+  /** Conflicting data that is withheld from the mesh until a decision is made. */
   readonly quarantine: Quarantine;
   /** Questions to people. */
   readonly inbox: HumanInbox;
-  /** What operators did at all nodes that share a store; undefined without a {@link MeshOptions.store}. */
+  /** Audit entries of all nodes that share a store; undefined without a {@link MeshOptions.store}. */
   readonly audits: AuditStore | undefined;
-  /** What brought messages about. */
+  /** Causal traces of messages and operations. */
   readonly traces: Traces;
-  /** Signatures between threads; undefined where nothing is signed. */
+  /** Signing, revocation and tokens; undefined when signing is off. */
   readonly trust: Trust | undefined;
   /** The other nodes that run this mesh; undefined without {@link MeshOptions.nodes}. */
   readonly nodes: Nodes | undefined;
@@ -369,15 +366,15 @@ export interface Mesh extends AsyncDisposable {
    */
   restart(address: string, options?: RestartOptions): Promise<RestartResult>;
   /**
-   * Ends an agent's incarnation at once (its supervisor decides what follows), the holder of a role (`sector-1` its
-   * coordinator, `sector-1/cluster-2` its lead: another takes over), or a worker (`worker-1`, of another node
-   * `two/worker-1`: a successor does).
+   * Kills an agent, a role holder or a worker immediately. For an agent, its supervisor decides what follows.
+   * `sector-1` kills that sector's coordinator and `sector-1/cluster-2` that cluster's lead; another holder takes over.
+   * A worker (`worker-1`, or `two/worker-1` on node `two`) is replaced.
    */
   kill(target: string): Promise<void>;
   /**
-   * Changes agents over to what their module's file says now, between two turns and with their states; a version that
-   * cannot be loaded is refused, one whose agents fail within a window is taken back. `module` is a file's name, path
-   * or URL; default all that are files. What the module imports is not loaded again.
+   * Hot-reloads an agent module from its file, between turns and keeping the agents' states. A version that cannot be
+   * loaded is refused. One whose agents fail within `windowMs` is rolled back. `module` is a file name, path or URL;
+   * default: all file modules. The module's imports are not reloaded.
    *
    * - A version is also refused when it ends its trial thread, takes over 20 s to load, or has a capability that the
    *   mesh lacks.
@@ -390,20 +387,20 @@ export interface Mesh extends AsyncDisposable {
    *   worker gets the same version. New files that a module writes beside `import.meta.url` are deleted with the copy.
    */
   reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]>;
-  /** Who leads and coordinates, and in which term. */
+  /** The current leads and coordinators, and their terms. */
   readonly roles: Roles;
-  /** Delegated tasks on their way: who is not up to them, and giving them to others. */
+  /** Delegated tasks in progress: listing, finding misassigned ones, and reassigning them. */
   readonly tasks: Tasks;
-  /** How many agents there are, more and fewer of them while the mesh runs (spec 10.2). */
+  /** Adds and removes agents while the mesh runs. */
   readonly scale: Scale;
   /**
-   * Finds what is wrong with `auto` (all), a sector, a cluster, an agent or a worker, says what it will do, does it,
-   * and sees whether that helped (spec 7.1).
+   * Diagnoses `auto` (the whole mesh), a sector, a cluster, an agent or a worker. Reports a repair plan, carries it out
+   * and verifies the result.
    */
   heal(target?: string, options?: HealOptions): Promise<HealResult>;
   /**
-   * Stops all agents, or those of a sector, a cluster or one, between two messages; of the whole mesh the state is
-   * preserved in a file where there is a data folder (spec 7.1). Resolves when they stand still, or names who is late.
+   * Pauses all agents, or a sector, a cluster or one agent, between messages. Freezing the whole mesh also saves its
+   * state to a file if there is a data directory. Resolves when the agents have paused, or with the late workers.
    *
    * Rejects with MESH_FROZEN if it is frozen already, and with MESH_FREEZE_BUSY during another freeze or thaw of the
    * whole mesh. After MESH_NOT_PRESERVED the mesh is frozen but its state was not saved.
@@ -415,7 +412,7 @@ export interface Mesh extends AsyncDisposable {
    */
   freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult>;
   /**
-   * Lets what is frozen go on: all of it, or the part of that scope.
+   * Resumes everything that is frozen, or the part that `scope` names.
    *
    * Rejects with MESH_NOT_FROZEN when there is nothing to thaw. A scope thaws only that part, not others inside it.
    */
@@ -423,9 +420,9 @@ export interface Mesh extends AsyncDisposable {
   /** The state of the mesh while it is frozen as a whole, as plain data. */
   cut(): Cut;
   /**
-   * The state of a mesh that runs: it stands still until that is taken, goes on, and stays frozen if it is, or if
-   * somebody freezes it meanwhile. Waits for a freeze or thaw that is under way. Rejects while a part is frozen by
-   * itself, and when a worker does not stop in time.
+   * Takes a cut of a running mesh, pausing it briefly. The mesh stays frozen if it was frozen before or is frozen
+   * meanwhile. Waits for a freeze or thaw in progress. Rejects while only a part is frozen, and if a worker does not
+   * pause in time.
    */
   liveCut(): Promise<LiveCut>;
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void;
@@ -443,7 +440,7 @@ export interface Mesh extends AsyncDisposable {
 export interface BroadcastOptions extends SendOptions {
   /** Default: all agents. */
   readonly select?: string;
-  /** Silence after this time counts as TRANSIT, ms. Default 5,000. */
+  /** An agent that has not answered by then counts as TRANSIT, ms. Default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
@@ -454,11 +451,11 @@ export interface BroadcastResult {
   readonly addressed: number;
   readonly ready: number;
   readonly conflict: number;
-  /** Addressed and neither READY nor in CONFLICT: not heard of in time, failed or `refused`. */
+  /** Addressed and neither READY nor in CONFLICT: timed out, failed or `refused`. */
   readonly transit: number;
   /** Agents in `transit` whose handler refused the message. */
   readonly refused: number;
-  /** Who they are, and why they refused. */
+  /** Those agents, with their reasons. */
   readonly refusals: readonly RefusalReport[];
   /** Selected and not sent to. */
   readonly skipped: number;
@@ -467,7 +464,7 @@ export interface BroadcastResult {
   readonly elapsedMs: number;
 }
 
-/** Bounds and what to do there (docs/semantics.md). */
+/** Mailbox limits and overflow policies (docs/semantics.md). */
 export interface MailboxOptions {
   /** Messages waiting at one agent. Default 1,024. */
   readonly maxMessages?: number;
@@ -485,27 +482,23 @@ export type OverflowPolicy = "block" | "drop-oldest" | "drop-newest" | "reject";
 
 export interface MeshOptions {
   /**
-   * What the agents are: the URL or path of a module whose default export is a behavior, a kind that is ready made
-   * (`{ http: { url } }`), one of these by class (`{ CLASS_A_EDGE: …, default: … }`), or a function from address to
-   * one.
+   * The agents' code: the URL or path of a module whose default export is a behavior, a built-in kind (`{ http: { url }
+   * }`), one of these per class (`{ CLASS_A_EDGE: …, default: … }`), or a function that returns one for an address.
    */
   readonly agent:
     | AgentSource
     | AgentsByClass
     | ((address: string, impedanceClass: ImpedanceClass) => AgentSource);
-  /**
-   * Passed to the `configure(options)` export of every module that is given no options of its own, if it has one; must
-   * be cloneable.
-   */
+  /** Passed to the `configure(options)` export of each module that has no options of its own. Must be cloneable. */
   readonly agentOptions?: unknown;
   /** Default: that of `from`, or else 100 sectors of 10 clusters of 30 agents. */
   readonly topology?: TopologyOptions;
   /**
-   * A cut of a mesh, as `readCut` has it from a file, from which this one starts: with its states, its messages and
-   * what it had learned. Another topology is refused, another number of workers is not.
+   * A cut to start from, such as one from `readCut`. Restores its states, messages and learned timings. The topology
+   * must match; the number of workers may differ.
    */
   readonly from?: Cut;
-  /** Threads that run agents. Default: one a core. */
+  /** Threads that run agents. Default: one per core. */
   readonly workers?: number;
   readonly mailbox?: MailboxOptions;
   /**
@@ -520,9 +513,9 @@ export interface MeshOptions {
   readonly custodyBytes?: number;
   /** Deliveries of one message to dying workers before it is quarantined as poison. Default 3. */
   readonly maxDeliveries?: number;
-  /** Default 5,000 ms (spec 4.1). */
+  /** Heartbeat period, ms. Default 5,000. */
   readonly heartbeatMs?: number;
-  /** A turn that has not yielded for this long is named and its worker replaced, ms. Default 2,000. */
+  /** A turn that has not yielded for this long is reported and its worker replaced, ms. Default 2,000. */
   readonly watchdogMs?: number;
   readonly supervision?: SupervisionOptions;
   /** Default "arrival". */
@@ -530,42 +523,42 @@ export interface MeshOptions {
   /** Whether an agent that ends is started again. Default "transient": after a failure, not after `ctx.stop()`. */
   readonly restart?: RestartType;
   /**
-   * Folder of what outlives the process: the log of conflicts, frozen meshes, the journal. Made when missing. Without
-   * it nothing is written, and what would have been is kept in memory, within bounds.
+   * Directory for the conflict log, frozen files and the journal; created if missing. Without it nothing is written to
+   * disk, and a bounded amount of this data is kept in memory.
    */
   readonly dataDir?: string;
   /**
-   * PostgreSQL database in which several nodes keep their log of conflicts together, instead of each in its folder:
-   * `postgres://user@host/database`. It is reached while the mesh starts, or that rejects with MESH_STORE.
+   * A PostgreSQL database for a conflict log that several nodes share, instead of one in each data directory:
+   * `postgres://user@host/database`. The start rejects with MESH_STORE if it is unreachable.
    */
   readonly store?: string | StoreOptions;
   /**
-   * Begins anew with an empty journal and sets the old one aside, beside it. Default: goes on with the states and
-   * messages of the journal.
+   * Starts with an empty journal; the old one is renamed and kept next to it. Default: continues with the journal's
+   * states and messages.
    */
   readonly fresh?: boolean;
-  /** How often states that have changed are put on disk, ms: what of them a crash may cost. Default 1,000. */
+  /** Interval for writing changed states to disk, ms. A crash can lose this much of their changes. Default 1,000. */
   readonly checkpointMs?: number;
   /**
-   * What is signed by the thread that sends it and verified by the one that takes it: `all` that crosses a thread, what
-   * enters the process and is passed on (`boundary`), or nothing. Keys are those of `keys init`, or else live as long
-   * as the process. Default "all".
+   * Which messages the sending thread signs and the receiving thread verifies: `all` that cross threads, those that
+   * enter the process and are forwarded (`boundary`), or none (`off`). Uses the keys from `keys init`, or else
+   * ephemeral keys. Default "all".
    */
   readonly trust?: TrustLevel;
   /**
-   * Runs the mesh together with other processes, on this machine or others, over a NATS server with JetStream: each
-   * runs some of the sectors, and takes over those of one that dies. All must have the same topology and agents.
+   * Runs the mesh across several processes, on one or more machines, over a NATS server with JetStream. Each node runs
+   * some sectors and takes over those of a node that dies. All nodes must have the same topology and agents.
    */
   readonly nodes?: NodeOptions;
   /** `pino` level. Default "info"; "silent" for none. */
   readonly log?: "debug" | "info" | "warn" | "error" | "silent";
-  /** Where logs go: a file path, or stderr by default. JSON, one line an event; a terminal gets lines for people. */
+  /** Path of the log file; default stderr. One JSON line per event, or human-readable lines on a terminal. */
   readonly logFile?: string;
-  /** Also logs each message that an agent receives, with all that is in it. Default false. */
+  /** Also logs each message that an agent receives, with its full payload. Default false. */
   readonly logBodies?: boolean;
-  /** Thresholds and times of the circuit breakers. Default: those of spec 6.2. */
+  /** Overrides the default thresholds and times of the circuit breakers. */
   readonly breakers?: BreakerOptions;
-  /** Whom to ask and what to call when the mesh is impaired (spec 6.3). */
+  /** Callbacks for approving operations and saving state while the mesh is degraded. */
   readonly operators?: OperatorOptions;
   /** Reloads the agents' modules when their files change, as {@link Mesh.reload} does. Default false. */
   readonly watch?: boolean | ReloadOptions;

@@ -1,5 +1,5 @@
 import { Listeners } from "./listeners.ts";
 import type { MeshEvents } from "./mesh-api.ts";
 
-/** Who listens to the events of a mesh. */
+/** The event emitter behind `mesh.on`. */
 export class MeshListeners extends Listeners<MeshEvents> {}

@@ -2,19 +2,19 @@ import type { OperatingMode } from "../../coordination/operating-mode.ts";
 
 export type { OperatingMode };
 
-/** How the mesh stands (spec 6.3), and what it therefore does not do. */
+/** The operating mode and its restrictions. */
 export interface ModeStatus {
   readonly mode: OperatingMode;
   readonly description: string;
-  /** All that are in force, those of milder modes first. */
+  /** All restrictions in force, those of milder modes first. */
   readonly restrictions: readonly string[];
   /** Since when, ms of the mesh clock. */
   readonly sinceMs: number;
-  /** Share of the agents that are active, as of the last look. */
+  /** Share of the agents that are active, as of the last check. */
   readonly activeRate: number;
-  /** Share of the agents for which circuit breakers refuse traffic, as of the last look; absent when it is 0. */
+  /** Share of the agents for which circuit breakers refuse traffic, as of the last check; absent when it is 0. */
   readonly isolatedRate?: number;
-  /** Set by an operator, who alone ends it. */
+  /** An operator set the mode, and it stays until an operator changes it. */
   readonly forced: boolean;
   /** Operations that wait for a better mode. */
   readonly queued: number;
@@ -28,13 +28,13 @@ export interface ModeEvent {
   readonly activeRate: number;
   readonly forced: boolean;
   readonly restrictions: readonly string[];
-  /** People are to look at it now: DEGRADED_SEVERE and EMERGENCY. */
+  /** The mode needs immediate attention: DEGRADED_SEVERE or EMERGENCY. */
   readonly alert: boolean;
 }
 
 /**
- * The operating mode of a mesh: it follows from the share of active agents unless an operator sets it. Of several nodes
- * all are in one mode; a change rejects with MESH_NODES_APART while the others cannot be told.
+ * The operating mode of a mesh: it follows from the share of active agents unless an operator sets it. All nodes share
+ * one mode; a change rejects with MESH_NODES_APART while the other nodes are unreachable.
  *
  * A better mode is taken when the share has been two points above its threshold for 5 s. Agents that ended by
  * `ctx.stop()` on this node, and agents that are still joining, do not count as missing. From DEGRADED_MODERATE on,
@@ -43,28 +43,28 @@ export interface ModeEvent {
  */
 export interface Modes {
   status(): ModeStatus;
-  /** Takes a mode and keeps it until {@link auto}. InvalidOptionError when there is no such mode. */
+  /** Forces a mode until {@link auto} is called. InvalidOptionError for an unknown mode. */
   set(mode: OperatingMode): Promise<ModeStatus>;
-  /** Follows the share of active agents again, from the mode of this moment. */
+  /** Returns to choosing the mode by the share of active agents, starting from the current mode. */
   auto(): Promise<ModeStatus>;
 }
 
-/** What a person is asked to consent to. */
+/** An operation that needs a person's approval. */
 export interface ApprovalRequest {
   /** `cascade`, `scatter`, `broadcast`, `delegate`, `pipeline` or `ask`. */
   readonly operation: string;
-  /** Agents that it names. */
+  /** Number of agents that it selects. */
   readonly agents: number;
   readonly priority: number;
   readonly mode: OperatingMode;
-  /** Aborts when nobody waits for the answer: whoever wanted it has given up, the mode has changed, the mesh stops. */
+  /** Aborts when the answer is no longer needed: the caller gave up, the mode changed or the mesh is stopping. */
   readonly signal: AbortSignal;
 }
 
-/** What a mesh needs of the people who operate it, and of whoever keeps its state. */
+/** Callbacks for approving operations and saving state while the mesh is degraded. */
 export interface OperatorOptions {
   /**
-   * Asked for consent where a mode requires it; without it such operations are refused.
+   * Called when the mode requires approval for an operation; without it such operations are refused.
    *
    * `createMesh` defaults to a question in the human inbox, with ten minutes to decide. Without approval the operation
    * rejects with MESH_APPROVAL. A change of mode withdraws the question, and the operation is judged again.

@@ -8,74 +8,75 @@ import type { AvoidedRoute } from "./operation-api.ts";
 import type { ToldTasks } from "./task-api.ts";
 import type { Threat } from "./threat-api.ts";
 
-/** How a mesh joins others of its kind on a NATS server with JetStream. */
+/** Options for joining other nodes through a NATS server with JetStream. */
 export interface NodeOptions {
   /**
-   * URL of a server, `nats://host:4222` or `tls://…`, or of several of one cluster. From three on each record is kept
-   * by three servers, and one of them may be lost. A login may stand in it: `nats://user:password@host`.
+   * URL of a server, `nats://host:4222` or `tls://…`, or of several servers in one NATS cluster. With three or more,
+   * each record has three replicas and survives the loss of one server. The URL may include a login:
+   * `nats://user:password@host`.
    */
   readonly join: string | readonly string[];
-  /** Name of this node, unlike that of any other; letters, digits, `-` and `_`. Default: host and process. */
+  /** Unique name of this node: letters, digits, `-` and `_`. Default: derived from the host and the process. */
   readonly name?: string;
-  /** Name of the mesh: those of one name run one mesh. Default "mesh". */
+  /** Name of the mesh; nodes with the same value run one mesh. Default "mesh". */
   readonly mesh?: string;
   /**
-   * A node that has not been heard of for so long is given up, and others take its sectors, ms. Default 2,000.
+   * A node that is silent for this long is declared dead, and other nodes take its sectors, ms. Default 2,000.
    *
    * A lease is renewed four times in this period. A node is declared dead after 1.25 of its own leases, or 2.25 if the
    * observer could not write in the meantime. Nodes may use different values, so it can be changed one node at a time.
    */
   readonly leaseMs?: number;
-  /** Nodes that are to come: at the start each waits so long for its share to be enough. Default 1. */
+  /** Number of nodes expected at startup. Each waits for the others instead of taking their sectors. Default 1. */
   readonly expected?: number;
-  /** For so long it waits for them, ms. Default 30,000. */
+  /** How long to wait for the expected nodes, ms. Default 30,000. */
   readonly patienceMs?: number;
-  /** How long agents of a sector that goes to another node may finish what they have, ms. Default 2,000. */
+  /** How long agents may drain their mailboxes before their sector moves to another node, ms. Default 2,000. */
   readonly drainMs?: number;
   /**
-   * How this node's messages and acknowledgements go to the others, at least once either way. "core": by core NATS, in
-   * frames of up to 1,024. "jetstream": through a stream in the server's memory, in frames of up to 256, which keeps
-   * them for a node whose connection is away for a moment. Default "core", which is faster.
+   * The transport for this node's messages and acknowledgements; both deliver at least once. "core" uses core NATS,
+   * with up to 1,024 messages per frame. "jetstream" uses an in-memory stream on the server, with up to 256 per frame,
+   * and buffers them for a node that is briefly disconnected. Default "core", which is faster.
    */
   readonly frames?: FrameWay;
   /**
-   * What nodes of one mesh know each other by, the same for all, at least 32 characters (`openssl rand -hex 32`).
-   * Default: MESH_JOIN_SECRET, else what is in ~/.mesh-30k/join.secret, which the first node makes. Not used where
-   * there are keys in the data folder, or no trust.
+   * The shared secret with which nodes authenticate each other, at least 32 characters (`openssl rand -hex 32`).
+   * Default: MESH_JOIN_SECRET, else ~/.mesh-30k/join.secret, which the first node creates. Not used if the data
+   * directory has keys or if trust is off.
    */
   readonly secret?: string;
-  /** Path of a `.creds` file, or name and password, or a token. */
+  /** Path of a `.creds` file. Alternatives: `user` and `password`, or `token`. */
   readonly credentials?: string;
   readonly user?: string;
   readonly password?: string;
   readonly token?: string;
-  /** Paths of PEM files: the authority that signed the server's certificate, and one's own certificate and key. */
+  /** Paths of PEM files: the CA of the server's certificate, and the client certificate and key. */
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
 }
 
-/** The ways of `NodeOptions.frames`, the default first. */
+/** The values of `NodeOptions.frames`, the default first. */
 export const FRAME_WAYS: readonly FrameWay[] = ["core", "jetstream"];
 
-/** Which way frames go from node to node. */
+/** The transport for frames between nodes. */
 export type FrameWay = "core" | "jetstream";
 
 /** A node as this one sees it. */
 export interface NodeStatus {
   readonly name: string;
-  /** This one. */
+  /** True for the local node. */
   readonly here: boolean;
   readonly state: "alive" | "draining";
   /** Sectors that it runs. */
   readonly sectors: number;
-  /** It has the orchestrator's role: it decides what holds for all nodes, such as the operating mode. */
+  /** It holds the orchestrator role, and makes mesh-wide decisions such as the operating mode. */
   readonly orchestrator: boolean;
-  /** For so long it has told nothing, ms; absent while it tells how it is every second. */
+  /** How long it has been silent, ms; absent while it reports every second. */
   readonly silentMs?: number;
-  /** Its workers; absent for this node, whose are those of the status, and while nothing is known of them. */
+  /** Its workers; absent until it has reported them, and for this node (see `MeshStatus.workers`). */
   readonly workers?: readonly WorkerStatus[];
-  /** One way to it, ms; absent for this node, and until it was measured. */
+  /** One-way latency to it, ms; absent for this node, and until measured. */
   readonly latencyMs?: number;
-  /** Its clock less this one's, ms, and no further off than the bound. */
+  /** Its clock minus this node's, ms, accurate to within `clockBoundMs`. */
   readonly clockOffsetMs?: number;
   readonly clockBoundMs?: number;
 }
@@ -99,19 +100,20 @@ export interface NodeStatus {
 export interface NodesStatus {
   /** Name of this node. */
   readonly name: string;
-  /** Whether the server answers. Without it each node carries on with what it has. */
+  /** Whether the NATS server is reachable. Without it, each node keeps running its own sectors. */
   readonly connected: boolean;
-  /** By name. */
+  /** Sorted by name. */
   readonly nodes: readonly NodeStatus[];
-  /** Nodes that were given up within the last hour and have not come back: others run their sectors. */
+  /** Nodes that were declared dead within the last hour and have not returned. Other nodes run their sectors. */
   readonly lost: readonly { readonly name: string; readonly sinceMs: number }[];
-  /** Sectors that nobody runs. */
+  /** Sectors that no node runs. */
   readonly unhosted: number;
   /** Messages of this node's agents that other nodes have not finished. */
   readonly held: number;
   /**
-   * Whether the server has all of this node's journal, so that others can go on from it; while it has not, what this
-   * node promises is on its own disk only. Absent without a `dataDir`: others begin its agents anew.
+   * Whether this node's journal is fully replicated to the server, so that other nodes can continue from it. While
+   * false, some accepted work is only on this node's disk. Absent without a `dataDir`: after a takeover, this node's
+   * agents start with new states.
    */
   readonly copied?: boolean;
 }
@@ -119,22 +121,22 @@ export interface NodesStatus {
 /** Other nodes of a mesh; see {@link NodeOptions}. */
 export interface Nodes {
   status(): NodesStatus;
-  /** Name of the node that runs the sector of an address; undefined when nobody does, or it is in none. */
+  /** Name of the node that runs an address's sector; undefined if no node does, or the address has no sector. */
   hostOf(address: string): string | undefined;
-  /** What was changed last from a console of any node, in the console's own words: `undo` takes it back at each. */
+  /** Recent changes made from any node's console, in the console's own format, so that `undo` works on every node. */
   readonly changes: readonly unknown[];
-  /** Writes {@link changes} anew for all nodes, as JSON. Rejects with MESH_NODES_APART while they cannot be told. */
+  /** Replaces {@link changes}, as JSON, for all nodes. Rejects with MESH_NODES_APART while they are unreachable. */
   rewriteChanges(rewrite: (changes: readonly unknown[]) => readonly unknown[]): Promise<void>;
-  /** One for each node that lives, this one's first; another after each start. */
+  /** One key per live node, this node's first. A node gets a new key at each start. */
   readonly keys: readonly string[];
   /**
-   * Writes anew for all nodes what those agents have shared out whose budgets go by `name`, as JSON; `undefined` leaves
-   * it. May ask again, with what another node has written meanwhile. Rejects as {@link rewriteChanges}.
+   * Updates the shared budget record `name`, as JSON, for all nodes. Return `undefined` to leave it unchanged.
+   * `rewrite` is called again if another node has written meanwhile. Rejects like {@link rewriteChanges}.
    */
   rewriteBudgets(name: string, rewrite: (budgets: unknown) => unknown): Promise<void>;
-  /** Says something to all other nodes at once; who cannot be reached at this moment never hears it. */
+  /** Broadcasts a message to all other nodes, best effort: a node that is unreachable now never gets it. */
   tellOthers(name: string, word: unknown): void;
-  /** Hears what other nodes say by `name`; one listener for each. */
+  /** Sets the listener for other nodes' broadcasts under `name`; one listener per name. */
   onTold(name: string, listener: (word: unknown) => void): void;
 }
 
@@ -143,7 +145,7 @@ export interface IsolatedPart extends Pick<Threat, "kind" | "subject"> {
   readonly evidence: string;
 }
 
-/** A sector, a cluster or an agent that is frozen by itself. */
+/** A sector, a cluster or an agent that is frozen separately from the whole mesh. */
 export interface PausedPart extends Pick<Frozen, "sinceMs" | "agents"> {
   readonly subject: string;
 }
@@ -151,54 +153,54 @@ export interface PausedPart extends Pick<Frozen, "sinceMs" | "agents"> {
 /** A sector to which agents were added, or from which some were removed. */
 export interface SeatedPart {
   readonly subject: string;
-  /** A bit for each place, the first the lowest of the first byte: whether it has an agent; base64url. */
+  /** Bitmap of the occupied places, least significant bit first, in base64url. */
   readonly seats: string;
 }
 
-/** What all nodes of a mesh have to have in common: agents go by their places. */
+/** The topology, which must match on all nodes because agents are identified by position. */
 export interface MeshShape extends TopologySize {
   /** Digest of which agent is of which class. */
   readonly classes: string;
 }
 
-/** What all nodes are to do: one record that they share. */
+/** The mesh-wide configuration: one record that all nodes share and apply. */
 export interface MeshOrders {
-  /** Rises with each change; 0 before the first. */
+  /** Revision, incremented by each change; 0 before the first. */
   readonly number: number;
   readonly mode: OperatingMode;
-  /** An operator has set the mode, who alone ends that. */
+  /** An operator set the mode, and it stays until an operator changes it. */
   readonly forced: boolean;
-  /** The number of the order by which all stand still; null while they go. */
+  /** The revision that froze the mesh; null while it runs. */
   readonly frozen: number | null;
-  /** Key of the node for whose cut on the way they stand, unless somebody freezes them meanwhile; null otherwise. */
+  /** Key of the node whose live cut has paused the mesh; null otherwise, and once the mesh is frozen explicitly. */
   readonly passing: string | null;
-  /** Whom traffic goes around. */
+  /** Targets that traffic is routed around. */
   readonly avoided: readonly AvoidedRoute[];
-  /** What is isolated for a threat, by whichever node has its sector. */
+  /** Parts that are isolated for a threat, enforced by the node that runs their sector. */
   readonly isolated: readonly IsolatedPart[];
-  /** What is frozen by itself, likewise. */
+  /** Parts that are frozen separately, enforced in the same way. */
   readonly paused: readonly PausedPart[];
-  /** Who is there, where that is not as a mesh begins; absent in records of earlier versions. */
+  /** Sectors whose occupied places differ from the initial topology; absent in records of earlier versions. */
   readonly seats?: readonly SeatedPart[];
   /** See {@link Nodes.changes}. */
   readonly changes: readonly unknown[];
-  /** Name of the cut that the mesh has begun from; null where it has not. */
+  /** Name of the cut that the mesh started from; null if there was none. */
   readonly cut: string | null;
-  /** Null before the first node has said it. */
+  /** Null until the first node has written it. */
   readonly size: MeshShape | null;
-  /** Whose keys were revoked or renewed, and when; absent before the first. */
+  /** Key revocations and renewals, with their times; absent before the first. */
   readonly keyOrders?: readonly KeyOrder[];
   /** By name: see {@link Nodes.rewriteBudgets}. */
   readonly budgets?: Readonly<Record<string, unknown>>;
-  /** By the name of the copy of a journal at the server; absent before the first. */
+  /** The keeper of each journal replica on the server, by replica name; absent before the first. */
   readonly journals?: Readonly<Record<string, JournalKeeper>>;
 }
 
-/** Who answers for the durable messages that are open in the copy of a journal. */
+/** The node that is responsible for the unfinished durable messages in a journal replica. */
 export interface JournalKeeper {
   readonly node: string;
   readonly incarnation: string;
-  /** The node whose journal it is was lost. */
+  /** The keeper took the journal over from a lost node. */
   readonly isHeir: boolean;
 }
 
@@ -218,7 +220,7 @@ export const NO_ORDERS: MeshOrders = Object.freeze({
   journals: {},
 });
 
-/** What a node counts by itself, and the others add up. */
+/** One node's counts, which other nodes add to their own. */
 export type NodeCounts = Pick<
   MeshStatus,
   | "heartbeats"
@@ -231,31 +233,31 @@ export type NodeCounts = Pick<
   | "frozen"
   | "threats"
 > & {
-  /** The last that were found. */
+  /** The most recently detected threats. */
   readonly threatList: readonly Threat[];
   /** Circuits that are not CLOSED. */
   readonly circuits: readonly CircuitStatus[];
-  /** Tasks that were delegated by way of it, and what has been finished of others. */
+  /** Tasks delegated through this node: the open ones, and totals for the finished ones. */
   readonly tasks: ToldTasks;
 };
 
-/** This mesh as a node: `remote/` has it. */
+/** This process's membership in a multi-node mesh; implemented in `remote/`. */
 export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
-  /** By which others know it; another after each start, and when it was given up. */
+  /** Identifies this node to the others. It changes at each start, and after the node was declared dead. */
   readonly key: string;
-  /** Nodes that live, this one not among them: as the links know them, by name. */
+  /** The other live nodes, as the links know them, by name. */
   readonly others: ReadonlyMap<string, string>;
   /** Whether this node has the orchestrator's role. */
   readonly leads: boolean;
-  /** Whether anything that this node says has not arrived yet. */
+  /** Whether anything that this node has sent is still in flight. */
   readonly isTalking: boolean;
   readonly orders: MeshOrders;
-  /** Changes the orders for all nodes, or leaves them; rejects with MESH_NODES_APART when they cannot be told. */
+  /** Updates the shared record, unless `change` returns undefined. MESH_NODES_APART if the nodes are unreachable. */
   order(change: (orders: MeshOrders) => Partial<MeshOrders> | undefined): Promise<MeshOrders>;
   /** Resolves when every sector is run by some node. */
   join(signal?: AbortSignal): Promise<void>;
-  /** Gives its sectors to others, where there are any, within about `drainMs`. */
+  /** Hands its sectors over to other nodes, if there are any, within about `drainMs`. */
   leave(drainMs: number): Promise<void>;
-  /** Says farewell, and hears nothing more. */
+  /** Announces that this node is leaving, and disconnects. */
   close(): Promise<void>;
 }

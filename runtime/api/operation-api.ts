@@ -1,4 +1,4 @@
-/** What people may ask of many agents at once, and what they are told: types of `mesh.scatterGather` and its kin. */
+/** Options and results of multi-agent operations: `mesh.scatterGather`, `mesh.cascade` and related methods. */
 
 import type { AskOptions, Priority } from "../../actors/context.ts";
 import type { MeshMessage, Verb } from "../../actors/message.ts";
@@ -8,7 +8,7 @@ import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import type { QuorumDecision } from "../../coordination/quorum.ts";
 
-/** One coordinated act. */
+/** One coordinated action of many agents. */
 export interface Operation<Payload = unknown> {
   readonly payload: Payload;
   /** Default "sync". */
@@ -21,11 +21,11 @@ export interface Operation<Payload = unknown> {
    * passed, and with MESH_NOBODY when no agent can be reached.
    */
   readonly at?: ArrivalTime;
-  /** Probability with which each agent shall be READY by then, 0.5 to 0.999. Default 0.95. */
+  /** Probability with which each agent should be READY by T, 0.5 to 0.999. Default 0.95. */
   readonly readyBy?: number;
   /**
-   * Whether agents that are READY early hold their result and act at that very time (`act` of their
-   * behavior); those that are READY later act at once. Default: true unless `at` is "now".
+   * Whether agents that are READY early hold their result and act exactly at T (their behavior's `act`). Agents that
+   * are READY after T act immediately. Default: true unless `at` is "now".
    *
    * A holding agent handles other messages meanwhile. `act` runs as a priority-3 turn; if it throws the agent has
    * failed, and if it returns CONFLICT so is the outcome. There are at least 100 ms to act, however short the window.
@@ -36,14 +36,14 @@ export interface Operation<Payload = unknown> {
   /** Default 1. */
   readonly priority?: Priority;
   /**
-   * Work that has not begun this long after the start of the operation is not begun any more, ms. With a T after it
-   * nobody is sent to (`MESH_NOBODY_IN_TIME`). Default: the deadline.
+   * No turn begins later than this after the start of the operation, ms. If T is later than that, nothing is sent
+   * (`MESH_NOBODY_IN_TIME`). Default: the deadline.
    */
   readonly ttlMs?: number;
-  /** Complexity of the payload against a usual one. Default 1. */
+  /** Complexity of the payload relative to a typical one. Default 1. */
   readonly payloadWeight?: number;
   /**
-   * Only agents with all of these are addressed; who lacks one answers CAPABILITY_MISMATCH.
+   * Only agents with all of these are addressed; an agent that lacks one answers CAPABILITY_MISMATCH.
    *
    * Checked at selection and again by the sector, so an agent that has lost one in between is in CONFLICT.
    */
@@ -54,7 +54,7 @@ export interface Operation<Payload = unknown> {
   /** Default 1. */
   readonly trinaryExpectation?: Trinary;
   /**
-   * Whether it may be tried a second time while the first is out. Default: by the verb.
+   * Whether a second attempt may run while the first is in progress (hedging). Default: depends on the verb.
    *
    * After T, an idle agent of the same cluster and class that was READY tries once for each straggler, and the first
    * answer counts. With `hold` it also runs `act` for the straggler, so both may act. Its conflict or failure is not
@@ -75,8 +75,8 @@ export interface GatherOptions {
   /** Share that may be in TRANSIT before RETRY becomes WAIT. Default 0.1. */
   readonly maxTransitRate?: number;
   /**
-   * The latest end, ms from now; of priority-first, of each class from its own turn on. Default: T and the window, and
-   * 5,000 without a T. With a T after it nobody is sent to (`MESH_NOBODY_IN_TIME`).
+   * Timeout, ms from now; for priority-first, per class from the start of its phase. Default: until T plus the window,
+   * or 5,000 without a T. If T is after the timeout, nothing is sent (`MESH_NOBODY_IN_TIME`).
    */
   readonly timeoutMs?: number;
   /**
@@ -85,25 +85,25 @@ export interface GatherOptions {
    */
   readonly signal?: AbortSignal;
   /**
-   * Gather what the agents answer, not only how. Default false.
+   * Gathers the agents' answer values as well as their states. Default false.
    *
    * Answers and conflict details are dropped while 64 MiB of answers wait on a worker; the counts stay exact.
    */
   readonly answers?: boolean;
   /**
-   * The question has one right answer: whoever contradicts at least three peers, two thirds of all who answered, is
-   * quarantined (spec 6.1 BYZANTINE_BEHAVIOR). Default false: opinions may differ. Implies `answers`.
+   * The question has one right answer. An agent is quarantined (BYZANTINE_BEHAVIOR) if it contradicts a majority of at
+   * least three peers and two thirds of those that answered. Default false. Implies `answers`.
    *
    * Answers are compared by value, whatever the order of their keys. One nested over 200 levels deep is not compared.
    */
   readonly oneTruth?: boolean;
-  /** What it throws rejects the operation, when that has ended. */
+  /** If this callback throws, the operation still runs to its end and then rejects with that error. */
   readonly onProgress?: (progress: OperationProgress) => void;
 }
 
 export interface OperationProgress {
   readonly tier: "sectors" | "agents";
-  /** Sectors that have said their last. */
+  /** Sectors that have sent their final report. */
   readonly sectors: number;
   readonly ready: number;
   readonly conflict: number;
@@ -112,7 +112,7 @@ export interface OperationProgress {
   readonly addressed: number;
 }
 
-/** Distribution of |actual − T| over agents, ms; NaN over none. */
+/** Distribution of |actual − T| over agents, ms; NaN without samples. */
 export interface ErrorSummary {
   readonly count: number;
   readonly p50: number;
@@ -156,7 +156,7 @@ export type SkipReason =
 /** Skipped agents by reason. A reason that did not occur is absent. */
 export type SkipCounts = Readonly<Partial<Record<SkipReason, number>>>;
 
-/** What was planned for one agent (spec 3.1). */
+/** The plan for one agent. */
 export type AgentPlan =
   | {
       readonly status: "SCHEDULED";
@@ -180,7 +180,7 @@ export type AgentPlan =
       readonly reason: Exclude<SkipReason, "insufficient_lead_time">;
     };
 
-/** What became of an operation at one agent. Times are relative to T, ms; negative is early. */
+/** The outcome of an operation at one agent. Times are relative to T, ms; negative is early. */
 export interface AgentOutcome {
   readonly address: string;
   readonly state: Trinary;
@@ -207,17 +207,17 @@ export interface ConflictReport {
   readonly detail: ConflictDetail;
 }
 
-/** What became of an operation (spec 3.2 GatherResult). */
+/** The result of a scatter-gather. */
 export interface GatherResult {
   readonly status: "SUCCESS" | "PARTIAL";
   readonly operationId: string;
-  /** The message as sent, with the whole plan in `compensationApplied` (made when it is read). */
+  /** The message as sent, with the whole plan in `compensationApplied` (built on access). */
   readonly message: MeshMessage;
   /** T, ms of the mesh clock; undefined when there was none (`at: "now"`). */
   readonly arrivalMs: number | undefined;
-  /** Every agent that the selection names and that has the required capabilities. Of `resume()`: those not yet done. */
+  /** Agents that match the selection and have the required capabilities. For `resume()`: those not yet done. */
   readonly selected: number;
-  /** Of these: those it was sent to. `addressed + skipped = selected`. */
+  /** Selected agents that it was sent to. `addressed + skipped = selected`. */
   readonly addressed: number;
   readonly ready: number;
   readonly conflict: number;
@@ -234,28 +234,28 @@ export interface GatherResult {
   readonly skippedBy: SkipCounts;
   /** READY ÷ addressed. */
   readonly responseRate: number;
-  /** Of priority-first: achieved when that of each class is; else the decision on the first that missed its own. */
+  /** For priority-first: achieved if every class met its quorum, else the decision for the first that missed. */
   readonly quorum: QuorumDecision;
   /** READY − T. */
   readonly arrival: ErrorSummary;
   /** Acting − T, with READY-hold. */
   readonly acting: ErrorSummary;
-  /** Release − planned release: what the runtime adds. */
+  /** Actual − planned send time: the delay that the runtime adds. */
   readonly release: ErrorSummary;
   /** Mean time that agents were READY before T, ms. */
   readonly idleMs: number;
   readonly elapsedMs: number;
   /** From the start until the quorum was known to be READY (and T had come), ms; undefined when it never was. */
   readonly quorumMs: number | undefined;
-  /** Times of READY after sending, ms: quantiles over agents. */
+  /** Quantiles of the time from sending to READY, ms. */
   readonly latency: { readonly p50: number; readonly p95: number; readonly p99: number };
   readonly conflicts: readonly ConflictReport[];
   /** The plan by agent, skipped ones included. */
   plan(): Iterable<AgentPlan>;
   outcomes(): Iterable<AgentOutcome>;
   /**
-   * Sends again, under the same id, to who was neither READY nor in CONFLICT: who is done is not asked twice. Who was
-   * READY and had no time to act acts.
+   * Retries, under the same id, the agents that were neither READY nor in CONFLICT. Agents that are done are not asked
+   * twice. Agents that were READY but had no time to act now act.
    *
    * An agent that is still working on an earlier attempt, or has finished it since, is not asked again: its outcome
    * counts, without its answer. Each worker remembers this for its newest 10,000 sector parts, until it dies; it does
@@ -287,9 +287,9 @@ export interface CascadeOptions extends Omit<GatherOptions, "quorum"> {
   /** Default: that of the strategy; wave 0.95, parallel 0.90. For priority-first it is that of each class. */
   readonly quorum?: number;
   /**
-   * Of priority-first: how long people (class F) of the selection have, ms. They are asked at once, and not waited
-   * for: see `people` of the result, which there is then though nobody else can be READY in time. Default: they are not
-   * asked.
+   * For priority-first: the time that selected people (class F) have to answer, ms. They are asked immediately and the
+   * cascade does not wait for them: see `people` in the result. With this option there is a result even if no other
+   * agent can be READY in time. Default: people are not asked.
    *
    * An agent of CLASS_F_HUMAN is a person only by choice: `topology.classes`, the `human` or `trace` kind, or a
    * separate module for that class. If only people are selected, the cascade rejects with MESH_NOBODY.
@@ -297,7 +297,7 @@ export interface CascadeOptions extends Omit<GatherOptions, "quorum"> {
   readonly peopleTimeoutMs?: number;
 }
 
-/** How far a tier was reached, and when the last of it confirmed, ms after the start. */
+/** How many members of a tier were reached, and when the last one confirmed, ms after the start. */
 export interface TierReceipt {
   readonly expected: number;
   readonly reached: number;
@@ -318,9 +318,9 @@ export interface CascadeResult extends Omit<GatherResult, "status"> {
   readonly sectors: TierReceipt;
   readonly clusters: TierReceipt;
   readonly agents: TierReceipt;
-  /** Of priority-first, in order; otherwise none. */
+  /** The phases of a priority-first cascade, in order; empty for other strategies. */
   readonly phases: readonly CascadePhase[];
-  /** What becomes of the people who were asked, by their own deadline; undefined when none were. */
+  /** The result for the people who were asked, settled by their own deadline; undefined if none were asked. */
   readonly people: Promise<GatherResult> | undefined;
 }
 
@@ -333,7 +333,7 @@ export interface ForecastOptions {
   readonly limit?: number;
 }
 
-/** What will probably happen, told before anything is sent. */
+/** The predicted outcome of an operation, computed without sending anything. */
 export interface Forecast {
   readonly arrivalMs: number;
   /** T − now. */
@@ -350,29 +350,29 @@ export interface Forecast {
   /** Probability that the quorum of those scheduled is READY within the window. */
   readonly quorumProbability: number;
   /**
-   * The earliest T at which the quorum of those selected can be scheduled, ms of the mesh clock. People do not
-   * count unless nobody else is selected: they have their own deadlines.
+   * The earliest T at which a quorum of the selected agents can be scheduled, ms of the mesh clock. People have their
+   * own deadlines, so they count only if no other agents are selected.
    */
   readonly earliestQuorumMs: number;
-  /** Why agents are skipped, those that cannot be reached and then those who would need longest; bounded by `limit`. */
+  /** Up to `limit` skipped agents with their reasons: unreachable ones first, then those that need longest. */
   readonly skips: readonly Extract<AgentPlan, { readonly status: "SKIP" }>[];
 }
 
-/** Whom to ask when any of several agents will do. */
+/** Selects a sample of agents to ask. */
 export interface AskSelection {
   /** As for `select`. */
   readonly select?: string;
   readonly capability?: string;
-  /** How many of them, drawn at random. Default 100. */
+  /** Size of the random sample. Default 100. */
   readonly sample?: number;
   /**
-   * The question has one right answer: whoever contradicts at least three peers, two thirds of all who answered, is
-   * quarantined (spec 6.1 BYZANTINE_BEHAVIOR). Default false: opinions may differ.
+   * The question has one right answer. An agent is quarantined (BYZANTINE_BEHAVIOR) if it contradicts a majority of at
+   * least three peers and two thirds of those that answered. Default false.
    */
   readonly oneTruth?: boolean;
 }
 
-/** Answers grouped by value, the largest group first (spec 7.1 `ask`). */
+/** Answers grouped by value, the largest group first. */
 export interface AskGroups<Value = unknown> {
   readonly asked: number;
   readonly responses: number;
@@ -380,7 +380,7 @@ export interface AskGroups<Value = unknown> {
     readonly count: number;
     /** An error has a `code` when it is a refusal. */
     readonly outcome: Answer<Value> | { readonly error: string; readonly code?: string };
-    /** At most ten of them. */
+    /** Addresses of up to ten agents of the group. */
     readonly agents: readonly string[];
   }[];
 }
@@ -395,26 +395,26 @@ export interface AskGroups<Value = unknown> {
 export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
   /** `best_available`, an impedance class, a capability, an address. Default best_available. */
   readonly to?: string;
-  /** Default 300,000 (spec 7.1). */
+  /** Timeout, ms. Default 300,000. */
   readonly timeoutMs?: number;
   readonly requiresCapabilities?: readonly string[];
-  /** Work that may be done twice: a straggler gets a competitor, and the first answer counts. Default false. */
+  /** The task is safe to run twice: a slow attempt is hedged, and the first answer counts. Default false. */
   readonly idempotent?: boolean;
 }
 
 export interface DelegationResult<Value = unknown> {
-  /** Who answered. */
+  /** The agent that answered. */
   readonly agent: string;
   readonly answer: Answer<Value>;
   readonly elapsedMs: number;
-  /** All who were tried, in order. */
+  /** All agents that were tried, in order. */
   readonly tried: readonly string[];
   readonly hedged: boolean;
 }
 
 export interface PipelineOptions {
   /**
-   * Of the whole pipeline, ms. Default 5,000.
+   * Timeout of the whole pipeline, ms. Default 5,000.
    *
    * When it runs out the result is TRANSIT, with the stages that were completed.
    */
@@ -440,14 +440,14 @@ export interface PipelineResult<Value = unknown> {
  */
 export interface Routes {
   /**
-   * From now on no operation, delegation or sample reaches `target`, an address or a class; with `capability`,
-   * which takes a class, none for that capability. InvalidOptionError when it is none of these.
+   * Excludes `target`, an address or a class, from operations, delegations and samples. With `capability`, which
+   * requires a class, excludes it for that capability only. InvalidOptionError for any other target.
    */
   avoid(target: string, options?: { readonly capability?: string; readonly reason?: string }): void;
-  /** Takes it back; true when it was avoided. */
+  /** Undoes `avoid`; true if the target was avoided. */
   allow(target: string, options?: { readonly capability?: string }): boolean;
   list(): readonly AvoidedRoute[];
-  /** Addresses of agents whose keys are revoked: no traffic goes to them either, until they have new ones. */
+  /** Addresses of agents whose keys are revoked. They get no traffic until they have new keys. */
   revoked(): readonly string[];
 }
 
@@ -456,6 +456,6 @@ export interface AvoidedRoute {
   readonly capability?: string;
   readonly reason?: string;
   readonly sinceMs: number;
-  /** It is held as the source of this conflict, until that is resolved; `allow` does not let it go. */
+  /** The target is avoided as the source of this conflict until it is resolved; `allow` does not lift that. */
   readonly conflictId?: string;
 }

@@ -1,19 +1,19 @@
-/** What `mesh.reload` is told. */
+/** Options of `mesh.reload`. */
 export interface ReloadOptions {
-  /** How long the new version is watched: a failure of one of its agents takes it back, ms. Default 2,000. */
+  /** If an agent of the new version fails within this time, the reload is rolled back, ms. Default 2,000. */
   readonly windowMs?: number;
 }
 
-/** What became of a module. */
+/** The result of reloading one module. */
 export interface ReloadResult {
   /** Its URL. */
   readonly module: string;
   /**
-   * `reloaded`: its agents run the new version, their states kept. `refused`: it could not be loaded, and nothing was
-   * changed. `reverted`: it failed, and its agents run the version before, with their states.
+   * `reloaded`: the agents run the new version with their states. `refused`: the new version could not be loaded, and
+   * nothing changed. `reverted`: the new version failed, and the agents run the previous one with their states.
    */
   readonly outcome: "reloaded" | "refused" | "reverted";
-  /** Agents that changed over, back again when it was reverted. */
+  /** Agents that switched version, or that switched back if it was reverted. */
   readonly agents: number;
   /** Why it was refused or reverted. */
   readonly why?: string;

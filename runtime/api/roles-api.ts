@@ -1,27 +1,27 @@
-/** Who leads a cluster. */
+/** The lead of a cluster. */
 export interface LeadReport {
   /** `sector-1/cluster-2` */
   readonly cluster: string;
   /** Address of the agent that holds the role; undefined when none of the cluster's agents can. */
   readonly heldBy: string | undefined;
-  /** How often the role has been given; what was decided in an earlier term and not done is void. */
+  /** Incremented each time the role is assigned. Pending decisions of an earlier term are void. */
   readonly term: number;
-  /** Cluster whose lead cares for this one's agents, because it has failed; undefined when its own does. */
+  /** The cluster whose lead supervises this failed cluster's agents; undefined when its own lead does. */
   readonly adoptedBy: string | undefined;
-  /** Failed clusters whose agents this one's lead cares for. */
+  /** Failed clusters whose agents this lead supervises. */
   readonly caresFor: readonly string[];
 }
 
-/** Who coordinates a sector. */
+/** The coordinator of a sector. */
 export interface CoordinatorReport {
   /** `sector-1` */
   readonly sector: string;
   /** `worker-1`, or `main` while no worker can. */
   readonly heldBy: string;
   readonly term: number;
-  /** The worker that has the sector's agents. */
+  /** The worker that runs the sector's agents. */
   readonly home: string;
-  /** Who takes over when its home is lost. */
+  /** The thread that takes over if the home worker is lost. */
   readonly backup: string;
 }
 
@@ -40,13 +40,13 @@ export interface CoordinatorReport {
  *   adopted agent never escalates to its adopter. Without another cluster, all of its agents are quarantined.
  */
 export interface Roles {
-  /** The lead of the cluster of an address (of a cluster or an agent). UnknownActorError for any other address. */
+  /** The lead for a cluster or agent address. UnknownActorError for any other address. */
   lead(address: string): LeadReport;
-  /** The coordinator of the sector of an address (of a sector, a cluster or an agent). */
+  /** The coordinator for a sector, cluster or agent address. */
   coordinator(address: string): CoordinatorReport;
   /**
-   * Gives a cluster up: another lead of its sector cares for its agents until `heal` or `restart` brings them home.
-   * False when no other cluster of the sector can.
+   * Has another lead of the sector adopt a cluster's agents, until `heal` or `restart` returns them. False if no other
+   * cluster of the sector can adopt them.
    */
   giveUp(cluster: string): Promise<boolean>;
 }

@@ -1,45 +1,45 @@
-/** How a mesh grows and shrinks while it runs (spec 10.2): types of `mesh.scale`. */
+/** Types of `mesh.scale`, which adds and removes agents while the mesh runs. */
 
-/** How many places the mesh has, and who is in them. */
+/** The capacity of the mesh and how much of it is used. */
 export interface ScaleStatus {
   /** Places for agents, filled or not. */
   readonly places: number;
-  /** Agents in them, those that are not in the routing pool among them. */
+  /** Agents that exist, including those outside the routing pool. */
   readonly agents: number;
-  /** Places that are free: so many agents can be added. */
+  /** Free places: the number of agents that can be added. */
   readonly vacant: number;
-  /** Agents that are there and routed around, because they are not stable yet, were held back, or are leaving. */
+  /** Agents that traffic is routed around because they are not stable yet, were held back, or are leaving. */
   readonly outside: number;
   /** Some of those, at most 100. */
   readonly outsiders: readonly string[];
-  /** What goes on; absent when nothing does. */
+  /** The change in progress; absent if there is none. */
   readonly under?: ScaleProgress;
 }
 
-/** Where a change of size is. */
+/** The progress of a scaling change. */
 export interface ScaleProgress {
   readonly action: "add" | "admit" | "remove";
   readonly phase: "starting" | "stabilizing" | "admitting" | "draining" | "stopping";
-  /** Agents that are through this phase, of all that it is about. */
+  /** Agents that have completed this phase, out of `total`. */
   readonly done: number;
   readonly total: number;
-  /** Conflicts that the new ones have reported so far. */
+  /** Conflicts that the new agents have reported so far. */
   readonly conflicts: number;
 }
 
-/** Options of all that changes the size. */
+/** Options of all scaling changes. */
 export interface ScaleOptions {
-  /** Only says what it would do. */
+  /** Reports the plan without changing anything. */
   readonly dryRun?: boolean;
-  /** Address of a sector or a cluster that it is about. Default: the whole mesh. */
+  /** Limits the change to the sector or cluster with this address. Default: the whole mesh. */
   readonly within?: string;
-  /** Hears how far it is, several times a second at most. */
+  /** Called with the progress, at most a few times a second. */
   readonly onProgress?: (progress: ScaleProgress) => void;
 }
 
 /** Options of `mesh.scale.add` and `mesh.scale.admit`. */
 export interface GrowOptions extends ScaleOptions {
-  /** Heartbeats on end in which an agent's impedance hardly moves before it counts as stable, 1–1,000. Default 3. */
+  /** Consecutive heartbeats with nearly constant impedance before an agent counts as stable, 1–1,000. Default 3. */
   readonly stableBeats?: number;
   /** How long the agents have to become stable, ms, 1–86,400,000. Default 10 minutes. */
   readonly timeoutMs?: number;
@@ -47,30 +47,30 @@ export interface GrowOptions extends ScaleOptions {
 
 /** Options of `mesh.scale.remove`. */
 export interface ShrinkOptions extends ScaleOptions {
-  /** How long the agents have to finish what they were given, ms, 1–86,400,000. Default 30 s. */
+  /** How long the agents have to drain their mailboxes, ms, 1–86,400,000. Default 30 s. */
   readonly drainMs?: number;
 }
 
-/** A cluster that agents are added to, or taken from. */
+/** A cluster that agents are added to or removed from. */
 export interface ScaledCluster {
   /** `sector-7/cluster-11` */
   readonly cluster: string;
   readonly agents: number;
-  /** Nobody was there before; of a removal: nobody is left. */
+  /** The cluster was empty before an addition, or is empty after a removal. */
   readonly whole: boolean;
 }
 
-/** What was planned, for both ways. */
+/** The plan of an addition or a removal. */
 interface ScalePlan {
   readonly dryRun: boolean;
   readonly asked: number;
-  /** In the order in which they are filled or left. */
+  /** In the order in which they are filled or emptied. */
   readonly clusters: readonly ScaledCluster[];
-  /** Some of the agents, the first 10. */
+  /** Addresses of the first 10 agents. */
   readonly examples: readonly string[];
-  /** Messages in flight in the mesh when it began. */
+  /** Messages in flight in the mesh when the change began. */
   readonly inFlight: number;
-  /** Places that are free now, or would be. */
+  /** Free places after the change, or after it would be made in a dry run. */
   readonly vacant: number;
   readonly elapsedMs: number;
 }
@@ -78,19 +78,19 @@ interface ScalePlan {
 /** What `mesh.scale.add` and `mesh.scale.admit` did. */
 export interface GrowResult extends ScalePlan {
   readonly action: "add" | "admit";
-  /** Agents that have begun. */
+  /** Agents that have started. */
   readonly started: number;
-  /** Agents that traffic goes to now. */
+  /** Agents that now receive traffic. */
   readonly admitted: number;
-  /** Those that are there and routed around, and why; the first 1,000. */
+  /** The first 1,000 agents that are running but routed around, with the reasons. */
   readonly heldBack: readonly { readonly address: string; readonly why: string }[];
-  /** Why no further agents were let in; absent when all that were stable are. */
+  /** Why admission halted; absent if all stable agents were admitted. */
   readonly halted?: string;
-  /** Conflicts that the new agents reported while they came in. */
+  /** Conflicts that the new agents reported during admission. */
   readonly conflicts: number;
   /**
-   * Whether the mesh has grown as it was asked to: nothing halted it, and at most one in twenty is held back. Of a dry
-   * run, whether it could.
+   * Whether the scale-up succeeded: admission did not halt, and at most 5% of the agents are held back. For a dry run,
+   * whether it is possible.
    */
   readonly complete: boolean;
 }
@@ -100,7 +100,7 @@ export interface ShrinkResult extends ScalePlan {
   readonly action: "remove";
   /** Agents that have stopped. */
   readonly removed: number;
-  /** Those that did not finish in time; they stay, and traffic goes to them again; the first 1,000. */
+  /** The first 1,000 agents that did not drain in time. They stay and receive traffic again. */
   readonly busy: readonly { readonly address: string; readonly waiting: number }[];
   readonly complete: boolean;
 }
@@ -115,21 +115,20 @@ export interface Scale {
   /** Read from shared memory. */
   status(): ScaleStatus;
   /**
-   * Adds `count` agents: to clusters that have room, then to new ones in the least loaded sectors. They are routed
-   * around until each beats, answers and has a stable profile, or is at least no worse than its class; then they are
-   * let in step by step, while it is watched whether they report conflicts. Nobody waits for one that is held back.
-   * MeshError MESH_NO_ROOM when there are fewer places.
+   * Adds `count` agents: first to clusters with free places, then to new clusters in the least loaded sectors. Traffic
+   * is routed around each one until it has heartbeats, answers, and has a profile that is stable or no worse than its
+   * class. Agents that are held back do not delay the others. MeshError MESH_NO_ROOM if there are too few free places.
    *
    * New agents can be addressed directly at once. They are admitted in steps of 10, 25, 50 and 100%, a heartbeat apart.
    * One that reports a conflict meanwhile is routed around again, and admission halts when over 5% do. A mesh that
    * starts from a cut or a journal admits all the agents that it had, including those held back.
    */
   add(count: number, options?: GrowOptions): Promise<GrowResult>;
-  /** Tries again with all that are there and were held back. */
+  /** Retries admission for all agents that were held back. */
   admit(options?: GrowOptions): Promise<GrowResult>;
   /**
-   * Removes `count` agents, those that came last first: they are routed around, finish what they have, and stop. Their
-   * places can be filled again. MeshError MESH_NO_ROOM when nobody would be left.
+   * Removes `count` agents, newest first. They are routed around, drain their mailboxes and stop. Their places can be
+   * reused. MeshError MESH_NO_ROOM if no agent would be left.
    *
    * Their states, capabilities and learned timings are deleted, and watchers are notified. A message sent to one while
    * it stops may become a dead letter.

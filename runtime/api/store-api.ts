@@ -21,49 +21,49 @@
  */
 export interface StoreOptions {
   /**
-   * `postgres://user@host[:port]/database`, with `?sslmode=verify-full&sslrootcert=ca.pem` for TLS. The password stands
-   * there, in `password`, or in the variable MESH_STORE_PASSWORD.
+   * `postgres://user@host[:port]/database`, with `?sslmode=verify-full&sslrootcert=ca.pem` for TLS. Give the password
+   * in the URL, in `password`, or in the environment variable MESH_STORE_PASSWORD.
    */
   readonly url: string;
   readonly password?: string;
   /**
-   * Name of this node, under which its chain of entries goes on: 1 to 64 of `a-z A-Z 0-9 . _ -`. Default: one that is
-   * made once and kept in the `dataDir`, without a folder a new one each time.
+   * Name of this node, which identifies its hash chain: 1 to 64 of `a-z A-Z 0-9 . _ -`. Default: a generated name that
+   * is stored in the `dataDir`, or a new one at each start without a `dataDir`.
    */
   readonly node?: string;
-  /** Connections that read, 1 to 100; one more writes. Default 4. */
+  /** Read connections, 1 to 100; one more is used for writing. Default 4. */
   readonly connections?: number;
 }
 
-/** Where the log of conflicts is kept, and whether it can be reached. */
+/** Where the conflict log is stored, and whether it is reachable. */
 export interface StoreStatus {
   readonly kind: "memory" | "sqlite" | "postgres";
-  /** Path of the folder, or address of the database without its password; absent of memory. */
+  /** Path of the directory, or the database URL without its password; absent for `memory`. */
   readonly at?: string;
-  /** Name of this node in a store that several share. */
+  /** Name of this node in a shared store. */
   readonly node?: string;
-  /** False while it cannot be read or written: entries wait, within bounds. */
+  /** False while the store cannot be read or written. A bounded number of entries is buffered meanwhile. */
   readonly reachable: boolean;
-  /** What is wrong, and since when, ms since the epoch; absent while it is reachable. */
+  /** The current error and when it began, ms since the epoch; absent while the store is reachable. */
   readonly trouble?: { readonly sinceMs: number; readonly error: string };
   /** Entries that wait to be written, of at most 20,000. */
   readonly waiting: number;
-  /** Conflicts that are known by their number only: they came while there was no room left to wait in. */
+  /** Conflicts that were only counted, because they arrived while the buffer was full. */
   readonly lost: number;
 }
 
-/** An entry of an audit log, as a shared store has it. */
+/** An audit log entry in a shared store. */
 export interface StoredAudit {
-  /** As the console that wrote it down gave it. */
+  /** The entry as the console wrote it. */
   readonly entry: unknown;
-  /** The node that it was done at, when that is another one. */
+  /** The node where the action was taken, unless that is this node. */
   readonly elsewhere?: string;
 }
 
-/** What was done to the meshes that share a store, and by whom: the copies of their audit logs. */
+/** Copies of the audit logs of the meshes that share a store. */
 export interface AuditStore {
-  /** Adds an entry; nobody waits for it, and while the store is out of reach it is kept within bounds. */
+  /** Adds an entry in the background. A bounded number of entries is buffered while the store is unreachable. */
   add(entry: unknown): void;
-  /** Newest first, `limit` at most; `own`: only this node's. MESH_STORE when the store is out of reach. */
+  /** Up to `limit` entries, newest first; with `own`, only this node's. MESH_STORE if the store is unreachable. */
   list(limit: number, own?: boolean): Promise<readonly StoredAudit[]>;
 }

@@ -1,11 +1,11 @@
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 
-/** A delegated task that nobody has finished yet. */
+/** A delegated task that is still in progress. */
 export interface OpenTask {
-  /** Who has it. */
+  /** The agent that it is assigned to. */
   readonly agent: string;
   readonly agentClass: ImpedanceClass;
-  /** Capabilities that it was delegated to. */
+  /** Capabilities that the task requires. */
   readonly requires: readonly string[];
   /** How long that agent has had it, ms. */
   readonly sinceMs: number;
@@ -13,42 +13,39 @@ export interface OpenTask {
   readonly overdue: boolean;
 }
 
-/** How agents of one class have done with tasks that require a capability. */
+/** The performance of one class on tasks that require a capability. */
 export interface ClassRecord {
   readonly agentClass: ImpedanceClass;
-  /** Agents of the class that are up and that the registry says can do it. */
+  /** Agents of the class that are up and have the capability in the registry. */
   readonly agents: number;
   /** Tasks that they have finished since the mesh started. */
   readonly finished: number;
-  /** Mean time of these, ms; absent when there is none. */
+  /** Mean duration of the finished tasks, ms; absent if there are none. */
   readonly meanMs?: number;
-  /** Tasks that they have now and that are overdue. */
+  /** Their open tasks that are overdue. */
   readonly overdue: number;
 }
 
-/**
- * A class of agents that is given tasks which it does not finish: the registry says that its agents can do them, and
- * what they did says that they cannot.
- */
+/** A class whose agents have a capability in the registry, but do not finish the tasks that require it. */
 export interface Misassignment {
   readonly capability: string;
   readonly agentClass: ImpedanceClass;
-  /** What the class is, in words. */
+  /** A human-readable description of the class. */
   readonly description: string;
-  /** Those that have such tasks, overdue. */
+  /** Agents with overdue tasks of this kind. */
   readonly agents: readonly string[];
-  /** The class whose work it is: that finishes it, or else that has most agents for it. */
+  /** The class that suits these tasks: one that finishes them, or else the one with the most capable agents. */
   readonly suited: ImpedanceClass;
-  /** What this is concluded from: the class, and all others that have the capability. */
+  /** The evidence: the records of this class and of all others that have the capability. */
   readonly records: readonly ClassRecord[];
 }
 
-/** What became of a task that was taken from an agent. */
+/** The outcome of reassigning one task. */
 export interface Reassignment {
   readonly from: string;
-  /** Who has it now; absent when nobody else can take it, and it stays where it was. */
+  /** The new agent; absent if no other agent can take the task, which then stays where it was. */
   readonly to?: string;
-  /** How it ended: READY, CONFLICT or TRANSIT; absent when it has not within the time. */
+  /** The outcome: READY, CONFLICT or TRANSIT; absent if the task did not end within the timeout. */
   readonly state?: 1 | 0 | -1;
   /** Since it was reassigned, ms. */
   readonly elapsedMs: number;
@@ -57,23 +54,23 @@ export interface Reassignment {
 /** What `mesh.tasks.reassign` did. */
 export interface ReassignResult {
   readonly tasks: readonly Reassignment[];
-  /** Agents whose turn was ended because it was at such a task: they go on from their last snapshot, or anew. */
+  /** Agents whose turn on such a task was ended. They restart from their last snapshot, or with a new state. */
   readonly released: readonly string[];
 }
 
-/** What a task would meet that is delegated now. */
+/** The predicted conditions for a task that is delegated now. */
 export interface TaskForecast {
-  /** Agents that can do it, and those of them that are up and that traffic goes to. */
+  /** Agents with the capability; `available` counts those that are up and not routed around. */
   readonly agents: number;
   readonly available: number;
-  /** Messages that they have not finished, and how long they take, the time of all of them added up, ms. */
+  /** Their unfinished messages; `queuedMs` is the total predicted time for those messages. */
   readonly queued: number;
   readonly queuedMs: number;
-  /** Who would have it done first, and in which time with probability .5 and .95; absent when nobody is available. */
+  /** The agent predicted to finish first, with its p50 and p95 times; absent if no agent is available. */
   readonly first?: { readonly agent: string; readonly p50Ms: number; readonly p95Ms: number };
 }
 
-/** What agents of a class, by index, have finished of a capability's work. */
+/** Totals of the finished tasks for one capability (by bit) and one class (by index). */
 export interface FinishedTasks {
   readonly bit: number;
   readonly agentClass: number;
@@ -81,17 +78,17 @@ export interface FinishedTasks {
   readonly sumMs: number;
 }
 
-/** What a node tells of its delegations. */
+/** A node's report of its delegations to other nodes. */
 export interface ToldTasks {
   readonly open: readonly OpenTask[];
   readonly finished: readonly FinishedTasks[];
 }
 
-/** Delegated tasks on their way (`mesh.delegate`). */
+/** Tasks of `mesh.delegate` that are in progress. */
 export interface Tasks {
   /**
-   * What a task would meet now: of the whole mesh or of a selection (an address, a class, a capability), and there for
-   * each capability that somebody has. Sends nothing. InvalidOptionError when `select` names nobody.
+   * Forecasts a task for the whole mesh or a selection (an address, a class, a capability), overall and for each
+   * capability in it. Sends nothing. InvalidOptionError if `select` matches no agent.
    */
   forecast(select?: string): {
     readonly all: TaskForecast;
@@ -99,11 +96,11 @@ export interface Tasks {
   };
   /** The oldest first. */
   list(): readonly OpenTask[];
-  /** Classes that are given work which they do not finish, while another class has the capability, too. */
+  /** Classes that do not finish their tasks, where another class has the same capability. */
   misassigned(): readonly Misassignment[];
   /**
-   * Takes all tasks from these agents and gives each to the next best; whoever delegated it gets that one's answer.
-   * Resolves when all have ended, or after `timeoutMs` (60 s).
+   * Moves each task of these agents to the next best agent, whose answer goes to the original caller. Resolves when all
+   * tasks have ended, or after `timeoutMs` (default 60 s).
    *
    * A reassignment is not one of a delegation's three tries. At the old agent the message counts as expired, and a turn
    * that is working on it is ended.

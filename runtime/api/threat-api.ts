@@ -9,7 +9,7 @@ import type {
 export type { ActKind } from "../../trust/operator-watch.ts";
 export type { Enrolment, Operator, OperatorAct, OperatorRule, OperatorSign };
 
-/** The threats of spec 9.2. */
+/** The kinds of threat that the mesh detects. */
 export type ThreatKind =
   | "rogue_agent"
   | "cluster_compromise"
@@ -18,24 +18,24 @@ export type ThreatKind =
   | "denial_of_service"
   | "timing_attack";
 
-/** A threat that was found, and what was done about it. */
+/** A detected threat and the responses to it. */
 export interface Threat {
   /** `threat-1`, … */
   readonly id: string;
   readonly kind: ThreatKind;
-  /** What it comes from: an address, an operator and their place, `mesh`. */
+  /** The source: an address, an operator and their location, or `mesh`. */
   readonly subject: string;
-  /** Of an operator: the rule that was broken. */
+  /** For an operator: the rule that was broken. */
   readonly rule?: OperatorRule;
-  /** When it was found, ms of the mesh clock. */
+  /** When it was detected, ms of the mesh clock. */
   readonly detectedMs: number;
-  /** When all that is done about it was in force; absent while it is not. */
+  /** When all responses were in force; absent until then. */
   readonly answeredMs?: number;
-  /** In words, the oldest first; bounded. */
+  /** Human-readable evidence, oldest first; bounded. */
   readonly evidence: readonly string[];
   /** What was done, in order; bounded. */
   readonly responses: readonly string[];
-  /** `open` until a person lifts it; `over` when it has ended by itself, as a flood does. */
+  /** `open` until an operator lifts it; `over` if it ended automatically, as a flood does. */
   readonly state: "open" | "lifted" | "over";
   readonly liftedMs?: number;
   readonly liftedBy?: string;
@@ -46,19 +46,19 @@ export interface Threat {
 export interface ThreatStatus {
   /** Threats that are open. */
   readonly open: number;
-  /** Found since the mesh started, by kind. */
+  /** Threats detected since the mesh started, by kind. */
   readonly found: Readonly<Record<ThreatKind, number>>;
-  /** What agents report of their timing does not count, and what their classes share stays as it was. */
+  /** Agents' self-reported timings are ignored, and the per-class estimates are not updated. */
   readonly weightsLocked: boolean;
-  /** A thaw waits until a person has lifted what the mesh was frozen for. */
+  /** The mesh was frozen for a threat, and cannot be thawed until an operator lifts it. */
   readonly held: boolean;
-  /** Operators who may do nothing but look. */
+  /** Operators who are restricted to read-only access. */
   readonly suspended: readonly string[];
 }
 
 /** Who lifts a threat, and why. */
 export interface LiftOptions {
-  /** The person. */
+  /** The operator's name. */
   readonly by: string;
   readonly reason?: string;
 }
@@ -79,20 +79,20 @@ export interface Threats {
   status(): ThreatStatus;
   /** Newest first, at most 256. */
   list(): readonly Threat[];
-  /** Undefined when there is none of this id, or it is forgotten. */
+  /** Undefined if the id is unknown or the threat is no longer kept. */
   show(id: string): Threat | undefined;
   /**
-   * A person says that it is over: locked weights learn again, a suspended operator may act, circuits that were opened
-   * for it are closed, and a mesh that was frozen for it may be thawed. MESH_NO_THREAT when none of this id is open.
+   * Lifts a threat: unlocks the weights, ends an operator's suspension, closes the breakers that were opened for it,
+   * and allows a mesh that was frozen for it to be thawed. MESH_NO_THREAT if no open threat has this id.
    */
   lift(id: string, options: LiftOptions): Promise<Threat>;
   /**
-   * Holds an act of an operator against the rules before it is done: whatever performs commands calls it. MeshError
-   * MESH_SUSPENDED when they are suspended, because of this act or an earlier one.
+   * Checks an operator's action against the rules. Call it before executing any command. MeshError MESH_SUSPENDED if
+   * the operator is suspended, for this action or an earlier one.
    */
   act(act: OperatorAct): void;
-  /** Takes what whoever checks credentials has seen. */
+  /** Records an observation from the code that checks credentials. */
   sign(sign: OperatorSign): void;
-  /** Says from where and when an operator acts; RangeError when the hours are none. */
+  /** Registers where and when an operator usually works. RangeError if the hours are invalid. */
   enrol(operator: string, enrolment: Enrolment): void;
 }

@@ -4,36 +4,36 @@ import type { EndedOperation, LiveOperation } from "./live-api.ts";
 
 export type { RecordedOperation };
 
-/** One message of a chain. */
+/** One message of a causal chain. */
 export interface Hop {
-  /** Its sender and the number that the sender's thread gave it: `sector-1/cluster-2/agent-3#4711`. */
+  /** The sender and the sequence number from its thread: `sector-1/cluster-2/agent-3#4711`. */
   readonly messageId: string;
   /** Address of its sender, or `outside`. */
   readonly from: string;
   readonly to: string;
   /** When it was sent, ms of the mesh clock. */
   readonly sentMs: number;
-  /** From the sending of the message that brought it about, ms: that one's way, wait and turn. 0 for the first. */
+  /** Time since the causing message was sent, ms: its transit, queueing and turn. 0 for the first hop. */
   readonly afterMs: number;
 }
 
-/** What led to a message, and what it led to (spec 7.1). */
+/** The causes and effects of a message. */
 export interface Trace {
-  /** What was asked for. */
+  /** The requested message id or address. */
   readonly target: string;
-  /** From the first message of the chain to the one that was asked for, or the last that the agent was sent. */
+  /** From the first message of the chain to the requested one, or to the last one sent to the agent. */
   readonly hops: readonly Hop[];
-  /** Whether the first was brought about by nothing, rather than by what is forgotten. */
+  /** True if the first hop had no cause; false if its cause is no longer recorded. */
   readonly reachedOrigin: boolean;
-  /** What its turn has sent; the earliest, as many as are listed. */
+  /** The earliest messages that its turn sent; bounded. */
   readonly effects: readonly Hop[];
-  /** From the first message to the last, its effects not counted, ms. */
+  /** Time from the first hop to the last, excluding effects, ms. */
   readonly elapsedMs: number;
 }
 
 /**
- * How an agent came out of an operation: `planned` is still to be sent to, `transit` has been and is not heard of,
- * `acted` was READY and has acted at T.
+ * An agent's outcome in an operation. `planned`: not yet sent to. `transit`: sent to, with no answer. `acted`: was
+ * READY and has acted at T.
  */
 export type PathOutcome =
   | "planned"
@@ -52,30 +52,30 @@ export interface ClusterHop {
   readonly ready: number;
   /** When the first of its agents was sent to. */
   readonly sentMs?: number;
-  /** When the last that has answered had: READY or CONFLICT. */
+  /** When the last answer, READY or CONFLICT, was given. */
   readonly foldedMs?: number;
-  /** When the last that has acted at T had. */
+  /** When the last agent acted. */
   readonly actedMs?: number;
 }
 
 /** An operation at one sector's coordinator. */
 export interface SectorHop extends ClusterHop {
-  /** When it had the operation from the orchestrator. */
+  /** When it received the operation from the orchestrator. */
   readonly takenMs?: number;
-  /** When its leads had their parts; of a wave, after the gate has opened. */
+  /** When its leads had their parts; for a wave, that is after the gate opened. */
   readonly plannedMs?: number;
-  /** When it has told the orchestrator its last, and when that was there. */
+  /** When it sent its final report; `arrivedMs` is when the orchestrator received that. */
   readonly reportedMs?: number;
   readonly arrivedMs?: number;
 }
 
-/** The way of an operation to one agent and back: orchestrator, sector, cluster, agent. */
+/** The path of an operation to one agent and back: orchestrator, sector, cluster, agent. */
 export interface AgentPath {
   readonly address: string;
   readonly outcome: PathOutcome;
   readonly sector: SectorHop;
   readonly cluster: ClusterHop;
-  /** When it was to be sent to; only of operations with a T. */
+  /** The planned send time; only for operations with a T. */
   readonly plannedMs?: number;
   readonly sentMs?: number;
   /** When it was READY, or in CONFLICT. */
@@ -83,17 +83,17 @@ export interface AgentPath {
   readonly actedMs?: number;
 }
 
-/** An operation on its way down the tree and back. Times are ms of the mesh clock. */
+/** The trace of an operation down the tree and back. Times are ms of the mesh clock. */
 export interface OperationTrace {
   readonly operationId: string;
-  /** Only a part is known: the node that has begun it does not answer. */
+  /** The trace is partial, because the node that started the operation does not answer. */
   readonly isPart?: true;
   readonly verb: Verb;
   readonly strategy: LiveOperation["strategy"];
-  /** How it has ended, unless it is out. */
+  /** `running`, or how it ended. */
   readonly state: "running" | EndedOperation["end"];
   readonly createdMs: number;
-  /** T; absent when it was to be as soon as possible. */
+  /** T; absent means as soon as possible. */
   readonly arrivalMs?: number;
   /** When enough sectors of a wave had confirmed. */
   readonly gateMs?: number;
@@ -103,45 +103,46 @@ export interface OperationTrace {
   readonly sectors: number;
   readonly clusters: number;
   /**
-   * Whether times of agents are known: a sector tells them with its last report, a broadcast has none, and of old
-   * operations they are forgotten first.
+   * Whether per-agent times are available. A sector sends them with its final report. A broadcast has none, and they
+   * are the first data to be dropped for old operations.
    */
   readonly agentTimes: boolean;
-  /** Paths that there are, of which the slowest are told. */
+  /** Total number of paths; `paths` lists only the slowest. */
   readonly total: number;
-  /** Those who have not answered first, then the last to be READY first, the skipped at the end. */
+  /** Agents without an answer first, then the others from latest to earliest READY, then the skipped. */
   readonly paths: readonly AgentPath[];
 }
 
-/** What of an operation's way is told. */
+/** Options of `mesh.traces.operation`. */
 export interface OperationTraceOptions {
   /** Paths at most, 1 to 10,000. Default 20. */
   readonly limit?: number;
-  /** Only agents of this address. */
+  /** Only agents under this address. */
   readonly within?: string;
 }
 
 /**
- * What brought messages about, as far as it is remembered: the last 16,384 sends of each thread.
+ * Causal traces, based on the last 16,384 sends of each thread.
  *
  * Answers, and the messages of operations and broadcasts, are not in a message's chain.
  */
 export interface Traces {
   /**
-   * The chain of the message of this id, or of the last one that was sent to the agent of this address, from node to
-   * node. Reads shared memory, and asks no agent. UnknownActorError when it is neither, MESH_NOT_TRACED when nothing of
-   * it is remembered.
+   * The causal chain, across nodes, of the message with this id or of the last message sent to this address. Reads
+   * shared memory and involves no agent. UnknownActorError if `target` is neither an id nor an address, MESH_NOT_TRACED
+   * if no record of it is left.
    */
   of(target: string): Promise<Trace>;
   /**
-   * The way of an operation by its id (`operationId` of its result), or of the newest one as `last`: of those that are
-   * out, and of the last 60 that have ended; of one that was tried again the newest try. MESH_NOT_TRACED when it is
-   * not remembered, UnknownActorError and InvalidOptionError for what is wrong with the options.
+   * Traces a running operation or one of the last 60 that ended, by its `operationId`, or `last` for the newest. For a
+   * retried operation, traces the latest attempt. MESH_NOT_TRACED if no record of it is left; UnknownActorError or
+   * InvalidOptionError for invalid options.
    */
   operation(operationId: string, options?: OperationTraceOptions): Promise<OperationTrace>;
   /**
-   * How operations went, newest first, `limit` at most (1 to 10,000, default 50): with a `store` all that have ended,
-   * of every node that shares it, without one the last 60 of each node. MESH_STORE when the store is out of reach.
+   * Up to `limit` operation results (1 to 10,000, default 50), newest first. With a `store`, covers all ended
+   * operations of every node that shares it; otherwise the last 60 of each node. MESH_STORE if the store is
+   * unreachable.
    */
   history(limit?: number): Promise<readonly RecordedOperation[]>;
 }

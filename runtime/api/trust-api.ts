@@ -3,38 +3,38 @@ import type { Evidence } from "../../trust/evidence.ts";
 
 export type { Evidence };
 
-/** Which messages are signed by their sender's thread and verified by their reader's. */
+/** Which messages are signed by the sending thread and verified by the receiving thread. */
 export type TrustLevel =
   /** Every message that crosses a thread, a process or a machine. */
   | "all"
-  /** What other nodes and main send: all that enters the process comes through it. */
+  /** Messages from other nodes and from the main thread, through which all outside input enters. */
   | "boundary"
   | "off";
 
-/** Why a batch, or a frame of one, is refused; in the order of the checks. */
+/** Why a batch, or one of its frames, is refused; in the order of the checks. */
 export type Refusal =
-  /** Not of the form of a batch: lengths, counts, a header where a frame was to be. */
+  /** The batch is malformed: a wrong length or count, or a header in place of a frame. */
   | "form"
-  /** It names another thread than the one whose lane it came by. */
+  /** The batch names a different thread from the one that owns its lane. */
   | "source"
-  /** Of an incarnation before one that was seen already. */
+  /** The batch is from an older incarnation than one already seen. */
   | "epoch"
   /** No session has its number, or the session is another thread's or incarnation's. */
   | "unknown-key"
-  /** The certificates of the session do not hold. */
+  /** The session's certificates are invalid. */
   | "certificate"
   /** The session has ended, or has not begun. */
   | "expired"
-  /** Its sequence was seen already. */
+  /** Its sequence number was already seen. */
   | "replay"
   | "signature"
   /** Its frames were moved in the ring after it was copied. */
   | "moved"
-  /** A frame's sender does not live on the thread that signed it. */
+  /** A frame's sender does not run on the thread that signed it. */
   | "not-delegated"
-  /** Who sent a message, or was to have it, is revoked. */
+  /** The sender or the target is revoked. */
   | "revoked"
-  /** Too much of what came by this lane has failed: for a minute nothing of it is verified any more. */
+  /** Too many batches on this lane have failed, so its batches are refused unverified for a minute. */
   | "throttled";
 
 /** What was signed, verified and refused since the mesh started. */
@@ -42,38 +42,38 @@ export interface TrustStatus {
   readonly level: TrustLevel;
   /** Hexadecimal. */
   readonly meshId: string;
-  /** Fingerprint of the root's key. */
+  /** Fingerprint of the root key. */
   readonly root: string;
-  /** True when the keys are those of the data folder, false when they live as long as the process. */
+  /** True if the keys are stored in the data directory, false if they are ephemeral. */
   readonly kept: boolean;
-  /** When identities are due next and renewed by themselves, ms since 1970; only where they are kept. */
+  /** When the next automatic key rotation is due, ms since the epoch; only for stored keys. */
   readonly nextRotationMs?: number;
-  /** When they end, ms since 1970: unless they are renewed by then, no message is delivered any more. */
+  /** When the certificates expire, ms since the epoch. Unless they are renewed, message delivery stops then. */
   readonly endMs?: number;
-  /** Why those that are due could not be renewed; it is tried again each hour. */
+  /** Why the rotation that is due failed; it is retried every hour. */
   readonly rotationError?: string;
-  /** How many identities of those that are being renewed by themselves have been made. */
+  /** Progress of a running automatic rotation, in identities. */
   readonly rotation?: { readonly made: number; readonly total: number };
-  /** Batches, and so all messages in them; and what was said to other nodes. */
+  /** Signed batches, which cover all their messages, and signed messages to other nodes. */
   readonly signed: number;
   readonly verified: number;
-  /** Batches and frames that were not let in, by reason. */
+  /** Refused batches and frames, by reason. */
   readonly refused: Readonly<Record<Refusal, number>>;
 }
 
-/** What a token says of itself. */
+/** The decoded contents of a token. */
 export interface ReadToken {
-  /** Why it does not hold; absent when it does. What else stands here is then only what it says. */
+  /** Why the token is invalid; absent if it is valid. If present, the other fields are unverified claims. */
   readonly fault?: string;
-  /** Address of the agent that can use it; absent of what is no token. */
+  /** Address of the agent that can use it; absent if the bytes are not a token. */
   readonly holder?: string;
   readonly capabilities: readonly string[];
-  /** Whom may be asked: `all`, or an address, or the first and the last of several agents. */
+  /** Valid targets: `all`, an address, or the first and last of a range of agents. */
   readonly audience: string;
-  /** Ms since 1970. */
+  /** ms since the epoch. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** Who granted it, `root` or a sector, and who passed it on; only of one that holds. */
+  /** The issuer (`root` or a sector) and the agents that delegated it; only for a valid token. */
   readonly from?: readonly string[];
 }
 
@@ -98,26 +98,26 @@ export interface ReadToken {
 export interface Trust {
   status(): TrustStatus;
   /**
-   * Reads the key store again: who was revoked since, and who has new keys. A mesh that runs does so by itself within a
-   * second of each change.
+   * Reloads revocations and new keys from the key store. A running mesh does this automatically within a second of each
+   * change.
    */
   refresh(): void;
   /**
-   * A token by which one agent may have others do what they guard (`guarded`, docs/agents.md): by the sector of those
-   * others, or by the root. InvalidOptionError names what is wrong; MESH_KEYS where there is no key store, MESH_TOKEN
-   * where the level is not `all`.
+   * Issues a capability token with which one agent may call guarded actions (`guarded`, docs/agents.md). The targets'
+   * sector or the root signs it. InvalidOptionError for an invalid request, MESH_KEYS without a key store, MESH_TOKEN
+   * if the trust level is not `all`.
    *
    * A token has at most four links, each no wider than the one before. It is valid only for its holder, and ends when
    * any holder or granter is revoked.
    */
   grant(wish: TokenWish): Uint8Array;
-  /** A part of a token for another agent, as its holder could pass it on; throws as {@link Trust.grant} does. */
+  /** Delegates all or part of a token to another agent, on behalf of its holder. Throws like {@link Trust.grant}. */
   narrow(token: Uint8Array, wish: TokenWish): Uint8Array;
-  /** What a token is worth now; never throws. */
+  /** Decodes a token and checks whether it is valid now. Never throws. */
   read(token: Uint8Array): ReadToken;
   /**
-   * Waits for the next `tell` or `ask` from or to an actor that crosses a thread, and gives what proves it to an
-   * outsider; undefined when there was none within `withinMs` (default 10,000).
+   * Waits for the next cross-thread `tell` or `ask` from or to an actor, and returns evidence of it that a third party
+   * can verify. Undefined if there was none within `withinMs` (default 10,000).
    *
    * A message from another node is proved by the main thread of the node that received it. Evidence signed by a key
    * that has been revoked since is invalid; `verify --data` has the current revocation list, and the file's own may be

@@ -1,7 +1,7 @@
 import type { OperationalState } from "../../coordination/agent-state.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 
-/** What an agent is at, and what keeps it. */
+/** What an agent is processing, and what is blocking it. */
 export interface Why {
   readonly address: string;
   readonly agentClass: ImpedanceClass;
@@ -9,27 +9,27 @@ export interface Why {
   readonly worker: string;
   /** False when its thread did not answer: it is blocked, or being replaced. */
   readonly workerAnswers: boolean;
-  /** The turn that it has begun; absent when it is idle. */
+  /** The turn in progress; absent when the agent is idle. */
   readonly current?: {
     readonly sinceMs: number;
-    /** Awaiting something, its thread free for others. */
+    /** The turn is awaiting something, so its thread is free for other agents. */
     readonly suspended: boolean;
-    /** As text, cut short. */
+    /** The message as truncated text. */
     readonly message?: string;
-    /** What it said itself (`ctx.waitsFor`). */
+    /** The agent's own description (`ctx.waitsFor`). */
     readonly waitsFor?: string;
-    /** Whom it asked, whom that one asked, and so on. */
+    /** The chain of pending asks: the agent that it asked, the agent that one asked, and so on. */
     readonly waitsOn: readonly string[];
   };
-  /** What its last message waited for (`ctx.waitsFor`) until its time was over. */
+  /** What its last message was waiting for (`ctx.waitsFor`) when it timed out. */
   readonly waitedFor?: string;
   readonly queue: {
     readonly depth: number;
-    /** The next message, as text, cut short. */
+    /** The next message, as truncated text. */
     readonly head?: string;
   };
-  /** Whose turn holds the thread, when the thread does not answer. */
+  /** The agent whose turn is blocking the thread, if the thread does not answer. */
   readonly blockedBy?: { readonly address: string; readonly sinceMs: number };
-  /** Where the thread's JavaScript is, innermost call first, when it does not answer. */
+  /** The thread's JavaScript stack, innermost call first, if the thread does not answer. */
   readonly stack?: readonly string[];
 }
