@@ -40,11 +40,11 @@ export interface TaskPage {
 }
 
 /**
- * The tasks of all A2A clients. They live in memory: a repeated `messageId` at the same URL returns its task only while
- * that is remembered, and starts a new one after a restart.
+ * Stores and runs the tasks of all A2A clients. Tasks are kept in memory: a repeated `messageId` at the same URL
+ * returns its task only until that is evicted, and starts a new one after a restart.
  *
- * All holders of the token can see and cancel each other's tasks, at the URL where they were begun; the role `observe`
- * can only read them. A client that disconnects cancels nothing.
+ * All holders of the token can see and cancel each other's tasks, at the URL where they were started; the role
+ * `observe` can only read them. A client that disconnects cancels nothing.
  */
 export class A2aTasks {
   readonly #commands: readonly Command[];
@@ -120,7 +120,7 @@ export class A2aTasks {
   }
 
   /**
-   * Adds a comment for the person on whom a task waits. A client cannot decide the item, because the requester of an
+   * Adds a comment for the person that a task waits for. A client cannot decide the item, because the requester of an
    * approval must not grant it. Returns false if the task is not waiting for a person or its history is full.
    */
   async comment(

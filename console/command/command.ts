@@ -3,8 +3,8 @@
  * control socket, `--help`, `--json` and completion all derive from that definition, so a new front end needs no change
  * to the commands.
  *
- * text ──arguments.ts──▶ values ──run──▶ data ──render──▶ text for people
- * JSON ─────────────────▶ values ──run──▶ data ─────────▶ JSON for machines
+ *   text ──arguments.ts──▶ values ──run──▶ data ──render──▶ text for people
+ *   JSON ─────────────────▶ values ──run──▶ data ─────────▶ JSON for machines
  *
  * The required role depends on the arguments ({@link needOf}): observe to read, operate to change the mesh, and admin
  * plus step-up authentication to destroy. operator/gate.ts enforces this for every front end.

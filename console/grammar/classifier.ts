@@ -3,6 +3,7 @@
  * interpretation.
  */
 
+/** A training example. */
 export interface Example {
   readonly features: readonly string[];
   readonly label: string;
@@ -30,6 +31,7 @@ export interface Guess {
   readonly share: number;
 }
 
+/** Training hyperparameters. */
 export interface Schooling {
   readonly rounds: number;
   /** Learning rate. */
@@ -42,6 +44,7 @@ export interface Schooling {
 
 const SCHOOLING: Schooling = { rounds: 12, pace: 0.5, least: 2, decay: 1e-4 };
 
+/** A trained model that ranks labels for a set of features. */
 export class Classifier {
   readonly labels: readonly string[];
   readonly #features: ReadonlyMap<string, number>;

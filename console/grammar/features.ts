@@ -173,6 +173,7 @@ export function kindOf({ word }: Token): string {
 const stemAt = (tokens: readonly Token[], at: number): string =>
   tokens[at] === undefined ? (at < 0 ? "^" : "$") : stemOf(tokens[at].word);
 
+/** Features for deciding which parameter the token at `at` fills. */
 export function contextOf(
   tokens: readonly Token[],
   at: number,
@@ -206,6 +207,7 @@ export function contextOf(
     .concat(`${kind} ${meaning}`);
 }
 
+/** Features for choosing the implied value of the parameter `name`. */
 export function chosenBy(
   signs: readonly string[],
   meaning: string,
@@ -214,6 +216,7 @@ export function chosenBy(
   return [`${name} ${meaning}`, ...signs.map((sign) => `${name} ${sign}`)];
 }
 
+/** Features for deciding whether free text starts at the token at `at`. */
 export function startOf(tokens: readonly Token[], at: number, meaning: string): readonly string[] {
   const near = [-4, -3, -2, -1, 0, 1].map((step) => `${step} ${stemAt(tokens, at + step)}`);
   near.push(
@@ -228,6 +231,7 @@ export function startOf(tokens: readonly Token[], at: number, meaning: string): 
   return near.flatMap((feature) => [`s ${feature}`, `s ${meaning} ${feature}`]);
 }
 
+/** Features for deciding whether free text ends at the token at `at`. */
 export function endOf(tokens: readonly Token[], at: number, meaning: string): readonly string[] {
   const near = [-1, 0, 1, 2, 3, 4].map((step) => `${step} ${stemAt(tokens, at + step)}`);
   near.push(

@@ -10,6 +10,7 @@ import type { Command, Parameter } from "../command/command.ts";
 import { type Meant, type Mood, meaningOf, parametersOf, type Values } from "./lines.ts";
 import type { Token } from "./tokens.ts";
 
+/** A training sentence aligned with its command. */
 export interface Lesson {
   readonly sentence: string;
   readonly tokens: readonly Token[];

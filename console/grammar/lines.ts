@@ -10,6 +10,7 @@ import { writtenCommand } from "../command/written-command.ts";
 /** In order: a read, a change, a dry run, a repeated read, a request for help, or no request at all. */
 export type Mood = "look" | "order" | "suppose" | "watch" | "help" | "nothing";
 
+/** Argument values by parameter name. */
 export type Values = Readonly<Record<string, unknown>>;
 
 /** A sentence's mood, meaning and arguments. */
@@ -22,6 +23,7 @@ export interface Meant {
 
 /** Default actions of the commands whose default is not `list`. */
 const USUAL: Readonly<Record<string, string>> = { scale: "status", backup: "now", mode: "show" };
+/** The command that counts as a read although it can pause the mesh. */
 export const COMPARING = "diff";
 /** The default operation and verb of `what-if`. */
 const OPERATION = "cascade";

@@ -31,6 +31,7 @@ export interface WrittenReader {
 const RIGHT = 2;
 const COMMON = 8;
 
+/** Trains, loads and queries the model. */
 export class Reader {
   readonly #spelling: Spelling;
   readonly #moods: Classifier;

@@ -1,5 +1,6 @@
 /** A multimap of what occurred together in training: the parameters of a meaning, or the values of a parameter. */
 
+/** Distinct names by key, in insertion order. */
 export class Repertoire {
   readonly #names: Map<string, readonly string[]>;
 

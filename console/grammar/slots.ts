@@ -41,6 +41,7 @@ export interface Said {
   readonly used: ReadonlySet<Token>;
 }
 
+/** Trains and runs the classifiers that extract arguments. */
 export class Slots {
   readonly #roles: Classifier;
   readonly #choices: Classifier;

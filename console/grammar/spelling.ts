@@ -11,6 +11,7 @@ const SURE = 7;
 /** From this length on, a word may have two typos. */
 const LONG = 10;
 
+/** A spelling corrector over the training vocabulary. */
 export class Spelling {
   /** Known words, which are never corrected. */
   readonly #said: ReadonlySet<string>;

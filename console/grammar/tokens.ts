@@ -13,6 +13,7 @@ import { withPlaces } from "./places.ts";
  */
 export type Mark = "A" | "S" | "W" | "C" | "N" | "D" | "P" | "H" | "Q" | "I" | "M" | "F";
 
+/** A word or placeholder, with its position in the sentence. */
 export interface Token {
   /** A word, a punctuation mark, or a {@link Mark}. */
   readonly word: string;

@@ -38,6 +38,7 @@ const AMOUNT = /^[NDPR]$/;
 /** The probability that the tokens alone have a meaning. */
 export type Likelihood = (tokens: readonly Token[], meaning: string) => number;
 
+/** The usual wording of each change request, learned from the training data. */
 export class Wording {
   /** By meaning: the accepted word features. */
   readonly #signs: Repertoire;

@@ -50,9 +50,9 @@ export interface McpResult {
 }
 
 /**
- * One client.
+ * The session of one MCP client.
  *
- * Where the client supports elicitation, its user is asked and tokens are not accepted; anything but a yes within 120 s
+ * If the client supports elicitation, its user is asked and tokens are not accepted; anything but a yes within 120 s
  * does nothing. A token proves that the client saw the preview, not that a person did. An operation that missed its
  * quorum is an error result with its data.
  */

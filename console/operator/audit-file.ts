@@ -46,6 +46,7 @@ export interface AuditPaths {
   readonly anchor: string;
 }
 
+/** The audit log paths of a data directory. */
 export function auditPaths(dataDir: string): AuditPaths {
   const folder = join(dataDir, "audit");
   return { dataDir, folder, anchor: join(folder, "anchor") };
@@ -64,6 +65,7 @@ export function segmentsOf(folder: string): readonly string[] {
     .sort();
 }
 
+/** File name of the segment that starts with this entry number. */
 export function segmentName(firstNumber: number): string {
   return `${String(firstNumber).padStart(16, "0")}.log`;
 }
@@ -75,16 +77,19 @@ export interface SegmentHead {
   readonly before: ChainHead;
 }
 
+/** Formats a segment's header line. */
 export function writeHead({ log, before }: SegmentHead): string {
   return `mesh-30k-audit 1 ${log} ${before.count} ${before.hash}\n`;
 }
 
+/** Parses a segment's header line; undefined if it is malformed. */
 export function readHead(line: string): SegmentHead | undefined {
   const match = /^mesh-30k-audit 1 ([0-9a-f]{32}) (\d{1,15}) ([0-9a-f]{64})$/.exec(line);
   if (match === null) return undefined;
   return { log: match[1], before: { count: Number(match[2]), hash: match[3] } };
 }
 
+/** Formats an entry line. */
 export function writeLine(number: number, hash: string, text: string): string {
   return `${number} ${hash} ${text}\n`;
 }
@@ -96,6 +101,7 @@ export interface AuditLine {
   readonly text: string;
 }
 
+/** Parses an entry line; undefined if it is malformed. */
 export function readLine(line: string): AuditLine | undefined {
   const match = /^(\d{1,15}) ([0-9a-f]{64}) (.+)$/.exec(line);
   return match === null ? undefined : { number: Number(match[1]), hash: match[2], text: match[3] };

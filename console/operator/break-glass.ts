@@ -13,6 +13,7 @@ import { ConsoleError } from "../terminal/exit.ts";
 
 /** A code is valid for its own 30 s step and one step on either side, to allow for clock skew. */
 export const PERIOD_S = 30;
+/** Number of time steps accepted on either side of the current one. */
 export const WINDOW = 1;
 const DIGITS = 6;
 const SECRET_BYTES = 20;

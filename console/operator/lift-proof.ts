@@ -31,10 +31,10 @@ export interface LiftCase {
 }
 
 /**
- * The proofs of one mesh.
+ * Collects and checks lift proofs for one mesh.
  *
  * The second operator must not be suspended, and must have signed the same `threats lift` within 15 minutes.
- * Break-glass does not count. A sole operator who is suspended stops the mesh and starts it again.
+ * Break-glass does not count. A sole operator who is suspended has to restart the mesh.
  */
 export class LiftProofs {
   readonly #gate: Gate;

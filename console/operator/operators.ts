@@ -6,6 +6,7 @@ import { replaceFile } from "../../runtime/machine/replaced-file.ts";
 import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 import { ROLES, type Role } from "./role.ts";
 
+/** Maximum enrolled operators. */
 export const MAX_OPERATORS = 64;
 /** Maximum per operator, allowing for spares. */
 export const MAX_AUTHENTICATORS = 8;

@@ -11,6 +11,7 @@ import type { Step } from "./step-digest.ts";
 
 /** From least to most privileged. */
 export const ROLES = ["observe", "operate", "admin"] as const;
+/** A caller's level of access. */
 export type Role = (typeof ROLES)[number];
 
 /** What a command requires of its caller. */

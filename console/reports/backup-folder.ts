@@ -75,12 +75,12 @@ export function backupsOf(dataDir: string): string {
 }
 
 /**
- * Makes a backup under `folder`, named after the moment of the cut and, where a mesh that stands still is backed up
- * once more, a number: beside its place, each file to the disk, read again, and then into its place, so that whatever
- * is found under that name is whole.
+ * Writes a backup under `folder`, named after the snapshot's time, plus a number if that name is taken (a frozen mesh
+ * backed up twice). It is written to a temporary directory, synced, verified and then renamed, so a backup under its
+ * final name is always complete.
  *
- * The journal is not copied, because the cut has all that it would restore. The conflict log is copied while the mesh
- * runs, so it may have entries from after the cut.
+ * The journal is not copied, because the snapshot has everything that it would restore. The conflict log is copied
+ * while the mesh runs, so it may have entries from after the snapshot.
  */
 export async function writeBackup(
   folder: string,

@@ -55,7 +55,7 @@ const NAMED = 3;
 const SCALE = " (impedance, 0 to 1,000)";
 
 /**
- * Makes the check at `nowMs`, ms since the epoch.
+ * Runs the check at `nowMs`, ms since the epoch.
  *
  * Critical: under 95% active, an open threat, a blocked worker, a tripped sector, an unresolved priority-4 conflict.
  * Attention includes a KPI missed in the last hour, anything frozen, an agent offline or quarantined, a worker lost or

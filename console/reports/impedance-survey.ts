@@ -41,7 +41,7 @@ const MARGIN = 50;
 const WIDTHS = 3;
 
 /**
- * Reads shared memory only.
+ * Runs the survey. Reads shared memory only.
  *
  * An agent's lowest score of the last five to ten minutes counts (`lastingScore`), so no agent is reported as slow in a
  * mesh's first five minutes.

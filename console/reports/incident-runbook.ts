@@ -38,7 +38,7 @@ const MOST_CAUSES = 3;
 const HOUR_MS = 3_600_000;
 
 /**
- * One walk through the sector `target`; UnknownActorError when there is none.
+ * Runs the runbook for the sector `target`. Throws UnknownActorError if it does not exist.
  *
  * An agent is silent after 30 s without a report. A cluster is failing when it is silent or under 80% active, and a
  * sector when over half of its clusters are. With `--yes`, a failing cluster is isolated and then recovered, and a
