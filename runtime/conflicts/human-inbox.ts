@@ -11,15 +11,15 @@ import type { ConflictLog } from "../api/conflict-log.ts";
 import { Listeners } from "../api/listeners.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 
-/** Questions that may be open at once. */
+/** Maximum open items. */
 const MAX_OPEN = 10_000;
-/** Comments kept with an open question; the log has them all. */
+/** Maximum comments kept with an open item. The log has all of them. */
 const MAX_COMMENTS = 100;
-/** Share of its time after which a question is brought to mind. */
+/** Fraction of an item's time limit after which a reminder is sent. */
 const REMIND_AT = 0.75;
 const MAX_TEXT = 4000;
 
-/** How a question ends. */
+/** The final states of an item. */
 type End = Exclude<InboxItem["state"], "open">;
 
 interface Open {
@@ -29,7 +29,7 @@ interface Open {
   deciding: boolean;
 }
 
-/** What the inbox needs of its mesh. */
+/** Dependencies of {@link QuestionInbox}. */
 export interface InboxPorts {
   readonly log: ConflictLog;
   readonly recorder: ConflictRecorder;
@@ -37,7 +37,7 @@ export interface InboxPorts {
   readonly newId: () => string;
 }
 
-/** The inbox of questions to people, kept in the log of conflicts; those that are open are in memory too. */
+/** The inbox of questions for people, stored in the conflict log. Open items are also kept in memory. */
 export class QuestionInbox implements HumanInbox {
   readonly #ports: InboxPorts;
   readonly #open = new Map<string, Open>();
@@ -47,7 +47,7 @@ export class QuestionInbox implements HumanInbox {
     this.#ports = ports;
   }
 
-  /** Takes up what was open when the log was last written. */
+  /** Loads the open items from the log. */
   async begin(): Promise<void> {
     for (const item of fold(await this.#ports.log.inbox(true), this.#ports.nowMs()).values())
       if (item.state === "open")
@@ -116,12 +116,12 @@ export class QuestionInbox implements HumanInbox {
     return this.#decide(itemId, "denied", decision);
   }
 
-  /** Ends a question whose answer nobody needs any more. */
+  /** Closes an item whose answer is no longer needed. */
   close(itemId: string, decision: Decision): Promise<InboxItem> {
     return this.#decide(itemId, "closed", decision);
   }
 
-  /** One that is open, by what it says. */
+  /** The first open item that matches a predicate. */
   findOpen(isIt: (item: InboxItem) => boolean): InboxItem | undefined {
     for (const { item } of this.#open.values()) if (isIt(item)) return item;
     return undefined;
@@ -150,7 +150,7 @@ export class QuestionInbox implements HumanInbox {
     return item;
   }
 
-  /** Brings to mind what is due; called by main's timer. */
+  /** Emits the reminders and overdue events that are due. Called by main's timer. */
   tick(): void {
     const nowMs = this.#ports.nowMs();
     for (const open of this.#open.values()) {
@@ -173,7 +173,7 @@ export class QuestionInbox implements HumanInbox {
   ): Promise<InboxItem> {
     const open = await this.#mustBeOpen(itemId);
     const atMs = this.#ports.nowMs();
-    // Of two who decide at once, one does.
+    // Only one of two concurrent decisions wins.
     if (open.deciding) throw new MeshError("MESH_DECIDED", `${itemId} is being decided`);
     open.deciding = true;
     try {
@@ -209,7 +209,7 @@ function noItem(itemId: string): MeshError {
   return new MeshError("MESH_NO_ITEM", `the inbox has no ${itemId}`);
 }
 
-/** The items that notes are about, as the notes leave them. */
+/** Replays inbox notes into the current state of each item. */
 export function fold(notes: readonly InboxNote[], nowMs: number): Map<string, InboxItem> {
   const items = new Map<string, InboxItem>();
   for (const note of notes) {

@@ -5,44 +5,44 @@ import { sourceLoader } from "../machine/source-loader.ts";
 import type { StorePlan } from "../plan/store-plan.ts";
 import { makeLogSigner } from "../trust/log-signer.ts";
 
-/** What the log's thread is given: a folder, or a store and the folder of what this node keeps of it. */
+/** Input of the log thread: a data directory, or a shared store plus the directory for this node's local files. */
 export interface LogTask {
   readonly dataDir: string | undefined;
   readonly store?: StorePlan | undefined;
 }
 
-/** A call of the log, on its way to its thread. */
+/** A method call sent to the log thread. */
 export interface LogRequest {
   readonly id: number;
   readonly verb: keyof ConflictLog;
   readonly args: readonly unknown[];
 }
 
-/** An error that has crossed threads. */
+/** An error in a form that can cross threads. */
 export interface LogError {
   readonly code: string;
   readonly sentence: string;
 }
 
-/** What came of it; 0 is the opening, with an {@link OpenedLog}, −1 whether the store can be reached. */
+/** A reply from the log thread. Id 0 carries the {@link OpenedLog}, and −1 reports the store's reachability. */
 export interface LogAnswer {
   readonly id: number;
   readonly value?: unknown;
   readonly error?: LogError;
 }
 
-/** What is known of a log once it is open. */
+/** Facts about a log that has been opened. */
 export interface OpenedLog {
-  /** Its name where several share a store. */
+  /** This node's name in a shared store. */
   readonly node?: string;
-  /** Entries of a log of before logs were signed, which was taken over now. */
+  /** Number of entries in an older, unsigned log that was adopted on this open. */
   readonly takenOver?: number | undefined;
 }
 
-/** What a log's thread tells unasked. */
+/** Notifications from the log thread. */
 export interface LogListener {
   onOpen(log: OpenedLog): void;
-  /** The store cannot be reached, or, without a sentence, can be again. */
+  /** Called with the error when the store becomes unreachable, and with undefined when it is back. */
   onLink(trouble: string | undefined): void;
 }
 
@@ -54,12 +54,12 @@ interface Waiting {
 }
 
 /**
- * Opens the log of conflicts of a data folder or a store on a thread of its own, so that no disk and no server ever
- * holds the mesh up. Rejects as `SqliteLog` and `PostgresLog.open` do. When that thread dies, what it was asked rejects
- * with MESH_CONFLICT_LOG, and what is asked next begins another.
+ * Opens the conflict log of a data directory or store on a dedicated thread, so that no disk or server blocks the mesh.
+ * Rejects like `SqliteLog` and `PostgresLog.open`. If the thread dies, pending calls reject with MESH_CONFLICT_LOG, and
+ * the next call starts a new thread.
  */
 export async function openLog(task: LogTask, listener: LogListener = NOBODY): Promise<ConflictLog> {
-  // Here, before its thread: the audit log of this process has the same signer.
+  // Create the signer before the thread starts, because this process's audit log uses the same one.
   if (task.dataDir !== undefined) makeLogSigner(task.dataDir, process.env);
   let client = new LogClient(task, listener);
   await client.opened;
@@ -93,7 +93,7 @@ class LogClient {
     const isSource = import.meta.url.endsWith(".ts");
     const url = new URL(isSource ? "./log-thread.ts" : "./log-thread.js", import.meta.url);
     this.#worker = new Worker(url, { workerData, execArgv: isSource ? sourceLoader() : [] });
-    // What is waited for keeps the process, not the thread as such.
+    // Only pending calls keep the process alive, not the idle thread.
     this.#worker.unref();
     this.#worker.on("message", (answer: LogAnswer) => this.#onAnswer(answer));
     this.#worker.on("error", (error) => this.#onEnd(error));

@@ -4,20 +4,20 @@ import { MeshError } from "../../actors/errors.ts";
 import { sourceLoader } from "../machine/source-loader.ts";
 import { logFiles } from "./sqlite-log.ts";
 
-/** What the copying thread is given. */
+/** Input of the copy thread. */
 export interface CopyTask {
   readonly dataDir: string;
   readonly into: string;
 }
 
-/** What it says in the end. */
+/** The result of the copy thread. */
 export type CopyAnswer = { readonly entries: number } | { readonly fault: string };
 
 /**
- * Copies the log of conflicts of a data folder, with what its quarantine holds, into another folder while its mesh
- * may be writing it, and follows the whole chain of the copy. On a thread of its own, so that no disk holds the mesh
- * up. Resolves to the number of entries, or undefined when there is no log; MESH_CONFLICT_LOG when it cannot be copied
- * or is not what was recorded.
+ * Copies a data directory's conflict log and quarantined data to another directory, and verifies the copy's hash chain.
+ * The mesh may keep writing meanwhile. Runs on a dedicated thread, so that the disk does not block the mesh. Resolves
+ * to the number of entries, or undefined if there is no log. Rejects with MESH_CONFLICT_LOG if copying or verification
+ * fails.
  */
 export async function copyLog(dataDir: string, into: string): Promise<number | undefined> {
   if (!existsSync(logFiles(dataDir).log)) return undefined;

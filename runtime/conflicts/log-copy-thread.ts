@@ -1,4 +1,4 @@
-/** The thread that copies the log of conflicts and looks through the copy. See `log-copier.ts`. */
+/** The thread that copies the conflict log and verifies the copy. See `log-copier.ts`. */
 import { closeSync, copyFileSync, existsSync, openSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import { openSqlite } from "../machine/sqlite.ts";
@@ -10,9 +10,9 @@ const { dataDir, into } = workerData as CopyTask;
 function copy(): CopyAnswer {
   const from = logFiles(dataDir);
   const to = logFiles(into);
-  // The anchor first: a log may be longer than its anchor says, never shorter.
+  // Copy the anchor first: a log may be longer than its anchor says, but never shorter.
   if (existsSync(from.anchor)) copyFileSync(from.anchor, to.anchor);
-  // Not by SQLite, which would let everybody on this machine read it.
+  // Create the file here, because SQLite would make it world-readable.
   closeSync(openSync(to.log, "wx", 0o600));
   const db = openSqlite(from.log, { readOnly: true });
   try {

@@ -1,30 +1,30 @@
 /**
- * What a log of conflicts is asked, stated once for each engine that keeps one: the same words, with places for values
- * (`?`). What engines differ in is a dialect: names of tables, and where an entry's state and act stand.
+ * The SQL queries of the conflict log, shared by all database engines, with `?` placeholders. A dialect supplies the
+ * differences: table names, and where an entry's state and act are stored.
  */
 import { type ConflictFilter, DEFAULT_LIMIT } from "../api/conflict-log.ts";
 
-/** What one engine calls things. */
+/** One engine's table and column names. */
 export interface LogDialect {
   readonly log: string;
   readonly held: string;
-  /** Column by which entries follow each other, those of all nodes in a shared store. */
+  /** The column that orders entries, across all nodes in a shared store. */
   readonly order: string;
-  /** Column of the node that wrote an entry; undefined where there is only one. */
+  /** The column with the node that wrote an entry; undefined if the log has a single writer. */
   readonly node: string | undefined;
-  /** State that the resolution in row `alias` gives. */
+  /** SQL for the state of the resolution in row `alias`. */
   state(alias: string): string;
-  /** Act of the inbox note in row `alias`. */
+  /** SQL for the act of the inbox note in row `alias`. */
   act(alias: string): string;
 }
 
-/** A query and its values, in the order of their places. */
+/** A query and its parameter values, in placeholder order. */
 export interface LogQuery {
   readonly text: string;
   readonly values: readonly (string | number)[];
 }
 
-/** The questions, in one dialect. `own` is the name of the node that asks; it is not used where there is only one. */
+/** Builds the queries in one dialect. `own` is the querying node's name, unused if the log has a single writer. */
 export class LogQueries {
   readonly #dialect: LogDialect;
   readonly #own: string;
@@ -34,7 +34,7 @@ export class LogQueries {
     this.#own = own;
   }
 
-  /** Conflicts with the last word on each, newest first: `body`, `node`, `last`. */
+  /** Conflicts with their latest resolution, newest first: `body`, `node`, `last`. */
   list(filter: ConflictFilter): LogQuery {
     const { agent, type, priority, state, sinceMs, untilMs, own, limit = DEFAULT_LIMIT } = filter;
     const { log, order } = this.#dialect;
@@ -59,7 +59,7 @@ export class LogQueries {
     return { text, values: [...values, limit] };
   }
 
-  /** All that was said about a conflict, in order: `body`, `node`. */
+  /** All entries about a conflict, in order: `body`, `node`. */
   get(conflictId: string): LogQuery {
     const { log, order } = this.#dialect;
     const text =
@@ -68,7 +68,7 @@ export class LogQueries {
     return { text, values: [conflictId] };
   }
 
-  /** Notes on this node's questions, in order: `body`. */
+  /** This node's inbox notes, in order: `body`. */
   inbox(openOnly: boolean): LogQuery {
     const { log, order, act } = this.#dialect;
     const mine = this.#mine("c");
@@ -91,7 +91,7 @@ export class LogQueries {
     return { text, values: [...mine.values, limit] };
   }
 
-  /** The same with the `data`, of one conflict. */
+  /** One conflict's quarantine row, including its `data`. */
   heldOf(conflictId: string): LogQuery {
     const mine = this.#mine("h");
     const text =
@@ -105,7 +105,7 @@ export class LogQueries {
     return { text, values: [conflictId] };
   }
 
-  /** How much this node holds: `count`, `bytes`. */
+  /** The size of this node's quarantine: `count`, `bytes`. */
   heldSums(): LogQuery {
     const mine = this.#mine("h");
     const text =
@@ -114,7 +114,7 @@ export class LogQueries {
     return { text, values: mine.values };
   }
 
-  /** What this node holds of resolved conflicts, oldest first: `conflict_id`, `bytes`. */
+  /** This node's quarantine rows for resolved conflicts, oldest first: `conflict_id`, `bytes`. */
   heldOfResolved(): LogQuery {
     const mine = this.#mine("h");
     const text =
@@ -123,7 +123,7 @@ export class LogQueries {
     return { text, values: mine.values };
   }
 
-  /** Entries of a kind, of all nodes or of this one, newest first: `body`, `node`. */
+  /** Entries of one kind, from all nodes or only this one, newest first: `body`, `node`. */
   newest(kind: "operation" | "audit", limit: number, own = false): LogQuery {
     const { log, order } = this.#dialect;
     const mine = own ? this.#mine("c") : { text: "1 = 1", values: [] };
@@ -133,7 +133,7 @@ export class LogQueries {
     return { text, values: [kind, ...mine.values, limit] };
   }
 
-  /** Entries of a kind, of all nodes: `n`. */
+  /** The number of entries of one kind, from all nodes: `n`. */
   count(kind: string): LogQuery {
     return {
       text: `SELECT count(*) AS n FROM ${this.#dialect.log} WHERE kind = ?`,
@@ -163,7 +163,7 @@ export class LogQueries {
   }
 }
 
-/** What is surplus in a quarantine: the ids that have to go so that it fits, of those that may. */
+/** The ids to evict from `mayGo`, in order, so that the quarantine fits its limits. */
 export function surplusOf(
   sums: { readonly count: number; readonly bytes: number },
   mayGo: readonly { readonly conflictId: string; readonly bytes: number }[],

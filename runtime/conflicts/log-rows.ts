@@ -1,4 +1,4 @@
-/** From the rows of a log of conflicts, of whichever engine, to what they say. */
+/** Converts conflict log rows from any database engine into entries. */
 import type {
   ConflictRecord,
   InboxNote,
@@ -17,10 +17,10 @@ import {
 } from "../api/conflict-log.ts";
 import type { StoredAudit } from "../api/store-api.ts";
 
-/** A row by the names that `log-queries.ts` gives its columns. */
+/** A row with the column names used in `log-queries.ts`. */
 export type LogRow = Readonly<Record<string, unknown>>;
 
-/** What the text of an entry says. */
+/** Parses the text of an entry. */
 export function entryOf(body: unknown): LogEntry {
   return readValue(String(body)) as LogEntry;
 }
@@ -33,7 +33,7 @@ export function conflictOf(row: LogRow): Conflict {
   return { record, state: resolution.state, resolution };
 }
 
-/** The rows of `LogQueries.get`; undefined when they tell of no conflict. */
+/** Builds a history from the rows of `LogQueries.get`; undefined if they include no conflict. */
 export function historyFrom(rows: readonly LogRow[]): ConflictHistory | undefined {
   let record: ConflictRecord | undefined;
   const resolutions: Resolution[] = [];
@@ -77,7 +77,7 @@ export function sumsOf({ count, bytes }: LogRow): HeldSums {
   return { count: Number(count), bytes: Number(bytes) };
 }
 
-/** What an entry is searched by, in the columns of an engine that cannot compute them. */
+/** The search columns of an entry, for an engine that cannot compute them itself. */
 export interface EntryColumns {
   readonly kind: string;
   readonly conflict_id: string | null;
@@ -90,7 +90,7 @@ export interface EntryColumns {
   readonly act: string | null;
 }
 
-/** The columns, computed from the text, so that they say what it says. */
+/** Derives the columns from the stored text, so that they always agree with it. */
 export function columnsOf(body: string): EntryColumns {
   const entry = entryOf(body);
   const none = {

@@ -1,7 +1,4 @@
-/**
- * The thread that owns the log of conflicts: it waits for disks and servers so that nobody else has to. See
- * `log-client.ts`.
- */
+/** The thread that owns the conflict log, so that no other thread waits for a disk or server. See `log-client.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
 import { type ConflictLog, LOG_VERBS, promised } from "../api/conflict-log.ts";
 import type { LogAnswer, LogError, LogRequest, LogTask, OpenedLog } from "./log-client.ts";
@@ -12,7 +9,7 @@ const port = parentPort;
 if (port === null) throw new Error("log-thread.ts runs as a worker");
 const { dataDir, store } = workerData as LogTask;
 
-/** What an error is once it has crossed threads. */
+/** Converts an error to a form that can cross threads. */
 function spoken(error: unknown): LogError {
   const { code, message } = error as { code?: unknown; message?: unknown };
   return { code: typeof code === "string" ? code : "MESH_CONFLICT_LOG", sentence: String(message) };

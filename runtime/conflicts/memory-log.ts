@@ -28,12 +28,12 @@ import { DEFAULT_LIMIT, dataHash, entryText, historyOf } from "../api/conflict-l
 import type { StoredAudit } from "../api/store-api.ts";
 import { systemClock } from "../machine/clock.ts";
 
-/** Entries kept; the oldest go, and with them what they say. */
+/** Maximum entries kept. The oldest are dropped, together with their conflicts and notes. */
 const KEPT = 50_000;
-/** Bytes of entries kept. */
+/** Maximum bytes of entries kept. */
 const KEPT_BYTES = 64 * 1024 * 1024;
 
-/** What ends a question to people. */
+/** The acts that end an inbox item. */
 const ENDS: ReadonlySet<InboxNote["act"]> = new Set(["approved", "denied", "closed"]);
 
 interface Kept {
@@ -48,11 +48,11 @@ interface Known {
   readonly quarantine: QuarantineNote[];
 }
 
-/** The log of a mesh without a data folder: the same within bounds, and gone with the process. */
+/** The in-memory conflict log of a mesh without a data directory. Bounded, and lost when the process ends. */
 export class MemoryLog implements ConflictFile {
   #entries: Kept[] = [];
   #bytes = 0;
-  /** Where the chain begins, now that older entries were let go. */
+  /** The start of the chain after older entries were dropped. */
   #from: ChainHead = EMPTY_CHAIN;
   #head: ChainHead = EMPTY_CHAIN;
   readonly #conflicts = new Map<string, Known>();
@@ -61,7 +61,7 @@ export class MemoryLog implements ConflictFile {
   readonly #counts = new Map<EntryKind, number>();
 
   append(entries: readonly Append[]): ChainHead {
-    // Written first: an entry that cannot be must leave nothing behind.
+    // Serialize first, so that an invalid entry leaves no partial state.
     const texts = entries.map(entryText);
     entries.forEach(({ entry, data }, i) => {
       this.#head = extendChain(this.#head, texts[i]);
@@ -98,7 +98,7 @@ export class MemoryLog implements ConflictFile {
     }
   }
 
-  /** In large steps, so that a flood does not move the whole list for each entry. */
+  /** Trims in large steps, so that a flood does not copy the whole list for each entry. */
   #trim(): void {
     if (this.#entries.length <= KEPT * 1.25 && this.#bytes <= KEPT_BYTES * 1.25) return;
     let from = Math.max(0, this.#entries.length - KEPT);
@@ -216,7 +216,7 @@ export class MemoryLog implements ConflictFile {
     return this.#counts.get(kind) ?? 0;
   }
 
-  /** Whether it has grown from what it was at this head, as far as it keeps that. */
+  /** Whether the log extends this earlier head, as far as the retained entries show. */
   hasGrownFrom({ count, hash }: ChainHead): boolean {
     if (count <= this.#from.count) return count < this.#from.count || hash === this.#from.hash;
     return this.#entries[count - this.#from.count - 1]?.hash === hash;
@@ -243,13 +243,13 @@ export class MemoryLog implements ConflictFile {
   close(): void {}
 }
 
-/** What outlives no process has nothing to be held against. */
+/** The fault for an expected signer or head, which an in-memory log cannot have. */
 function unheld(expected: unknown): string | undefined {
   if (expected === undefined) return undefined;
   return "this log is in memory: nobody signs it, and it had no head that could be noted";
 }
 
-/** Of one moment, by their ids, as the other logs have them. */
+/** Breaks ties by id, as the other logs do. */
 function newerFirst(a: Held, b: Held): number {
   return b.atMs - a.atMs || (a.conflictId < b.conflictId ? 1 : -1);
 }

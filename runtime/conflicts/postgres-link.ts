@@ -17,23 +17,22 @@ import {
 } from "./postgres-schema.ts";
 
 const CONNECT_MS = 5_000;
-/** A write that takes longer is given up, and its connection with it. */
+/** Write timeout. The connection is dropped along with the write. */
 const WRITE_MS = 10_000;
 const READ_MS = 60_000;
 const KEEP_ALIVE_MS = 10_000;
-/** First server that has what the tables need. */
+/** Minimum server version that supports the schema. */
 const LEAST_SERVER = 130_000;
-/** A process that was killed has left its lock behind for as long as the server has not noticed, ms. */
+/** How long to wait for the lock of a killed process, which the server may not have noticed yet, ms. */
 const LOCK_MS = 1_000;
 const LOCK_TRY_MS = 100;
 
-/** Hears whether the store can be reached: undefined, or what is wrong. */
+/** Called with the error when the store becomes unreachable, and with undefined when it is back. */
 export type LinkListener = (trouble: MeshError | undefined) => void;
 
 /**
- * The connections to a store: a bounded pool that reads, and one that writes, which holds the lock on the name of its
- * node. The writing one is made anew when it is asked for after it was lost; all errors are sentences that name the
- * store and what was expected of it.
+ * The connections to a store: a bounded pool for reads, and one write connection that holds the lock on the node's
+ * name. A lost write connection is reopened on demand. Every error names the store and what was expected.
  */
 export class PostgresLink {
   readonly #plan: StorePlan;
@@ -49,16 +48,16 @@ export class PostgresLink {
     this.#node = node;
     this.#listener = listener;
     this.#pool = new (loadPostgres().Pool)({ ...this.#config(READ_MS), max: plan.connections });
-    // An idle connection that was lost is replaced when it is needed; the writing one tells of the outage.
+    // A lost idle connection is replaced on demand. The write connection reports the outage.
     this.#pool.on("error", () => {});
   }
 
-  /** What is wrong, while the store cannot be reached. */
+  /** The current error while the store is unreachable. */
   get trouble(): MeshError | undefined {
     return this.#trouble;
   }
 
-  /** Asks through the pool. */
+  /** Runs a query on the pool. */
   async read(text: string, values: readonly PgValue[] = []): Promise<readonly PgRow[]> {
     try {
       return (await this.#pool.query(numbered(text), values)).rows;
@@ -67,12 +66,12 @@ export class PostgresLink {
     }
   }
 
-  /** The connection that writes, if there is one. */
+  /** The write connection, if it is open. */
   get writer(): PgClient | undefined {
     return this.#writer;
   }
 
-  /** Makes the connection that writes: tables of the right version, alone under the name of its node. */
+  /** Opens the write connection, migrates the tables and locks the node's name. */
   async connect(): Promise<PgClient> {
     let client: PgClient | undefined;
     try {
@@ -94,7 +93,7 @@ export class PostgresLink {
     return client;
   }
 
-  /** It reads files of certificates, if the address names some. */
+  /** Reads certificate files if the URL names any. */
   #newClient(): PgClient {
     const client = new (loadPostgres().Client)(this.#config(WRITE_MS));
     const lost = (): void => {
@@ -105,7 +104,7 @@ export class PostgresLink {
     return client;
   }
 
-  /** Lets go of the connection that writes, as it is not fit for another word. */
+  /** Discards a write connection that is no longer usable. */
   drop(error: unknown): MeshError {
     const spoken = this.#spoken(error);
     const client = this.#writer;
@@ -116,8 +115,8 @@ export class PostgresLink {
   }
 
   /**
-   * What the error of a write means; a connection that did not survive it is let go of. MESH_UNRECORDABLE when it is
-   * what was to be written that the server refuses.
+   * Translates a write error, and drops the connection if it did not survive. Returns MESH_UNRECORDABLE if the server
+   * rejected the data itself.
    */
   failed(error: unknown): MeshError {
     const { code = "", message } = error as PgFailure;
@@ -129,7 +128,7 @@ export class PostgresLink {
     this.#closed = true;
     const writer = this.#writer;
     this.#writer = undefined;
-    // What does not answer now will not answer: the process ends all the same.
+    // Do not wait long for an unresponsive server, so that the process can exit.
     const ended = Promise.all([writer?.end(), this.#pool.end()]).catch(() => {});
     await Promise.race([ended, pause(CONNECT_MS)]);
   }
@@ -143,9 +142,9 @@ export class PostgresLink {
     if (encoding !== "UTF8")
       throw this.#error(`expected a database of encoding UTF8, got ${String(encoding)}`);
     if (replica === true) throw this.#error("expected a server that takes writes, got a replica");
-    // Each session may have it otherwise: an answer would then not say that anything is on disk.
+    // The setting can differ per session. When it is off, a reply does not mean that the data is on disk.
     if (sync === "off") await client.query("SET synchronous_commit = on");
-    // So that a server forgets us soon after our machine went away, and our lock with us.
+    // Keepalives let the server release our session and lock soon after our machine disappears.
     await client.query(
       "SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3",
     );
@@ -202,16 +201,16 @@ interface PgFailure {
   readonly message: string;
 }
 
-/** Codes of SQL for data that cannot be stored, such as a text with a NUL, or too long for an index. */
+/** SQLSTATE codes for data that cannot be stored, such as text with a NUL or a value too long for an index. */
 const OF_DATA = /^(22|54)[0-9A-Z]{3}$/;
 
-/** Whether the server has answered, and goes on: the error has a code of SQL, and not one of an end. */
+/** Whether the server answered and the session is still usable: the error has a non-fatal SQLSTATE code. */
 function isOfServer(error: unknown): boolean {
   const { code } = error as PgFailure;
   return typeof code === "string" && /^[0-9A-Z]{5}$/.test(code) && !/^(08|57P|53|25006)/.test(code);
 }
 
-/** The table of what goes wrong with servers, in words that say what to do. */
+/** Translates connection and server errors into actionable messages. */
 function sentenceFor({ code = "", message }: PgFailure, hasPassword: boolean): string {
   switch (code) {
     case "ECONNREFUSED":
@@ -248,7 +247,7 @@ function sentenceFor({ code = "", message }: PgFailure, hasPassword: boolean): s
   }
 }
 
-/** Places are numbers in PostgreSQL. */
+/** Converts `?` placeholders to PostgreSQL's numbered ones. */
 function numbered(text: string): string {
   let place = 0;
   return text.replaceAll("?", () => `$${++place}`);
@@ -258,14 +257,14 @@ function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms).unref());
 }
 
-/** At once: a server that stands still would not take leave either. */
+/** Destroys the socket at once, because a hung server would not complete a graceful close. */
 function destroy(client: PgClient): void {
   const { connection } = client as { connection?: { stream?: { destroy(): void } } };
   connection?.stream?.destroy();
   client.end().catch(() => {});
 }
 
-/** For one who only reads: the tables must be there, in a version that this program knows. */
+/** For read-only access: rejects with MESH_STORE unless the tables exist in this program's version. */
 export async function mustBeReadable(link: PostgresLink, shown: string): Promise<void> {
   const version = await schemaVersion({
     query: async (text) => ({ rows: await link.read(text) }),

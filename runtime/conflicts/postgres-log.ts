@@ -49,11 +49,11 @@ import { type LinkListener, mustBeReadable, PostgresLink } from "./postgres-link
 import { POSTGRES_DIALECT, SCHEMA_NAME } from "./postgres-schema.ts";
 import { SignedCheck } from "./signed-check.ts";
 
-/** Entries read at a time when the chains are followed. */
+/** Entries read per page when verifying the chains. */
 const PAGE = 2_000;
-/** How often an idle connection is asked whether it lives, and a lost one is made anew, ms. */
+/** Interval for pinging an idle connection and reopening a lost one, ms. */
 const BEAT_MS = 5_000;
-/** Names of the files in the data folder: how long this node's chain is, and the name of the node. */
+/** Files in the data directory: the anchor of this node's chain, and the node's name. */
 const ANCHOR_FILE = "conflicts-store.head";
 const NODE_FILE = "conflicts-store.node";
 
@@ -77,20 +77,19 @@ const INSERT_WITH_DATA =
   `INSERT INTO ${SCHEMA_NAME}.held (conflict_id, node, at_ms, bytes, data) ` +
   "SELECT a, $1, b, c, d FROM unnest($15::text[], $16::float8[], $17::bigint[], $18::text[]) AS h (a, b, c, d)";
 
-/** What a log in a store is opened with. */
+/** Options for opening a log in a store. */
 export interface PostgresTask {
   readonly store: StorePlan;
-  /** Where the anchor, the signer and the node's name are kept; without it none of them outlives the process. */
+  /** Holds the anchor, the signer and the node's name. Without it none of them outlives the process. */
   readonly dataDir: string | undefined;
-  /** Has the secret of the signer, if it is not in a file. */
+  /** Holds the signer's secret, unless that is in a file. */
   readonly env?: KeyEnvironment;
 }
 
 /**
- * The log of conflicts in a PostgreSQL database that several nodes share. Each node has a chain of its own, so that no
- * append waits for another node and a node knows its end without asking; what is asked is answered of all of them, but
- * for quarantine and inbox, which are each node's own. An append is one statement, synced by the server before it
- * returns.
+ * The conflict log in a PostgreSQL database shared by several nodes. Each node has its own hash chain, so appends never
+ * wait for another node, and a node knows its head without a query. Queries cover all nodes, except those for the
+ * quarantine and inbox, which are per node. An append is one statement, which the server syncs before replying.
  */
 export class PostgresLog implements ConflictLog {
   readonly node: string;
@@ -98,12 +97,12 @@ export class PostgresLog implements ConflictLog {
   readonly #queries: LogQueries;
   readonly #anchorPath: string | undefined;
   readonly #anchor: ChainAnchor | undefined;
-  /** Undefined of one who only reads. */
+  /** Undefined when read-only. */
   readonly #signer: Signer | undefined;
   readonly #shown: string;
-  /** The last entry that this node was told is safe; undefined of one who only reads. */
+  /** The last entry confirmed as durable to this node; undefined when read-only. */
   #known: ChainHead | undefined;
-  /** How long the chain was when the connection was made, until an append has gone on from there. */
+  /** The chain's head when the connection was opened. Cleared by the next append. */
   #found: ChainHead | undefined;
   #turn: Promise<unknown> = Promise.resolve();
   #beat: NodeJS.Timeout | undefined;
@@ -133,9 +132,9 @@ export class PostgresLog implements ConflictLog {
   }
 
   /**
-   * Opens the log of a node, makes its tables where they are missing, and takes the name of the node. MESH_STORE says
-   * why it cannot be reached, MESH_DATA_IN_USE that another process has the name, MESH_CONFLICTS_CUT that the chain is
-   * not what this node has signed.
+   * Opens a node's log, creates any missing tables and locks the node's name. Rejects with MESH_STORE if the store is
+   * unreachable, MESH_DATA_IN_USE if another process has the name, or MESH_CONFLICTS_CUT if the chain is not the one
+   * that this node signed.
    */
   static async open(task: PostgresTask, listener?: LinkListener): Promise<PostgresLog> {
     const node = task.store.node ?? keptName(task.dataDir);
@@ -152,7 +151,7 @@ export class PostgresLog implements ConflictLog {
     return log;
   }
 
-  /** Opens it to be read only: appends are refused, and no name is taken. */
+  /** Opens the log read-only. Appends are refused, and no name is locked. */
   static async openToRead(task: PostgresTask): Promise<PostgresLog> {
     const name = task.store.node ?? (task.dataDir && readName(task.dataDir)) ?? "";
     const log = new PostgresLog(task, name, true);
@@ -180,12 +179,12 @@ export class PostgresLog implements ConflictLog {
     }
     const client = await this.#writer();
     if (after !== undefined && known.count === after + texts.length) {
-      // Asked of a thread that has died, made, and found by this one when it opened the log.
+      // A thread that has died committed this append, and this thread found it when opening the log.
       if (await this.#hasAlready(client, after, texts)) return known;
     }
     const found = this.#found;
     if (found !== undefined && found.count > known.count) {
-      // Made, and its answer was lost; anything else of more was written by somebody else under our name.
+      // Either this append was committed and its reply lost, or another writer has used our name.
       if (after !== known.count || found.hash !== head.hash) throw this.#cut(known, found);
     } else {
       try {
@@ -196,7 +195,7 @@ export class PostgresLog implements ConflictLog {
     }
     this.#known = head;
     this.#found = undefined;
-    // Behind the commit: an anchor that says more than the log has would call an honest log cut.
+    // Only after the commit: an anchor ahead of the log would make an intact log look truncated.
     this.#anchor?.write(head);
     return head;
   }
@@ -213,7 +212,7 @@ export class PostgresLog implements ConflictLog {
     return rows.length === texts.length && rows.every(({ body }, i) => body === texts[i]);
   }
 
-  /** The connection that writes. One that is made anew looks how long the chain is. */
+  /** The write connection. A new one first checks the chain's head. */
   async #writer(): Promise<PgClient> {
     const { writer } = this.#link;
     if (writer !== undefined) return writer;
@@ -237,7 +236,7 @@ export class PostgresLog implements ConflictLog {
     }
   }
 
-  /** Whether what follows on what we know of is what we have written, and had no answer to. */
+  /** Whether an unexpected head has our signature, meaning that we wrote it and the reply was lost. */
   #isOurs({ signature, ...head }: SignedRow): boolean {
     const own = this.#signer && fingerprintOf(this.#signer.publicKey);
     return headSigner(nativeSignatures, chainName(this.node), head, signature) === own;
@@ -246,7 +245,7 @@ export class PostgresLog implements ConflictLog {
   async #begin(): Promise<void> {
     await this.#writer();
     const found = this.#found ?? EMPTY_CHAIN;
-    // Longer than the anchor says: it was being written when the process ended.
+    // The chain may be ahead of the anchor if the process ended during a write.
     this.#known = found;
     this.#found = undefined;
     if (found.count > 0) this.#anchor?.write(found);
@@ -346,7 +345,7 @@ export class PostgresLog implements ConflictLog {
     return Number((await this.#read(this.#queries.count(kind)))[0].n);
   }
 
-  /** Follows the chains of all nodes; this node's own must reach its anchor. */
+  /** Verifies the chains of all nodes. This node's chain must also reach its anchor. */
   async verify({ signers, head: noted }: LogExpectation = {}): Promise<Verification> {
     const startMs = systemClock.nowMs();
     const anchor = this.#anchored();
@@ -394,7 +393,7 @@ export class PostgresLog implements ConflictLog {
     }
   }
 
-  /** Whether quarantined data is still what its conflict's record says. */
+  /** Checks quarantined data against the hashes in the conflict records. Returns the first fault. */
   async #heldFault(): Promise<string | undefined> {
     const page =
       `SELECT h.conflict_id, h.data, l.body FROM ${SCHEMA_NAME}.held h ` +
@@ -421,20 +420,20 @@ export class PostgresLog implements ConflictLog {
   }
 
   #read({ text, values }: LogQuery): Promise<readonly PgRow[]> {
-    // PostgreSQL's text has no such character, so nothing there can be equal to one that has.
+    // PostgreSQL text cannot contain NUL, so such a value matches nothing.
     if (values.some((value) => typeof value === "string" && value.includes("\0")))
       return Promise.resolve([]);
     return this.#link.read(text, values);
   }
 
-  /** One write at a time: each goes on where the one before has ended. */
+  /** Serializes writes, because each extends the chain from the previous one. */
   #inTurn<T>(act: () => Promise<T>): Promise<T> {
     const done = this.#turn.then(act);
     this.#turn = done.catch(() => {});
     return done;
   }
 
-  /** Finds out that the store has gone, or come back, when nobody writes. Errors are told to the listener. */
+  /** Detects that the store is down or back while nothing is written. Errors go to the listener. */
   #look(): void {
     this.#inTurn(async () => {
       const { writer } = this.#link;
@@ -458,7 +457,7 @@ export class PostgresLog implements ConflictLog {
   }
 }
 
-/** A head as it stands in the log, with the signature that it has or has not. */
+/** A head as stored in the log, with its signature if it has one. */
 interface SignedRow extends ChainHead {
   readonly signature: unknown;
 }
@@ -472,7 +471,7 @@ function faultIn(node: string, check: SignedCheck): string | undefined {
   return fault && `node ${node}: ${fault}`;
 }
 
-/** The chain of a node under its signatures. */
+/** The name of a node's chain, which its signatures cover. */
 function chainName(node: string): string {
   return `conflicts/${node}`;
 }
@@ -486,7 +485,7 @@ function readName(dataDir: string): string | undefined {
   }
 }
 
-/** The name that the data folder has, made when it has none. */
+/** The node name stored in the data directory, generated on first use. */
 function keptName(dataDir: string | undefined): string {
   const kept = dataDir && readName(dataDir);
   if (kept) return kept;

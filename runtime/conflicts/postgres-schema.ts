@@ -1,12 +1,12 @@
 /**
- * The tables of a log of conflicts in PostgreSQL, and how they come to be. What is searched by stands in columns beside
- * an entry's text and is computed by whoever writes it: text may have what PostgreSQL's own JSON refuses (`\u0000`).
+ * The PostgreSQL schema of the conflict log, and its migrations. The writer computes the search columns next to each
+ * entry's text, because the text may contain what PostgreSQL's JSON rejects (`\u0000`).
  *
- *     log    node, seq ── one chain a node ── hash, body, signature      order: the order of all nodes' entries
- *     held   the quarantine; rows may go, what the log says of them stays
+ * - `log`: one hash chain per node (`node`, `seq`, `hash`, `body`, `signature`). `place` orders all nodes' entries.
+ * - `held`: the quarantine. Its rows may be deleted, while the log entries about them stay.
  *
- * The database itself holds entries to the chain: one that does not follow the last one of its node by number and hash
- * is refused, and so is every change, removal and truncation, whoever asks.
+ * The database itself enforces the chain. For any user, it rejects an entry that does not follow its node's last one by
+ * number and hash, and every update, delete and truncate.
  */
 import { MeshError } from "../../actors/errors.ts";
 import type { PgClient, PgRow } from "../machine/postgres.ts";
@@ -22,7 +22,7 @@ export const POSTGRES_DIALECT: LogDialect = Object.freeze({
   act: (alias: string) => `${alias}.act`,
 });
 
-/** Of the advisory lock under which tables are made: "m3" and "30k", as numbers. */
+/** Key of the advisory lock for migrations: "m3" and "30k" as numbers. */
 const MIGRATION_LOCK = "3030, 30000";
 
 const FIRST = `
@@ -92,7 +92,7 @@ const FIRST = `
   CREATE INDEX held_at ON ${SCHEMA_NAME}.held (node, at_ms);
 `;
 
-/** Of the last entry of each append: `trust/signed-head.ts`. */
+/** Adds the signature of each append's last entry; see `trust/signed-head.ts`. */
 const SIGNATURES = `
   ALTER TABLE ${SCHEMA_NAME}.log ADD COLUMN signature TEXT;
 `;
@@ -101,16 +101,16 @@ const MIGRATIONS_TABLE =
   `CREATE TABLE ${SCHEMA_NAME}.migrations ` +
   "(version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now())";
 
-/** In their order; a version is never changed once it has been released, the next one changes what it made. */
+/** In order. Never edit a released migration; add a new one instead. */
 const MIGRATIONS: readonly string[] = Object.freeze([FIRST, SIGNATURES]);
 
 /** Version that this program reads and writes. */
 export const SCHEMA_VERSION: number = MIGRATIONS.length;
 
-/** The role that a mesh can write as: it may read and append, no more. */
+/** A role for the mesh with the minimum privileges: it may read and append to the log. */
 export const WRITER_ROLE = "mesh_writer";
 
-/** All of it as SQL for the owner of an empty database, with the role of those who only write. */
+/** The whole schema and the writer role as SQL, for the owner of an empty database. */
 export function schemaSql(): string {
   const steps = MIGRATIONS.map(
     (step, before) =>
@@ -134,9 +134,9 @@ export function schemaSql(): string {
   ].join("\n");
 }
 
-/** Version of the tables, 0 when there are none. */
+/** The schema version; 0 if there are no tables. */
 export async function schemaVersion(db: Pick<PgClient, "query">): Promise<number> {
-  // Of the catalog as it is now: a session remembers of names, within a transaction, that there was nothing.
+  // Query the catalog directly: within a transaction, a session caches failed name lookups.
   const { rows } = await db.query(
     `SELECT EXISTS (SELECT 1 FROM pg_catalog.pg_tables
        WHERE schemaname = '${SCHEMA_NAME}' AND tablename = 'migrations') AS made`,
@@ -149,8 +149,8 @@ export async function schemaVersion(db: Pick<PgClient, "query">): Promise<number
 }
 
 /**
- * Brings the tables to this program's version, all steps or none. Of several that begin at once one does it, and the
- * others wait and find it done. MESH_STORE when the tables are of a newer program.
+ * Migrates the tables to this program's version in one transaction. Of concurrent callers one migrates, and the others
+ * wait for it. Rejects with MESH_STORE if a newer program created the tables.
  */
 export async function migrate(db: PgClient): Promise<void> {
   if ((await mustKnow(db)) === SCHEMA_VERSION) return;
@@ -182,7 +182,7 @@ async function mustKnow(db: Pick<PgClient, "query">): Promise<number> {
   );
 }
 
-/** What a store needs to know of how its server is set up: `encoding`, `sync`, `version`, `replica`. */
+/** The server settings that a store checks: `encoding`, `sync`, `version`, `replica`. */
 export async function serverFacts(db: Pick<PgClient, "query">): Promise<PgRow> {
   const { rows } = await db.query(
     `SELECT current_setting('server_encoding') AS encoding,

@@ -9,25 +9,25 @@ import type { ConflictLog } from "../api/conflict-log.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 import { ORDERED_PRIORITY } from "./conflict-strategist.ts";
 
-/** What is held in a quarantine that has no bounds of its own. */
+/** Default limits of the quarantine. */
 const MAX_COUNT = 10_000;
 const MAX_BYTES = 128 * 1024 * 1024;
-/** How far above its bounds a quarantine may be before the oldest of resolved conflicts go. */
+/** Eviction of resolved conflicts' data starts when the quarantine is within this fraction of a limit. */
 const ROOM_AT_ONCE = 0.05;
 const DEFAULT_LIMIT = 100;
 
-/** What the quarantine needs of its mesh. */
+/** Dependencies of {@link QuarantineStore}. */
 export interface QuarantinePorts {
   readonly log: ConflictLog;
   readonly recorder: ConflictRecorder;
   readonly nowMs: () => number;
-  /** Tells an agent the message again; where there is a data folder, accepted is what is on disk. */
+  /** Resends a message to an agent. With a data directory, `accepted` means that it is on disk. */
   readonly tell: (address: string, message: unknown, priority: Priority) => Receipt;
   readonly maxCount?: number;
   readonly maxBytes?: number;
 }
 
-/** What is held of a conflict: its data, and whether that is the message itself. */
+/** A conflict's quarantined value, and whether it is the message itself. */
 interface Content {
   readonly value: unknown;
   readonly isMessage: boolean;
@@ -42,12 +42,12 @@ interface Found {
   readonly content: Content;
 }
 
-/** Conflicting data kept from the mesh: bounded, and what goes first is what no open conflict needs. */
+/** Holds conflicting data back from the mesh. Bounded; the data of resolved conflicts is evicted to make room. */
 export class QuarantineStore implements Quarantine {
   readonly #ports: QuarantinePorts;
   readonly #maxCount: number;
   readonly #maxBytes: number;
-  /** Conflicts whose data is being let go. */
+  /** Conflicts whose data is being released or discarded. */
   readonly #claimed = new Set<string>();
   #held = 0;
   #bytes = 0;
@@ -60,7 +60,7 @@ export class QuarantineStore implements Quarantine {
     this.#maxBytes = ports.maxBytes ?? MAX_BYTES;
   }
 
-  /** Counts what the log holds and will hold: not all that was taken gets there when it cannot be written. */
+  /** Recounts the stored and pending data, because accepted data may be dropped while the log cannot be written. */
   async countAnew(): Promise<void> {
     const { log, recorder } = this.#ports;
     const held = await log.heldSums();
@@ -69,7 +69,7 @@ export class QuarantineStore implements Quarantine {
     this.#bytes = held.bytes + waiting.bytes;
   }
 
-  /** The text that is to be held of a conflict, or why nothing is. */
+  /** The serialized data to quarantine for a conflict, or the reason why none is kept. */
   take(
     detail: ConflictDetail,
     message: unknown,
@@ -150,7 +150,7 @@ export class QuarantineStore implements Quarantine {
     }
   }
 
-  /** What is held, for one who lets it go: of two at once, the second finds nothing. */
+  /** Claims a conflict's data for release or discard. The second of two concurrent callers finds nothing. */
   async #claim(conflictId: string): Promise<Found | undefined> {
     if (this.#claimed.has(conflictId)) return undefined;
     this.#claimed.add(conflictId);
@@ -171,7 +171,7 @@ export class QuarantineStore implements Quarantine {
     return { conflictId, atMs: held.atMs, bytes: held.bytes, agent, messageId, content };
   }
 
-  /** The note is on disk before the data goes: what a crash leaves is said to be gone, not the reverse. */
+  /** Writes the note before deleting the data, so that a crash never leaves data missing without a note. */
   async #end(
     { conflictId, bytes }: { readonly conflictId: string; readonly bytes: number },
     state: QuarantineNote["state"],
@@ -189,7 +189,7 @@ export class QuarantineStore implements Quarantine {
   #makeRoom(): void {
     this.#making ??= this.#evict()
       .then(() => this.countAnew())
-      // The log's own trouble is told by the recorder.
+      // The recorder reports log failures.
       .catch(() => {})
       .finally(() => {
         this.#making = undefined;

@@ -1,14 +1,14 @@
-/** What the log can take: agents say anything, and one entry that cannot be written must not hold up the others. */
+/** Makes agent-supplied values safe for the log, so that one unwritable entry cannot block the others. */
 import type { ConflictDetail } from "../../coordination/conflict.ts";
 import type { LogEntry } from "../../coordination/conflict-entry.ts";
 import { whyUnwritable } from "../../coordination/written-value.ts";
 
-/** Levels of an entry around a value of its record or resolution. */
+/** Nesting levels of an entry around a value in its record or resolution. */
 const AROUND = 2;
-/** Longest name of a type: databases search by it. */
+/** Maximum length of a type name, because databases index it. */
 const MAX_TYPE = 200;
 
-/** What each part of a detail has to be, where not every value will do. */
+/** The required type of each detail field that has one. */
 const KINDS: { readonly [Name in keyof ConflictDetail]?: "number" | "string" | "list" } = {
   about: "string",
   contextHash: "string",
@@ -21,7 +21,7 @@ const KINDS: { readonly [Name in keyof ConflictDetail]?: "number" | "string" | "
   events: "list",
 };
 
-/** The detail without what cannot be recorded of it, and what that is, part by part. */
+/** The detail without its unrecordable fields, and a description of each omitted field. */
 export function recordableDetail(detail: ConflictDetail): {
   readonly detail: ConflictDetail;
   readonly leftOut: readonly string[];
@@ -30,7 +30,7 @@ export function recordableDetail(detail: ConflictDetail): {
   const kept: Record<string, unknown> = { type };
   const leftOut: string[] = [];
   for (const [name, value] of Object.entries(detail)) {
-    // The quarantine sees to the data by itself.
+    // The quarantine handles `conflictingData` separately.
     if (name === "type" || name === "conflictingData" || value === undefined) continue;
     const why = whyNot(KINDS[name as keyof ConflictDetail], value);
     if (why === undefined) kept[name] = value;
@@ -45,7 +45,7 @@ function whyNot(kind: string | undefined, value: unknown): string | undefined {
   return whyUnwritable(value, AROUND);
 }
 
-/** The entry as it can be written: a resolution goes without a value that cannot be, and says so. */
+/** A writable version of an entry. A resolution loses an unwritable value, and its outcome says so. */
 export function recordableEntry(entry: LogEntry): LogEntry {
   if (entry.kind !== "resolution") return entry;
   const { value, ...resolution } = entry.resolution;

@@ -3,19 +3,19 @@ import { nativeSignatures } from "../../trust/native-signatures.ts";
 import { headSigner } from "../../trust/signed-head.ts";
 import type { Anchored } from "./chain-anchor.ts";
 
-/** What a log is held against. */
+/** What a log is verified against. */
 export interface ExpectedLog {
-  /** What the file beside it says; undefined when there is none that is signed. */
+  /** The head in the anchor file; undefined if there is no signed one. */
   readonly anchor?: Anchored | undefined;
-  /** Fingerprints of the keys of which one has to have signed; undefined: any. */
+  /** Fingerprints of the accepted signing keys; undefined accepts any. */
   readonly signers?: readonly string[] | undefined;
-  /** A head that was noted earlier. */
+  /** A head that was recorded earlier. */
   readonly head?: ChainHead | undefined;
 }
 
 /**
- * Follows a log whose appends are each signed on their last entry: what anybody but its signer has changed, added or
- * cut off shows in the chain, in that last signature, or by the anchor.
+ * Verifies a log in which the last entry of each append is signed. Any change, addition or truncation by someone other
+ * than the signer is detected by the hash chain, the last signature or the anchor.
  */
 export class SignedCheck {
   readonly #log: string;
@@ -24,14 +24,14 @@ export class SignedCheck {
   #signature: unknown;
   #fault: string | undefined;
 
-  /** `log` names the log under its signatures. */
+  /** `log` is the log's name, which its signatures cover. */
   constructor(log: string, expected: ExpectedLog) {
     this.#log = log;
     this.#expected = expected;
     this.#chain = new ChainCheck(expected.anchor);
   }
 
-  /** Takes the next entry in, with the signature that it has or has not; false when the log is not what it was. */
+  /** Checks the next entry, with its signature if it has one. Returns false if the log was altered. */
   add(number: number, text: string, hash: string, signature: unknown): boolean {
     if (!this.#chain.add(number, text, hash)) return false;
     this.#signature = signature;
@@ -45,14 +45,14 @@ export class SignedCheck {
     return this.#chain.head;
   }
 
-  /** Fingerprint of the key that signed where the log ends. */
+  /** Fingerprint of the key that signed the log's head. */
   get signer(): string | undefined {
     const { anchor } = this.#expected;
     if (anchor !== undefined && anchor.count === this.head.count) return anchor.signer;
     return headSigner(nativeSignatures, this.#log, this.head, this.#signature);
   }
 
-  /** What is wrong, or undefined when all is what it was. */
+  /** The fault found; undefined if the log is intact. */
   end(): string | undefined {
     const { anchor, signers, head } = this.#expected;
     const { count } = this.head;

@@ -51,20 +51,19 @@ import {
 } from "./log-rows.ts";
 import { SignedCheck } from "./signed-check.ts";
 
-/** Names of the files in the data folder. */
+/** File names in the data directory. */
 const LOG_FILE = "conflicts.sqlite";
 const ANCHOR_FILE = "conflicts.head";
 const LOCK_FILE = "conflicts.lock";
-/** The log under its signatures. */
+/** The log's name, which its signatures cover. */
 const NAME = "conflicts";
 
-/** Entries read at a time when the whole chain is followed. */
+/** Entries read per page when verifying the chain. */
 const PAGE = 5000;
 
 /**
- * `log` is append-only: the text of an entry is all there is, everything to search by is computed from it. The last
- * entry of each append is signed. `held` is the quarantine, whose rows may go; the hash of what a row holds stands in
- * the log.
+ * `log` is append-only. It stores only each entry's text, from which the search columns are computed. The last entry of
+ * each append is signed. `held` is the quarantine. Its rows may be deleted, and the log has the hash of their data.
  */
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS log (
@@ -116,7 +115,7 @@ const QUERIES = new LogQueries(DIALECT);
 
 type Row = Record<string, SqliteValue>;
 
-/** Paths of the log's files in a data folder. */
+/** Paths of the log's files in a data directory. */
 export function logFiles(dataDir: string): { readonly log: string; readonly anchor: string } {
   return { log: join(dataDir, LOG_FILE), anchor: join(dataDir, ANCHOR_FILE) };
 }
@@ -134,18 +133,19 @@ export class SqliteLog implements ConflictFile {
   readonly #anchor: ChainAnchor | undefined;
   readonly #anchorPath: string;
   readonly #signer: Signer | undefined;
-  /** Fingerprint of the key that has to have signed, where it is known. */
+  /** Fingerprint of the expected signing key, if known. */
   readonly #signerName: string | undefined;
   readonly #statements = new Map<string, SqliteStatement>();
   #head: ChainHead = EMPTY_CHAIN;
-  /** Entries that were there when this opened a log of before logs were signed. */
+  /** Number of existing entries, if this instance adopted an older, unsigned log. */
   readonly takenOver: number | undefined;
 
   /**
-   * Opens the log of a data folder, made when missing. MESH_DATA_IN_USE when another mesh writes it,
-   * MESH_CONFLICTS_CUT when it is not what its signer has signed. A log of before logs were signed is taken over, once.
-   * `toRead`: appends are refused, nothing is locked, and a log that was cut can be looked at. `env` has the secret of
-   * the signer, if it is not in a file.
+   * Opens the log of a data directory, creating it if missing. An older, unsigned log is adopted once. Throws
+   * MESH_DATA_IN_USE if another mesh writes to it, or MESH_CONFLICTS_CUT if it differs from what was signed.
+   *
+   * With `toRead`, appends are refused, nothing is locked, and a truncated log can be inspected. `env` holds the
+   * signer's secret, unless that is in a file.
    */
   constructor(
     dataDir: string,
@@ -162,7 +162,7 @@ export class SqliteLog implements ConflictFile {
       this.#signerName = this.#signer
         ? fingerprintOf(this.#signer.publicKey)
         : logSignerName(dataDir);
-      // Not by SQLite, which would let everybody on this machine read it.
+      // Create the file here, because SQLite would make it world-readable.
       if (!toRead) closeSync(openSync(log, "a", 0o600));
       this.#db = toRead ? openToRead(log) : openSqlite(log);
       this.#configure(toRead);
@@ -173,7 +173,7 @@ export class SqliteLog implements ConflictFile {
       this.#anchor = new ChainAnchor(anchor, NAME, opened.signer);
       if (this.takenOver !== undefined) this.#anchor.write(this.#head);
       syncFolder(dataDir);
-      // Last: until then, whatever ends this process, it is taken over by the next.
+      // Done last, so that after an earlier crash the next process can still adopt the log.
       if (!opened.hasConflicts) sealForConflicts(dataDir, env);
     } catch (error) {
       this.#lock?.close();
@@ -189,7 +189,7 @@ export class SqliteLog implements ConflictFile {
     }
     this.#db.prepare("PRAGMA journal_mode = WAL").get();
     this.#db.exec("PRAGMA synchronous = FULL");
-    // Without it REPLACE deletes what it replaces behind the back of the trigger that refuses deletions.
+    // Without this, REPLACE deletes rows without firing the trigger that refuses deletions.
     this.#db.exec("PRAGMA recursive_triggers = ON");
     this.#db.exec(SCHEMA);
     if (!this.#hasSignatures()) this.#db.exec("ALTER TABLE log ADD COLUMN signature TEXT");
@@ -200,7 +200,7 @@ export class SqliteLog implements ConflictFile {
     return this.#db.prepare(column).get() !== undefined;
   }
 
-  /** Goes on with a log that nobody has signed, when it is whole; its next entry says so. Gives its entries. */
+  /** Adopts an intact unsigned log, and appends an entry that records this. Returns its earlier entry count. */
   #takeOver(): number | undefined {
     const check = new ChainCheck(readUnsignedAnchor(this.#anchorPath));
     this.#follow((seq, body, hash) => check.add(seq, body, hash));
@@ -213,7 +213,7 @@ export class SqliteLog implements ConflictFile {
     return count;
   }
 
-  /** Where the log ends. To continue one that was cut, or written by others, would hide that it was. */
+  /** Checks and returns the log's head. Appending to a truncated or foreign log would hide the tampering. */
   #mustBeOurs(anchor: Anchored | undefined): ChainHead {
     const last = this.#sql("SELECT seq, hash, signature FROM log ORDER BY seq DESC LIMIT 1").get();
     if (last === undefined && anchor === undefined) return EMPTY_CHAIN;
@@ -240,7 +240,7 @@ export class SqliteLog implements ConflictFile {
     const row = this.#sql("SELECT hash FROM log WHERE seq = ?").get(count);
     if (count > 0 && row?.hash !== hash)
       return `the log had ${count} entries, it has ${row === undefined ? head.count : "another one in the last place"}`;
-    // What was anchored is signed with it; what follows has to be by itself.
+    // The anchor's signature covers the entries up to it. Later entries need their own.
     if (count === head.count) return undefined;
     const signer = headSigner(nativeSignatures, NAME, head, signature);
     return signer === ours ? undefined : `entry ${head.count} is not signed by ${ours}`;
@@ -267,12 +267,12 @@ export class SqliteLog implements ConflictFile {
       throw error;
     }
     this.#head = head;
-    // Behind the commit: an anchor that says more than the log has would call an honest log cut.
+    // Only after the commit: an anchor ahead of the log would make an intact log look truncated.
     this.#anchor?.write(head);
     return head;
   }
 
-  /** Whether these entries follow the first `after` ones: the call before succeeded, and its answer was lost. */
+  /** Whether these entries already follow entry `after`, because an earlier call succeeded and its reply was lost. */
   #hasAlready(after: number, texts: readonly string[]): boolean {
     if (this.#head.count !== after + texts.length) return false;
     return this.#sql("SELECT body FROM log WHERE seq = ?").get(after + 1)?.body === texts[0];
@@ -291,7 +291,7 @@ export class SqliteLog implements ConflictFile {
     try {
       this.#db.exec("ROLLBACK");
     } catch {
-      // A full disk has already rolled it back.
+      // On a full disk SQLite has already rolled back.
     }
   }
 
@@ -371,7 +371,7 @@ export class SqliteLog implements ConflictFile {
     return fault === undefined ? { ok: true, ...found } : { ok: false, fault, ...found };
   }
 
-  /** Hands over all entries in their order, until one is not taken. */
+  /** Passes each entry to `add` in order, until it returns false. */
   #follow(add: (seq: number, body: string, hash: string, signature: unknown) => boolean): void {
     const signature = this.#hasSignatures() ? "signature" : "NULL AS signature";
     const page = this.#sql(
@@ -394,7 +394,7 @@ export class SqliteLog implements ConflictFile {
     return row === undefined ? {} : { takenOver: Number(row.entries) };
   }
 
-  /** Whether quarantined data is still what its conflict's record says. */
+  /** Checks quarantined data against the hashes in the conflict records. Returns the first fault. */
   #heldFault(): string | undefined {
     const page = this.#sql(
       `SELECT h.conflict_id, h.data, h.rowid AS row, json_extract(l.body, '$.record.dataHash') AS hash
@@ -413,7 +413,7 @@ export class SqliteLog implements ConflictFile {
   }
 
   close(): void {
-    // By name: a connection whose statements are not collected yet is closed, and checkpoints, only when they are.
+    // Checkpoint explicitly: the connection closes, and checkpoints, only once its statements are garbage-collected.
     if (this.#anchor !== undefined) this.#db.prepare("PRAGMA wal_checkpoint(TRUNCATE)").get();
     this.#db.close();
     this.#anchor?.close();
@@ -436,20 +436,20 @@ export class SqliteLog implements ConflictFile {
 }
 
 /**
- * Makes the log that was copied into a new data folder this folder's: its signer signs how long it is.
- * MESH_CONFLICTS_CUT when it is not what was recorded; a folder without a log stays so.
+ * Adopts a log that was copied into a new data directory, by signing its anchor with that directory's signer. Throws
+ * MESH_CONFLICTS_CUT if the log fails verification. Does nothing if there is no log.
  */
 export function adoptLog(dataDir: string, env: KeyEnvironment): void {
   const { log, anchor } = logFiles(dataDir);
   if (!existsSync(log)) return;
-  // Of before logs were signed: the first mesh on it takes it over.
+  // An older, unsigned log is adopted by the first mesh that opens it.
   if (readUnsignedAnchor(anchor) !== undefined) return;
   const copy = new SqliteLog(dataDir, { toRead: true });
   const { ok, fault, head } = copy.verify();
   copy.close();
   if (!ok) throw new MeshError("MESH_CONFLICTS_CUT", `${log}: ${fault}`);
   const own = new ChainAnchor(anchor, NAME, logSigner(dataDir, env));
-  // Both places: what the other signer has written must not be the newer one.
+  // Write both slots, so that the previous signer's cannot be the newer one.
   own.write(head);
   own.write(head);
   own.close();
@@ -471,7 +471,7 @@ function openToRead(path: string): SqliteDatabase {
   return alone;
 }
 
-/** A lock of the operating system's, which the death of its holder gives back. */
+/** Takes an OS-level lock, which is released if its holder dies. */
 function takeLock(dataDir: string): SqliteDatabase {
   const path = join(dataDir, LOCK_FILE);
   // Its content means nothing, and SQLite would refuse a garbled file. Emptying it leaves another process's lock alone.

@@ -3,22 +3,21 @@ import { type BranchComparison, compareBranches } from "../../coordination/branc
 import { clusterOf } from "../../coordination/topology.ts";
 import type { Case, Finding } from "./conflict-strategist.ts";
 
-/** Agents, the reporting one included, in which both branches are run. */
+/** Number of agents in which both branches are run, including the reporting one. */
 const SAMPLE = 3;
-/** Contradictions that the outcome names. */
+/** Maximum contradictions named in the outcome. */
 const NAMED = 5;
 
-/** Both contexts, run in one agent. */
+/** The comparison of both contexts in one agent. */
 interface Run {
   readonly agent: string;
   readonly comparison: BranchComparison;
 }
 
 /**
- * BRANCH_AND_RECONCILE: runs both contexts side by side over the message that brought the conflict up, in the agent
- * that reported it and in neighbours, by their behaviors' `branch`. Where the outcomes are the same the branches have
- * met; where one only lacks what the other has it is behind, and they are put together; what contradicts is for people.
- * Without the hook the contexts themselves are compared.
+ * BRANCH_AND_RECONCILE: runs both contexts on the conflicting message through the `branch` hook, in the reporting agent
+ * and its neighbours. Equal outcomes mean that the branches converge. If one only lacks what the other has, they are
+ * merged. Contradictions go to human review. Without the hook, the contexts themselves are compared.
  */
 export async function strategyBranch(at: Case): Promise<Finding> {
   const { record, steps } = at;
@@ -81,7 +80,7 @@ async function runBranches(at: Case): Promise<readonly Run[]> {
   return runs;
 }
 
-/** The reporting agent and the first others of its cluster. */
+/** The reporting agent and the first other agents of its cluster. */
 function sample({ agent, ports }: Case): readonly number[] {
   const { topology } = ports.view;
   const cluster = agent < 0 ? -1 : clusterOf(topology, agent);

@@ -6,9 +6,9 @@ import { walkCauses } from "../inspection/causal-walk.ts";
 import { isOutside } from "../plan/message-id.ts";
 import type { Case, Finding } from "./conflict-strategist.ts";
 
-/** How long a shard has to say what it knows of a clock, ms. */
+/** Timeout for a shard to report an agent's clock offset, ms. */
 const CLOCK_MS = 2000;
-/** Agents whose clocks are asked for. */
+/** Maximum agents whose clocks are queried. */
 const MAX_AGENTS = 64;
 
 /**
@@ -22,7 +22,7 @@ export async function strategyClock(at: Case): Promise<Finding> {
   const { record, steps, ports } = at;
   const [check, verify, identify, rebuild] = record.strategy.steps;
   const chain = chainOf(at);
-  // Stamps of other systems and the mesh's own count from different beginnings: never in one order.
+  // Never mix the two lists: Lamport stamps from other systems and from the mesh have different origins.
   const events = record.events?.length ? record.events : chain;
   steps.push({
     step: check ?? "Check Lamport timestamps",

@@ -2,16 +2,16 @@ import { createHash } from "node:crypto";
 import { writeValue } from "../../coordination/written-value.ts";
 import type { Case, Finding } from "./conflict-strategist.ts";
 
-/** What came of sending the payload of an operation again. */
+/** The result of resending an operation's payload. */
 export type Resend =
-  /** It arrived, and so the agent's state is: READY, CONFLICT, or not known by the deadline. */
+  /** It was sent. `state` is the agent's outcome: READY, CONFLICT, or unknown at the deadline. */
   | { readonly kind: "sent"; readonly state: -1 | 0 | 1; readonly agents: number }
-  /** What is to be sent has another hash by now. */
+  /** The payload now has a different hash. */
   | { readonly kind: "changed"; readonly hash: string }
-  /** Its time is over; nobody knows it any more; it was sent again before. */
+  /** The operation has expired, is no longer known, or was already resent once. */
   | { readonly kind: "over" | "forgotten" | "damaged-again" };
 
-/** How the runtime names the operation of a payload that cannot be read. */
+/** The id that the runtime gives an operation whose payload is unreadable. */
 const OPERATION = /^operation (\d+)$/;
 
 /**
@@ -129,7 +129,7 @@ async function holdOperation(at: Case, operation: number): Promise<Finding> {
   };
 }
 
-/** SHA-256 of text and bytes as they are, of other values as they are written. */
+/** SHA-256 of a string or bytes directly, or of any other value's serialized form. */
 function hashOf(payload: unknown): string {
   const hash = createHash("sha256");
   if (typeof payload === "string") hash.update(payload);

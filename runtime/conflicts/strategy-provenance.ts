@@ -4,27 +4,27 @@ import { writeValue } from "../../coordination/written-value.ts";
 import { walkCauses } from "../inspection/causal-walk.ts";
 import type { Case, Finding } from "./conflict-strategist.ts";
 
-/** Conflicts of the last hour that are looked through for others that hold one of the values. */
+/** Time window (ms) and count limit of the conflicts searched for other agents that hold one of the values. */
 const WITNESSES_MS = 3_600_000;
 const WITNESSES = 500;
 
-/** A value, and what is known of where it is from. */
+/** The provenance of a value. */
 interface Traced extends Provenance {
   readonly told: string;
-  /** Agents that have it from nobody else. */
+  /** The agents from which the value originated. */
   readonly origins: readonly number[];
 }
 
-/** The messages that led to one, itself included, and who sent the first; no origin where that is forgotten. */
+/** The length of a message's causal chain, including itself, and the first sender unless that is forgotten. */
 interface Way {
   readonly messages: number;
   readonly origin?: { readonly name: string; readonly sentMs: number };
 }
 
 /**
- * PROVENANCE_TRACE: walks the causation ids of both values to their origins, prefers the one that stands on firmer
- * ground by the rule of `coordination/provenance.ts`, and tells the origin of the other one, and whoever holds it in
- * this conflict, by the signal `value-superseded`. Agents that do not listen to it lose nothing.
+ * PROVENANCE_TRACE: follows the causation ids of both values to their origins, and prefers the better-supported one by
+ * the rule in `coordination/provenance.ts`. Sends the `value-superseded` signal to the other value's origin and to its
+ * holder in this conflict. Agents may safely ignore the signal.
  */
 export async function strategyProvenance(at: Case): Promise<Finding> {
   const { record, steps, agent } = at;
@@ -90,7 +90,7 @@ function tellWeaker(
   return told;
 }
 
-/** Agents that reported within the last hour that they hold one of the values of the same fact. */
+/** Agents that reported, within the last hour, holding one of the two values for the same fact. */
 async function witnesses({
   record,
   ports,
@@ -142,7 +142,7 @@ async function traceOf(
     hops = Math.min(hops, messages);
     originMs = Math.max(originMs, sentMs);
   }
-  // Who holds a value without saying from where is a source of its own, of which no more is known.
+  // An agent that holds a value without naming its origin counts as a source itself, with no further provenance.
   if (ids.length === 0 && value === at.record.expected) {
     sources.add(at.record.agent);
     told.push(`${at.record.agent} itself, which does not say from where`);
@@ -160,7 +160,7 @@ async function traceOf(
   };
 }
 
-/** Back from a message, over other nodes too where it ends here without an origin. */
+/** Traces a message back to its origin, across nodes if the local trace ends without one. */
 async function wayOf({ ports }: Case, messageId: string): Promise<Way> {
   const { path, reachedOrigin, originName } = walkCauses(ports.view, messageId);
   const first = path.at(-1);
@@ -172,7 +172,7 @@ async function wayOf({ ports }: Case, messageId: string): Promise<Way> {
   return { messages: whole.hops.length, origin: { name: from, sentMs } };
 }
 
-/** What the reporting agent's own behavior knows of the value. */
+/** The message ids that the reporting agent's `provenance` hook gives for the value. */
 async function idsOf(at: Case, value: unknown): Promise<readonly string[]> {
   const known = await at.look(at.agent, { hook: "provenance", value });
   return Array.isArray(known?.found)

@@ -1,15 +1,15 @@
 import { hasCapability } from "../../coordination/capability.ts";
 import type { Case, Finding } from "./conflict-strategist.ts";
 
-/** How long the shard has to take the capability off its agent, ms. */
+/** Timeout for a shard to remove a capability from its agent, ms. */
 const REPAIR_MS = 2000;
-/** How long the task may take at the agent that gets it instead, ms. */
+/** Timeout of the task at the replacement agent, ms. */
 const TASK_MS = 60_000;
 
 /**
- * REROUTE: an agent was given what it cannot do. The registry stops saying that it can, until it starts anew, and the
- * message goes to an agent that can. Only a `tell` is sent on: whoever asked has the conflict as an answer, and an
- * operation its report, and both may have tried elsewhere already.
+ * REROUTE: an agent got a message that it lacks the capability for. The capability is removed from its registry row
+ * until it restarts, and the message goes to a capable agent. Only a `tell` is forwarded: an ask or operation has
+ * already reported the conflict to its caller, which may have retried elsewhere.
  */
 export async function strategyReroute(at: Case): Promise<Finding> {
   const { record, steps, ports } = at;
@@ -66,7 +66,7 @@ async function takeOff({ record, ports, agent }: Case, names: readonly string[])
   return `${record.agent} no longer has ${wrong.map(({ name }) => name).join(", ")}`;
 }
 
-/** The agent can do it; its sender may not have it done. */
+/** Whether the sender lacked a token, rather than the agent a capability. */
 function isAboutToken(expected: unknown): boolean {
   return typeof expected === "object" && expected !== null && "token" in expected;
 }
