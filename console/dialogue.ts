@@ -505,7 +505,7 @@ const PLACE = [
 ].join("|");
 const THERE = new RegExp(String.raw`\b(?:${PLACE}|it|that|this)\b`, "gi");
 const STATEMENT = /^(?:it|that|this)(?:'s| is)\b[^?]*$/i;
-/** A comma, unlike "and" or "then", may add a scope to the order before it: "freeze, payments only". */
+/** A comma, unlike "and" or "then", may add a scope to the command before it: "freeze, payments only". */
 const AFTERTHOUGHT = /,(?!\s*(?:and|then)\b)/i;
 const WHOLE_MESH = /\b(?:all|every\w*|whole|entire|mesh)\b/i;
 const isPronoun = (value: unknown): boolean =>

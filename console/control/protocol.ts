@@ -22,7 +22,7 @@ import { ROLES, type Role } from "../operator/role.ts";
 /** Protocol version. Increment it when an older console could not understand a newer mesh. */
 export const PROTOCOL = 3;
 
-/** Longest request line. No deliverable message is longer. */
+/** Longest request line, bytes. */
 export const MAX_REQUEST_BYTES: number = 16 * 1_048_576;
 
 /** Longest response line, enough for every row of the largest useful list. */

@@ -2,10 +2,10 @@
  * A backup is a directory with a mesh snapshot, the conflict log, and a manifest of file hashes.
  *
  *   2026-11-24T20-55-50.728Z/
- *   state.mesh         the snapshot: states, messages, learned impedance and arrival times, routes
- *   conflicts.sqlite   the conflict log and its quarantine; absent if there is none
- *   conflicts.head     the length of that log
- *   manifest.json
+ *     state.mesh         the snapshot: states, messages, learned impedance and arrival times, routes
+ *     conflicts.sqlite   the conflict log and its quarantine; absent if there is none
+ *     conflicts.head     the length of that log
+ *     manifest.json
  */
 
 import { createHash } from "node:crypto";
