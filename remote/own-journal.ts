@@ -234,8 +234,8 @@ export class OwnJournal {
   }
 
   /**
-   * The copy may have lacked the last batch of the run before. Either the sends of its turns are with another node, or those
-   * turns were repeated.
+   * The copy may have lacked the last batch of the previous run. Either the sends of its turns are with another node,
+   * or those turns were repeated.
    */
   #discardUnconfirmed(): void {
     const { side, tail } = this.#ports;

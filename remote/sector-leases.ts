@@ -33,7 +33,7 @@ export interface LeaseOptions {
   /** Different at each start. A suffix is added each time the node is declared dead. */
   readonly incarnation: string;
   readonly sectors: number;
-  /** A node that has not renewed for so long may be declared dead, ms. */
+  /** Lease duration, ms. A node that has not renewed within it may be declared dead. */
   readonly leaseMs: number;
   /** Expected number of nodes. Until they have joined, each takes only its share of new sectors. Default 1. */
   readonly expected?: number;

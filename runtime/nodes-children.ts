@@ -19,8 +19,8 @@ interface Refused {
 const ELSEWHERE = /^([^/]+)\/(spawned-\d+)$/;
 
 /**
- * Children that agents spawn live where those do, and are numbered by each node: others call them by its name,
- * `two/spawned-3`. All that can be done with them by address is done there.
+ * Forwards requests for spawned children to their node. A child lives on its parent's node and is numbered per node, so
+ * other nodes address it with the node's name, as in `two/spawned-3`.
  *
  * A ref to a child is not valid on another node. A child's messages to other nodes are sent in the name, and with the
  * rights, of the agent that it descends from.

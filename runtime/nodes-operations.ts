@@ -17,9 +17,9 @@ interface Told {
 }
 
 /**
- * Goes on with the operations that a lost node had begun: whoever has the orchestrator's role asks all others what they
- * know of them, hears of their parts from then on, and sends the lost node's own parts to those who have its sectors
- * now. What has no time left ends as it stands.
+ * Resumes the operations of a lost node. The node with the orchestrator role asks all nodes what they know about each
+ * operation, receives their reports from then on, and resends the lost node's own parts to the new hosts of its
+ * sectors. An operation past its deadline ends with the results so far.
  *
  * The lost node's own agents are asked again unless its journal shows that they had finished. Without a journal entry
  * (no `dataDir`, or a broadcast) only read-only verbs are repeated, and the other agents are TRANSIT. A wave that had

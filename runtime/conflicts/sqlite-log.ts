@@ -121,8 +121,8 @@ export function logFiles(dataDir: string): { readonly log: string; readonly anch
 }
 
 /**
- * The log of conflicts in an SQLite file: WAL, each append synced to disk before it returns, one writer at a time.
- * It works on the calling thread, which therefore is one of its own (`log-thread.ts`).
+ * The conflict log in an SQLite file, in WAL mode with a single writer. Each append is synced before it returns. Calls
+ * block, so it runs on a dedicated thread (`log-thread.ts`).
  *
  * An unsigned log is adopted once, if its chain is intact and as long as `conflicts.head` says. An incident and every
  * verification (`takenOver`) report that, because earlier changes to those entries cannot be detected.

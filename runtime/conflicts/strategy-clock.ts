@@ -12,11 +12,9 @@ const CLOCK_MS = 2000;
 const MAX_AGENTS = 64;
 
 /**
- * CLOCK_RECONCILIATION: puts the events that the conflict names, and the messages that led to it, into the order of
- * their Lamport stamps, finds where clocks contradict it, names the clock that is off and by how much (measured by the
- * agent's probes where there are any), and sets the times right.
- *
- * It corrects the events' times only, and sets no clock.
+ * CLOCK_RECONCILIATION: orders the conflict's events, or else the messages that led to it, by Lamport stamp, and finds
+ * where wall-clock times contradict that order. Identifies the drifting clock and its offset, using the agent's probes
+ * if there are any. It corrects the events' times only, and sets no clock.
  */
 export async function strategyClock(at: Case): Promise<Finding> {
   const { record, steps, ports } = at;

@@ -15,10 +15,10 @@ export type Resend =
 const OPERATION = /^operation (\d+)$/;
 
 /**
- * HOLD_AND_REREQUEST: traffic goes around the source at once; the payload is requested from it again by its behavior's
- * `resend`. When its hash is the one that was promised and the agent gets it, the conflict is resolved, which lets the
- * source go. Otherwise the source stays held, and a person decides. The payload of an operation is the orchestrator's:
- * the copy that was read is left alone, and it is asked for another.
+ * HOLD_AND_REREQUEST: routes traffic around the source at once, and requests the payload again through its `resend`
+ * hook. If the hash is the promised one and the agent accepts the payload, the conflict is resolved and the source
+ * released. Otherwise the source stays held for human review. An operation's payload comes from the orchestrator, so
+ * the corrupt copy is abandoned and the orchestrator is asked for a new one.
  *
  * Each conflict holds its source separately, also across a restart. `route allow` does not release such a hold, and
  * resolving a conflict does not release an operator's `route avoid`. A payload from outside the mesh goes to a person.

@@ -397,7 +397,7 @@ export class NodeGateway implements Gateway {
     }
   }
 
-  /** This node was declared dead: others may have finished its durable messages, so they wait for the journal's copy. */
+  /** This node was declared dead. Others may have finished its durable messages, so these wait for replication. */
   withhold(): void {
     const { words } = this.#dispatcher.view.custody;
     for (const [id, held] of this.#held) {

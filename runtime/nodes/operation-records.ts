@@ -15,7 +15,7 @@ export interface OperationRecord {
   readonly plan: SentPlan;
   /** The encoded payload for the agents. */
   readonly payload: Uint8Array;
-  /** `about` and `whom` arrive right after the plan. */
+  /** This and the next field arrive right after the plan. */
   about?: SentAbout;
   readonly whom: WhomTuple[];
   /** The operation's parts in this node's sectors. */

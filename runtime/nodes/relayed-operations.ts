@@ -69,9 +69,9 @@ export interface AdoptedOperation {
 }
 
 /**
- * Operations over several nodes: each gets the parts of its sectors, plans them by its own estimates, and tells in the
- * words of its own sectors' reports, which are counted here as if they were of this node. At least one other node
- * knows all that it takes to go on with it.
+ * Runs operations across nodes. Each node gets the parts for its sectors, schedules them by its own estimates, and
+ * forwards its sectors' reports, which are counted here like local ones. At least one other node has everything needed
+ * to resume the operation.
  *
  * When a sector moves, its part follows with its progress: finished agents are not asked again, interrupted ones are,
  * and READY ones act on the new node. If the node dies instead, agents that had acted without being reported are asked

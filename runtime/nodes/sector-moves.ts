@@ -65,7 +65,7 @@ export interface MovePorts {
 }
 
 /**
- * Brings sectors to this node and away from it while it runs.
+ * Migrates sectors to and from this node while it runs.
  *
  * A turn that outlasts the drain is cut off, and its message is handled again on the new node.
  */

@@ -185,7 +185,7 @@ export class WholeInbox implements HumanInbox {
     const open = others.filter((other) => other.item.state === "open");
     const [ending] = endingOf(item);
     await Promise.all(open.map(({ node }) => this.#follow(node, ending)));
-    // For an item that was already decided, the error says by whom.
+    // For an item that was already decided, the error names the decider.
     return isOpen ? item : decide();
   }
 
