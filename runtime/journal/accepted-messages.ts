@@ -1,19 +1,19 @@
 import { NameMap } from "./name-map.ts";
 
-/** So many are remembered. */
+/** Default number of messages remembered. */
 export const ACCEPTED_KEPT = 65_536;
 
-/** Numbers for each: origin, sequence, sector. */
+/** Numbers per message: origin, sequence, sector. */
 const STRIDE = 3;
 
 /**
- * The durable messages that the sectors of a node were given last, by origin and sequence, which name each for ever:
- * what comes again, because its sender could not hear that it had come, is known.
+ * The durable messages most recently accepted for a node's sectors, by their permanent id (origin and sequence). It
+ * detects duplicates that a sender resends because it missed the acknowledgement.
  */
 export class AcceptedMessages {
   readonly #kept: number;
   readonly #places = new NameMap<number>();
-  /** In their order, as a ring. */
+  /** A ring buffer, in arrival order. */
   #order = new Float64Array(32 * STRIDE);
   #next = 0;
   #count = 0;
@@ -38,12 +38,12 @@ export class AcceptedMessages {
     this.#next = (place + 1) % this.#kept;
   }
 
-  /** Forgets one: should it come, it is new. False when it was not known. */
+  /** Forgets a message, so that it counts as new if it arrives again. False if it was not known. */
   delete(origin: number, sequence: number): boolean {
     return this.#places.take(origin, sequence) !== undefined;
   }
 
-  /** Forgets all of a sector. */
+  /** Forgets all messages of a sector. */
   forget(sector: number): void {
     for (let place = 0; place < this.#count; place++)
       if (this.#order[place * STRIDE + 2] === sector) this.#empty(place);
@@ -52,7 +52,7 @@ export class AcceptedMessages {
   #empty(place: number): void {
     const origin = this.#order[place * STRIDE];
     const sequence = this.#order[place * STRIDE + 1];
-    // Not one that was forgotten, and has come again.
+    // Keep a message that was forgotten and has since been added at another position.
     if (this.#places.get(origin, sequence) === place) this.#places.take(origin, sequence);
   }
 

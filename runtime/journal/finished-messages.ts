@@ -17,33 +17,33 @@ import type { JournalReader } from "./journal-files.ts";
 import { readJournal } from "./journal-segments.ts";
 import { NameMap } from "./name-map.ts";
 
-/** Names of durable messages: origin, sequence, … */
+/** Ids of durable messages, flattened: origin, sequence, … */
 export type MessageNames = readonly number[];
 
-/** So many of all sectors together are told of: the last. */
+/** Only this many of the most recent messages, across all sectors, are reported. */
 export const FINISHED_KEPT = 131_072;
 
-/** Stands for an origin where a sector has begun anew. */
+/** A sentinel origin that marks where a sector started from scratch. */
 const ANEW = -1;
 
 /**
- * The durable messages that are over for good, as far as a journal goes back, by the agents that they were for. That
- * goes with a sector wherever it goes: whoever still has a copy of one may send it to the next node.
+ * The durable messages that a journal records as finished, with their target agents. The list moves with a sector,
+ * because a node that still has a copy of a message may resend it to the sector's next node.
  */
 export class FinishedMessages {
-  /** Of those that were accepted, and are not over. */
+  /** The target agent of each accepted, unfinished message. */
   readonly #targets = new NameMap<number>();
-  /** In their order: origin, sequence, agent, … */
+  /** Flattened, in journal order: origin, sequence, agent, … */
   readonly #ended: number[] = [];
 
-  /** Throws JournalCorruptError when the files are not what was written. */
+  /** Throws JournalCorruptError when the files are damaged. */
   static of(files: JournalReader): FinishedMessages {
     const finished = new FinishedMessages();
     readJournal(files, (memory, word) => finished.apply(memory, word));
     return finished;
   }
 
-  /** Takes account of the entry at `word`. */
+  /** Applies the entry at `word`. */
   apply({ words, doubles }: EntryMemory, word: number): void {
     const kind = words[word + FRAME_TYPE] & 0xff;
     if (kind === EntryKind.ACCEPT) {
@@ -67,7 +67,7 @@ export class FinishedMessages {
     }
   }
 
-  /** The last of those for the sector with the agents from `from` up to `to`, since that has begun here. */
+  /** The latest finished messages of the sector with agents `from` up to `to`, since it started on this node. */
   between(from: number, to: number): MessageNames {
     const ended = this.#ended;
     const names: number[] = [];

@@ -24,13 +24,13 @@ import {
 import { SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 
-/** Origin and sequence of durable messages, by how notes of what their turns have sent call them. */
+/** Origin and sequence of durable messages, keyed by the name that their turns' send records use. */
 type DurableNames = Map<string, readonly [origin: number, sequence: number]>;
 
 /**
- * What a mesh has from the cut that it starts from, as entries for its own journal, which has heard of none of it: the
- * states of its agents, durable messages, and what the turns of these had sent. To be read before any worker begins. Of
- * several nodes each has all states, and messages when their sectors begin there (`nodes/durable-arrivals.ts`).
+ * Converts the starting cut into entries for the mesh's own journal, which does not have them yet: agent states,
+ * durable messages, and the send records of those messages' turns. Call it before any worker starts. With several
+ * nodes, each journals all states now, and messages when their sector starts there (`nodes/durable-arrivals.ts`).
  */
 export function inheritedEntries({ memory, topology }: MeshPlan): Uint8Array[] {
   const { agents } = createTopology(topology);
@@ -64,7 +64,7 @@ function stateEntry({ words, bytes }: Custody, agent: number, slot: number): Uin
   return entry.bytes;
 }
 
-/** Its frame, as it stands. */
+/** A message's entry is its frame, unchanged. */
 function messageEntry({ words, doubles, bytes }: Custody, at: number, names: DurableNames) {
   const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
   const createdMs = doubles[(at >>> 1) + FRAME_CREATED_F64];

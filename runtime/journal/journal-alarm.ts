@@ -2,10 +2,10 @@ import type { Log } from "../../actors/ports.ts";
 import type { Incident } from "../api/incident-api.ts";
 import { systemClock } from "../machine/clock.ts";
 
-/** A nearly full disk takes one write and refuses the next: it has recovered after this long without a failure, ms. */
+/** Time without a failure after which the disk counts as recovered, ms. A nearly full disk fails intermittently. */
 const STEADY_MS = 5_000;
 
-/** Reports a journal that cannot be written: one incident and log line when that begins, one line when it is over. */
+/** Reports an unwritable journal: one incident and log line when the failure starts, and one line when it ends. */
 export class JournalAlarm {
   readonly #log: Log;
   readonly #onIncident: (incident: Incident) => void;
@@ -17,7 +17,7 @@ export class JournalAlarm {
     this.#onIncident = onIncident;
   }
 
-  /** A write has failed; the writer tries again every `retryMs`. */
+  /** A write has failed; the writer retries every `retryMs`. */
   failing({ code, message }: Error & { readonly code: string }, retryMs: number): void {
     clearTimeout(this.#steady);
     if (this.#isRaised) return;
@@ -35,7 +35,7 @@ export class JournalAlarm {
     }, STEADY_MS).unref();
   }
 
-  /** The writer's thread has crashed, and is not started again. */
+  /** The writer's thread has crashed and will not be restarted. */
   crashed({ message }: Error): void {
     clearTimeout(this.#steady);
     const sentence = "the journal's writer has ended: nothing durable is accepted";

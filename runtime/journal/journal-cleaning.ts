@@ -6,18 +6,18 @@ import type { JournalFiles } from "./journal-files.ts";
 import type { LiveEntries } from "./journal-live.ts";
 import { JournalCorruptError, readMemory, segmentName } from "./journal-segments.ts";
 
-/** Bytes written again at once, so that what is new does not wait for long. */
+/** Bytes rewritten per batch, so that new entries do not wait long. */
 const CHUNK_BYTES = 512 * 1024;
 
 /**
- * The oldest segment on its way out: what of it still counts is written again, behind everything, a part with each
- * batch. Nothing before it is left, so what only ends something (done messages, closed operations) is not.
+ * Compacts the oldest segment: its live entries are appended to the journal again, a chunk per batch. Entries that only
+ * end something (finished messages, closed operations) are dropped, because no older segment remains.
  */
 export class SegmentCleaning {
   readonly number: number;
-  /** That the segment has. */
+  /** The segment's size. */
   readonly bytes: number;
-  /** Bytes that had to be written again. */
+  /** Bytes rewritten so far. */
   rewritten = 0;
   readonly #memory: EntryMemory;
   readonly #words: number[] = [];
@@ -40,7 +40,7 @@ export class SegmentCleaning {
     }
   }
 
-  /** Adds to the draft what still counts; true when that was the last of it. */
+  /** Adds the next chunk of live entries to the draft; true when it was the last. */
   draft(draft: JournalDraft, live: LiveEntries<number>): boolean {
     const { words, doubles } = this.#memory;
     let bytes = 0;

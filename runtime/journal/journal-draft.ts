@@ -12,7 +12,7 @@ import {
   writeEntry,
 } from "../../mailbox/journal-entry.ts";
 
-/** The batch that is being put together: entries one behind the other, and room for the header before them. */
+/** Builds a batch: consecutive entries, with space for the header in front. */
 export class JournalDraft {
   #memory: EntryMemory = entryMemory(new ArrayBuffer(256 * 1024));
   #end = JOURNAL_BATCH_BYTES;
@@ -39,7 +39,7 @@ export class JournalDraft {
     this.#memory.bytes.set(bytes.subarray(word * 4, word * 4 + length), at);
   }
 
-  /** Adds an entry that is a text. */
+  /** Adds a text entry. */
   addText(kind: number, text: string): void {
     const bytes = new TextEncoder().encode(text);
     const at = this.#claim(ENTRY_BYTES + bytes.length);
@@ -47,7 +47,7 @@ export class JournalDraft {
     this.#memory.bytes.set(bytes, at + ENTRY_DATA * 4);
   }
 
-  /** Adds the entry that makes a message a dead letter. */
+  /** Adds the entry that marks a message as a dead letter. */
   addDead(mark: DeadMark): void {
     const at = this.#claim(DEAD_BYTES);
     writeDead(this.#memory, at >>> 2, mark);
@@ -68,7 +68,7 @@ export class JournalDraft {
     }
   }
 
-  /** Makes it a batch; its bytes are good until the next change. */
+  /** Seals the batch. The returned bytes are valid until the next change. */
   seal(sequence: number, ordinal: number): Uint8Array {
     sealBatch(this.#memory, this.length, this.#count, sequence, ordinal);
     return this.#memory.bytes.subarray(0, this.#end);
@@ -83,12 +83,12 @@ export class JournalDraft {
     }
   }
 
-  /** Room for one entry, blank behind its length; its first byte. */
+  /** Reserves space for one entry, with zeroed padding, and returns its byte offset. */
   #claim(length: number): number {
     const at = this.#end;
     const end = at + entryRoom(length);
     if (end > this.#memory.bytes.length) this.#grow(end);
-    // What does not fill eight bytes must not be what an earlier batch left there: sums are over it too.
+    // The checksum covers the padding too, so clear what an earlier batch left there.
     this.#memory.bytes.fill(0, end - 8, end);
     this.#end = end;
     this.#count++;

@@ -25,19 +25,19 @@ import { NameMap } from "./name-map.ts";
 /** A durable message that a lost mesh had accepted and not finished. */
 export interface LeftMessage extends CutMessage {
   readonly value: unknown;
-  /** Digests of what its turn had sent durably, if it was open: see `dispatch/turn-sends.ts`. */
+  /** Digests of the durable sends of its turn, if the turn was open: see `dispatch/turn-sends.ts`. */
   readonly sent: readonly number[];
 }
 
-/** A durable message that a journal has accepted, or begun to handle, after an earlier point. */
+/** A durable message that a journal accepted, or began to handle, after an earlier point. */
 export interface LaterMessage extends CutMessage {
-  /** What sent it, if it has {@link FrameFlag.PROVISIONAL} and was accepted after that point. */
+  /** The kind of sender, if the message has {@link FrameFlag.PROVISIONAL} and was accepted after that point. */
   readonly provisional: "turn" | "node" | undefined;
-  /** Its turn has sent something durably after that point, and was not over then. */
+  /** True if its turn made a durable send after that point and had not ended by then. */
   readonly hasSent: boolean;
 }
 
-/** A {@link LaterMessage}, what its turn had sent before it came here, and how it ended. */
+/** A {@link LaterMessage}, the sends that its turn had made before it arrived here, and how it ended. */
 interface LaterEntry {
   readonly message: LaterMessage;
   readonly sent: readonly number[];
@@ -45,13 +45,13 @@ interface LaterEntry {
   end: "open" | "handled" | "handed over";
 }
 
-/** What the journal of a mesh that is lost says, for those who go on in its place. */
+/** Reads the journal of a lost mesh, for the nodes that take over from it. */
 export class JournalEstate {
   readonly #journal: RecoveredJournal;
   readonly #codec: PayloadCodec;
   #open: readonly CutMessage[] | undefined;
 
-  /** Throws JournalCorruptError when the files are not what was written. */
+  /** Throws JournalCorruptError when the files are damaged. */
   constructor(files: JournalReader) {
     this.#journal = recoverJournal(files);
     this.#codec = codecOf(this.#journal.shapes);
@@ -62,17 +62,17 @@ export class JournalEstate {
     return this.#journal.finished.between(from, to);
   }
 
-  /** The number of its next batch. */
+  /** The sequence number of the journal's next batch. */
   get nextBatch(): number {
     return this.#journal.read.sequence;
   }
 
-  /** Whether it had accepted a message and not finished it. */
+  /** Whether the journal has a message as accepted and unfinished. */
   isOpen(origin: number, sequence: number): boolean {
     return this.#journal.live.messages.get(origin)?.has(sequence) === true;
   }
 
-  /** The states of those agents from `from` up to `to` that had any. */
+  /** The stored states of the agents from `from` up to `to`. */
   statesOf(from: number, to: number): SavedState[] {
     const { states } = this.#journal.live;
     const found: SavedState[] = [];
@@ -83,7 +83,7 @@ export class JournalEstate {
     return found;
   }
 
-  /** Operations that it had begun and not ended, encoded, and by agent how that had ended. */
+  /** The unfinished operations, encoded, with each agent's outcome so far. */
   get operations(): readonly {
     readonly opened: Uint8Array;
     readonly outcomes: ReadonlyMap<number, number>;
@@ -93,12 +93,12 @@ export class JournalEstate {
     });
   }
 
-  /** Those of each sender in the order in which it sent them; `leftMs` is the deadline by the clock of that mesh. */
+  /** The unfinished messages, in each sender's order. `leftMs` is the absolute deadline on the lost mesh's clock. */
   get messages(): LeftMessage[] {
     return this.messagesFor(0, Number.POSITIVE_INFINITY);
   }
 
-  /** The same of those for the agents from `from` up to `to`. */
+  /** Like {@link messages}, for the agents from `from` up to `to` only. */
   messagesFor(from: number, to: number): LeftMessage[] {
     this.#open ??= messagesOf(this.#journal.live);
     return this.#open
@@ -106,15 +106,15 @@ export class JournalEstate {
       .map((message) => this.#withValue(message));
   }
 
-  /** Messages that are open in the same journal as its `files` are by now. */
+  /** The messages that are unfinished in `files`, a later version of the same journal. */
   openSince(files: JournalReader): LaterMessage[] {
     const { entries } = this.#readLater(files);
     return entries.filter(({ end }) => end === "open").map(({ message }) => message);
   }
 
   /**
-   * Messages that the same journal has accepted since, as its `files` are by now, and has handled or let go of in the
-   * middle of a turn: no other node has continued from those turns. Only those that `isWanted` are decoded.
+   * The messages that `files`, a later version of the same journal, has since accepted and either handled or handed
+   * over in mid-turn. No other node has continued those turns. Only those that pass `isWanted` are decoded.
    */
   handledSince(files: JournalReader, isWanted: (message: LaterMessage) => boolean): LeftMessage[] {
     const { entries, shapes } = this.#readLater(files);
@@ -127,12 +127,12 @@ export class JournalEstate {
       .map(({ message, sent }) => ({ ...message, value: payloadOf(codec, message), sent }));
   }
 
-  /** The messages of the journal in `files`, in their order, without those that ended before this estate did. */
+  /** The messages in `files`, in order, except those that had already ended in this version of the journal. */
   #readLater(files: JournalReader): { entries: LaterEntry[]; shapes: readonly Shape[] } {
     const { read, live } = this.#journal;
     const entries = new Set<LaterEntry>();
     const open = new NameMap<LaterEntry>();
-    /** How many sends each turn has noted. A note may stand before its message in a batch. */
+    /** The number of sends recorded for each turn. A send record may precede its message in a batch. */
     const noted = new NameMap<number>();
     let shapes = "[]";
     readJournal(files, (memory, word, ordinal) => {
@@ -155,7 +155,7 @@ export class JournalEstate {
           wasOpen,
           end: "open",
         };
-        // Compaction writes an open message again.
+        // Compaction rewrites open messages.
         entries.delete(open.get(origin, message.sequence) as LaterEntry);
         entries.add(entry);
         open.set(origin, message.sequence, entry);

@@ -1,6 +1,6 @@
 /**
- * How far the journal reaches, recorded outside of it. A journal that has lost its end looks exactly like one that a
- * crash tore, so only a separate record can tell the two apart.
+ * Records the journal's extent in a separate file. A journal that has lost its end looks exactly like one with a torn
+ * write, so only a separate record can tell the two apart.
  */
 import {
   closeSync,
@@ -79,7 +79,7 @@ export class ExtentFile {
     const folder = this.#folder;
     const recorded = this.#read();
     if (recorded === undefined) {
-      // Without a record, which 0.1.0 did not write, only a journal with no readable header is known to be damaged.
+      // Without a record (0.1.0 wrote none), only a journal with no readable header is known to be damaged.
       if (read.segments.length === 0 && read.stillborn !== undefined)
         throw truncated(folder, `${read.stillborn} is empty or has no header`, undefined);
       return;

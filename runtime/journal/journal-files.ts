@@ -14,49 +14,49 @@ import {
 import { dirname, join } from "node:path";
 import { replaceFile } from "../machine/replaced-file.ts";
 
-/** Of a data folder. */
+/** The journal's subdirectory in a data directory. */
 export const JOURNAL_FOLDER = "journal";
 
-/** A file that is only written at its end. Every method throws what the system has to say. */
+/** An append-only file. Every method throws the file system's errors. */
 export interface JournalFile {
-  /** Writes all of `bytes` behind what is there. */
+  /** Appends all of `bytes`. */
   append(bytes: Uint8Array): void;
   /** Returns when everything appended is on disk. */
   sync(): void;
-  /** Cuts the file to its first `bytes`, where the next append goes. */
+  /** Truncates the file to `bytes`; the next append starts there. */
   truncate(bytes: number): void;
   close(): void;
 }
 
-/** What it takes to read a journal. */
+/** Read access to a journal's files. */
 export interface JournalReader {
-  /** Names of the files in the folder. */
+  /** Names of the files in the directory. */
   list(): readonly string[];
-  /** All bytes of a file, at the start of a buffer of its own. */
+  /** All bytes of a file, at the start of a new buffer. */
   read(name: string): Uint8Array;
 }
 
-/** All that the journal asks of a file system, of one folder. Synchronous: its writer is a thread of its own. */
+/** The file system port of the journal, for one directory. Synchronous, because the writer has a dedicated thread. */
 export interface JournalFiles extends JournalReader {
-  /** Makes a file that must not exist. */
+  /** Creates a file, which must not exist yet. */
   create(name: string): JournalFile;
   remove(name: string): void;
-  /** Returns when it is on disk which files there are. */
+  /** Returns when the directory's entries are on disk. */
   syncFolder(): void;
 }
 
-/** What a node among others asks of the same folder besides. */
+/** The additional operations that a multi-node mesh needs on the same directory. */
 export interface JournalFolder extends JournalFiles {
-  /** At most `length` bytes of a file from `offset` on; undefined when it cannot be had. */
+  /** At most `length` bytes of a file, from `offset`; undefined when the file cannot be opened. */
   part(name: string, offset: number, length: number): Uint8Array | undefined;
-  /** Whatever happens, the name stands for the old bytes or the new. Returns when they are on disk. */
+  /** Replaces a file atomically. Returns when the new bytes are on disk. */
   replace(name: string, bytes: Uint8Array): void;
 }
 
-/** The real files of a folder, which is made when it is missing. */
+/** Opens a journal directory on the real file system, creating it if necessary. */
 export function openJournalFiles(folder: string): JournalFolder {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  // The folder itself must survive too, or what is synced in it is nowhere.
+  // Sync the parent too, or a crash could lose the directory with everything in it.
   syncPath(dirname(folder));
   return {
     list: () => readdirSync(folder),

@@ -10,7 +10,7 @@ import {
   turnKeyOf,
 } from "../../mailbox/journal-entry.ts";
 
-/** An operation that has begun and not ended, and how it stands. */
+/** An unfinished operation and its progress. */
 export interface LiveOperation<Value> {
   readonly opened: Value;
   /** By agent, the last outcome. */
@@ -23,15 +23,15 @@ export interface LiveLetter<Value> {
   readonly mark: DeadMark;
 }
 
-/** The maps of {@link LiveEntries}, which is all that can be passed to another thread. */
+/** The maps of {@link LiveEntries}, which are the part that can be cloned to another thread. */
 export type LiveParts<Value> = Pick<
   LiveEntries<Value>,
   "states" | "messages" | "letters" | "operations" | "sends"
 >;
 
 /**
- * What of a journal still counts: the newest state of each agent, messages that are not over, dead letters, operations
- * that have not ended. `Value` is what is kept of each such entry: its place, or its bytes.
+ * The live entries of a journal: each agent's newest state, unfinished messages, dead letters and unfinished
+ * operations. `Value` is what is kept for each entry: its ordinal or its contents.
  */
 export class LiveEntries<Value> {
   /** By agent: its newest state. */
@@ -41,10 +41,10 @@ export class LiveEntries<Value> {
   /** By origin and sequence. */
   readonly letters: Map<number, Map<number, LiveLetter<Value>>> = new Map();
   readonly operations: Map<number, LiveOperation<Value>> = new Map();
-  /** By origin and sequence of what an open turn is of: what it has sent, by its place among them. */
+  /** The sends of each open turn: by the turn's origin and sequence, then by the send's index in the turn. */
   readonly sends: Map<number, Map<number, Map<number, Value>>> = new Map();
 
-  /** Of what another thread was told. */
+  /** Rebuilds an instance from parts that were cloned between threads. */
   static of<Value>(parts: LiveParts<Value>): LiveEntries<Value> {
     const live = new LiveEntries<Value>();
     for (const [agent, value] of parts.states) live.states.set(agent, value);
@@ -55,7 +55,7 @@ export class LiveEntries<Value> {
     return live;
   }
 
-  /** Takes account of the entry at `word`; `keep` gives what to keep of it. */
+  /** Applies the entry at `word`; `keep` returns the value to store for it. */
   apply({ words, doubles }: EntryMemory, word: number, keep: () => Value): void {
     const subject = words[word + ENTRY_SUBJECT];
     const data = (word + ENTRY_DATA) >>> 1;
@@ -103,7 +103,7 @@ export class LiveEntries<Value> {
     }
   }
 
-  /** What is kept of the entry at `word`, if the entry is of a kind that can count and still does. */
+  /** The value stored for the entry at `word`; undefined if the entry is not live. */
   kept({ words, doubles }: EntryMemory, word: number): Value | undefined {
     switch (words[word + FRAME_TYPE] & 0xff) {
       case EntryKind.ACCEPT:
@@ -127,14 +127,14 @@ export class LiveEntries<Value> {
     }
   }
 
-  /** The dead letter that the ACCEPT at `word` has become, if it has. */
+  /** The dead letter that the ACCEPT entry at `word` has become, if any. */
   letterOf(doubles: Float64Array, word: number): LiveLetter<Value> | undefined {
     return this.letters
       .get(doubles[(word >>> 1) + FRAME_OPERATION_F64])
       ?.get(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
   }
 
-  /** Messages that are not over. */
+  /** The number of unfinished messages. */
   get messageCount(): number {
     let count = 0;
     for (const messages of this.messages.values()) count += messages.size;
@@ -145,7 +145,7 @@ export class LiveEntries<Value> {
     return this.states.size + this.messages.size + this.letters.size + this.operations.size === 0;
   }
 
-  /** The same with something else kept of each entry. */
+  /** A copy with each entry's value transformed. */
   map<Other>(change: (value: Value) => Other): LiveEntries<Other> {
     const other = new LiveEntries<Other>();
     for (const [agent, value] of this.states) other.states.set(agent, change(value));
@@ -174,7 +174,7 @@ export class LiveEntries<Value> {
   #outcome(operation: number, agent: number, outcome: number): void {
     this.operations.get(operation)?.outcomes.set(agent, outcome);
     this.#turnOver(...turnKeyOf({ operation, agent, acts: false }));
-    // Its act may have begun in the same cycle, and what that has sent stands before this.
+    // The agent's act may have begun in the same cycle, in which case its sends precede this entry.
     if (outcome !== HELD) this.#turnOver(...turnKeyOf({ operation, agent, acts: true }));
   }
 
@@ -184,7 +184,7 @@ export class LiveEntries<Value> {
     this.sends.set(origin, turns.set(sequence, sent.set(place, value)));
   }
 
-  /** The turn is over, and with it what it had sent. */
+  /** Drops the send records of a turn that has ended. */
   #turnOver(origin: number, sequence: number): void {
     const turns = this.sends.get(origin);
     if (turns?.delete(sequence) === true && turns.size === 0) this.sends.delete(origin);

@@ -36,27 +36,27 @@ import type { JournalReader } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import { type ReadJournal, readJournal } from "./journal-segments.ts";
 
-/** What mesh a journal is of; stands in every segment. */
+/** Identifies the mesh that a journal belongs to; written in every segment. */
 export interface JournalMesh {
-  /** Of this journal among those of all meshes: numbers of its runs are counted from here. */
+  /** Unique among journals. The journal's run numbers are offset by it. */
   readonly id: number;
   readonly run: number;
-  /** Highest incarnation of its threads when it was written. */
+  /** Highest thread epoch at the time of writing. */
   readonly epoch: number;
   readonly topology: Cut["topology"];
-  /** Names of the agents' modules, and of what they make agents. */
+  /** Names of the agent modules. */
   readonly modules: readonly string[];
-  /** SHA-256 of which agent is of which module. */
+  /** SHA-256 of the assignment of agents to modules. */
   readonly moduleOf: string;
 }
 
-/** One entry that counts. */
+/** One live entry. */
 interface Kept {
   readonly ordinal: number;
   readonly value: CutMessage | Uint8Array | number;
 }
 
-/** What a journal on disk comes to. */
+/** The result of reading a journal from disk. */
 export interface RecoveredJournal {
   readonly read: ReadJournal;
   readonly live: LiveEntries<Kept>;
@@ -65,12 +65,12 @@ export interface RecoveredJournal {
   readonly shapes: readonly Shape[];
   /** Highest incarnation of any thread. */
   readonly epoch: number;
-  /** The last run stopped in good order. */
+  /** True if the last run stopped cleanly. */
   readonly stopped: boolean;
   readonly finished: FinishedMessages;
 }
 
-/** Reads a journal; throws JournalCorruptError when it is not what was written. */
+/** Reads a journal. Throws JournalCorruptError when it is damaged. */
 export function recoverJournal(files: JournalReader): RecoveredJournal {
   const live = new LiveEntries<Kept>();
   const finished = new FinishedMessages();
@@ -104,7 +104,7 @@ function textOf({ words, bytes }: EntryMemory, word: number): string {
   return new TextDecoder().decode(bytes.subarray(from, from + words[word + ENTRY_SUBJECT]));
 }
 
-/** What is kept of an entry that may count: a message, the bytes of a state or a plan, the digest of what was sent. */
+/** The value kept for a live entry: a message, the bytes of a state or plan, or the digest of a send. */
 function keptOf(memory: EntryMemory, word: number, kind: number): Kept["value"] {
   const { words, doubles, bytes } = memory;
   if (kind === EntryKind.SENT) return doubles[((word + ENTRY_DATA) >>> 1) + 2];
@@ -114,7 +114,7 @@ function keptOf(memory: EntryMemory, word: number, kind: number): Kept["value"] 
   return bytes.slice(from, from + length);
 }
 
-/** The durable message that an ACCEPT is. */
+/** Decodes the ACCEPT entry at `word` into its durable message. */
 export function messageAt(memory: EntryMemory, word: number): CutMessage {
   const { words, doubles, bytes } = memory;
   const firstName = broughtNameAt(memory, word);
@@ -134,7 +134,7 @@ export function messageAt(memory: EntryMemory, word: number): CutMessage {
     priority: framePriority(words[word + FRAME_TYPE]),
     sequence: double(FRAME_SEQUENCE_F64),
     createdMs: double(FRAME_CREATED_F64),
-    // Absolute here; the time that is left is said when it is known from when on.
+    // An absolute deadline here. The caller converts it to the time left once it knows the reference time.
     leftMs: double(FRAME_DEADLINE_F64) || Number.POSITIVE_INFINITY,
     payload,
     redelivered: true,
@@ -145,8 +145,8 @@ export function messageAt(memory: EntryMemory, word: number): CutMessage {
 }
 
 /**
- * The cut from which a mesh goes on: states, and messages that are not over, those of one sender in the order in
- * which it sent them. What belonged to spawned children, who are gone, is left out.
+ * Builds the cut that a mesh resumes from: states, and unfinished messages in each sender's order. Spawned children are
+ * not recovered, so their entries are left out.
  */
 export function cutOfJournal(
   { live, mesh, shapes, epoch }: RecoveredJournal,
@@ -196,7 +196,7 @@ export function cutOfJournal(
   };
 }
 
-/** Those of one thread in its order, the older runs first. */
+/** The unfinished messages in each sending thread's order, older runs first. */
 export function messagesOf(live: LiveEntries<Kept>): CutMessage[] {
   const origins = [...live.messages].sort(([a], [b]) => a - b);
   return origins.flatMap(([, messages]) =>
@@ -216,7 +216,7 @@ function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
     .sort((a, b) => a.atMs - b.atMs || a.sequence - b.sequence);
 }
 
-/** What turns had sent that had not ended. */
+/** The send records of unfinished turns. */
 function sendsOf({ sends, messages }: LiveEntries<Kept>): SentBelonging[] {
   const found: SentBelonging[] = [];
   for (const [origin, turns] of sends)
@@ -240,7 +240,7 @@ function sendsOf({ sends, messages }: LiveEntries<Kept>): SentBelonging[] {
   return found;
 }
 
-/** Throws, with both sides, when a journal that still has something is another mesh's. */
+/** Throws MESH_JOURNAL_MISMATCH, describing both meshes, when a non-empty journal belongs to a different mesh. */
 export function checkJournalMesh(folder: string, written: JournalMesh, mine: JournalMesh): void {
   const theirs = createTopology(written.topology);
   const own = createTopology(mine.topology);

@@ -18,7 +18,7 @@ export function segmentName(number: number): string {
   return `segment-${String(number).padStart(12, "0")}.journal`;
 }
 
-/** Numbers of the segments among these names, the oldest first. */
+/** The segment numbers among these file names, oldest first. */
 export function segmentNumbers(names: readonly string[]): number[] {
   return names
     .map((name) => NAME.exec(name)?.[1])
@@ -27,10 +27,10 @@ export function segmentNumbers(names: readonly string[]): number[] {
     .sort((a, b) => a - b);
 }
 
-/** The journal on disk is not what was written: said with the file and the place, and never worked around. */
+/** The journal on disk is damaged. The error names the file and offset; damage is never skipped silently. */
 export class JournalCorruptError extends MeshError {
   readonly file: string;
-  /** Byte in the file. */
+  /** Byte offset in the file. */
   readonly offset: number;
 
   constructor(file: string, offset: number, fault: string) {
@@ -44,32 +44,32 @@ export class JournalCorruptError extends MeshError {
   }
 }
 
-/** One segment as it was read: which of its bytes count. */
+/** A segment as read, and how many of its bytes are valid. */
 export interface ReadSegment {
   readonly number: number;
   readonly header: SegmentHeader;
-  /** Up to here it is whole. */
+  /** Length of the valid prefix. */
   readonly bytes: number;
-  /** Bytes behind that: of a batch that was never finished. */
+  /** Bytes after that prefix, from a batch that was never completed. */
   readonly tornBytes: number;
 }
 
-/** Sees each entry of a journal in its order. */
+/** Called for each entry of a journal, in order. */
 export type EntryVisitor = (memory: EntryMemory, word: number, ordinal: number) => void;
 
-/** What is known of a journal when all of its segments have been read. */
+/** The result of reading all segments of a journal. */
 export interface ReadJournal {
   readonly segments: readonly ReadSegment[];
-  /** Of the next batch and entry. */
+  /** The numbers of the next batch and the next entry. */
   readonly sequence: number;
   readonly ordinal: number;
-  /** A last segment that was made and never begun; to be removed. */
+  /** The name of a last segment that was created without a complete header; the caller removes it. */
   readonly stillborn: string | undefined;
 }
 
 /**
- * Reads a journal from its oldest segment to its end. A batch that is cut off at the very end was never
- * promised to anybody and is left out; anything else that is wrong throws {@link JournalCorruptError}.
+ * Reads a journal from its oldest segment to its end. A torn batch at the very end was never acknowledged and is
+ * skipped. Any other damage throws {@link JournalCorruptError}.
  */
 export function readJournal(files: JournalReader, visit: EntryVisitor): ReadJournal {
   const numbers = segmentNumbers(files.list());
@@ -98,7 +98,7 @@ export function readJournal(files: JournalReader, visit: EntryVisitor): ReadJour
   return { segments, sequence: next.sequence, ordinal: next.ordinal ?? 1, stillborn };
 }
 
-/** What must come next; the first segment that is left may begin with any entry. */
+/** The expected next batch and entry numbers. The oldest remaining segment may begin with any entry. */
 interface Due {
   readonly sequence: number;
   readonly ordinal: number | undefined;
@@ -118,7 +118,7 @@ function faultOfHeader(
   return undefined;
 }
 
-/** Its header is all that is ever written to a segment before it counts: without a whole one it is nothing yet. */
+/** A segment's header is synced before any batch is written, so a last segment without a whole header is empty. */
 function findStillborn(files: JournalReader, numbers: number[]): string | undefined {
   const last = numbers.at(-1);
   if (last === undefined) return undefined;
@@ -177,7 +177,7 @@ function faultOfOrder(
   return undefined;
 }
 
-/** The file as memory of entries; what does not fill eight bytes at its end is no entry, but still counts as bytes. */
+/** Reads a file as entry memory. Trailing bytes short of a multiple of eight appear in `bytes` only. */
 export function readMemory(files: JournalReader, name: string): EntryMemory {
   const bytes = files.read(name);
   const { words, doubles } = entryMemory(bytes.buffer, 0, bytes.length & ~7);

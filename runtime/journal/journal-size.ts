@@ -7,8 +7,8 @@ import { segmentName, segmentNumbers } from "./journal-segments.ts";
 import { PopulationFile } from "./population-file.ts";
 
 /**
- * Size of the mesh that a data folder was last run with; undefined where there was none, or it cannot be read: what is
- * wrong there says whoever goes on from it.
+ * The size of the mesh that last ran in a data directory; undefined if there was none or it cannot be read. Read errors
+ * are reported later, when the mesh opens the journal.
  */
 export function sizeOfJournal(dataDir: string): TopologySize | undefined {
   const folder = join(dataDir, JOURNAL_FOLDER);
@@ -20,10 +20,10 @@ export function sizeOfJournal(dataDir: string): TopologySize | undefined {
   }
 }
 
-/** Of a mesh that had no reserve, and whose agents were always the same. */
+/** For a mesh without a population file, which had no growth reserve and never changed size. */
 function sizeInSegments(folder: string): TopologySize | undefined {
   const files = openJournalFiles(folder);
-  // Every segment says it; the last one may have been made and never begun.
+  // Every segment records the size, but the last one may be empty.
   const newest = segmentNumbers(files.list()).slice(-2).map(segmentName);
   const { mesh } = recoverJournal({ list: () => newest, read: files.read });
   return mesh && topologySize(createTopology(mesh.topology));

@@ -9,30 +9,30 @@ import { segmentName, segmentNumbers } from "./journal-segments.ts";
 import type { JournalWritten } from "./journal-worker.ts";
 import type { JournalPlace } from "./journal-writer.ts";
 
-/** Some bytes of a journal, of one segment. */
+/** A byte range of one journal segment. */
 export interface JournalPart extends JournalPlace {
   readonly bytes: Uint8Array;
-  /** The journal begins with it by now: what was copied before is void, and may end anywhere. */
+  /** True if the journal now begins here. Anything copied earlier is obsolete and may end anywhere. */
   readonly isBeginning?: boolean;
 }
 
-/** In the journal's folder while that has more than its copies. Holds how far the copy had come, if that is known. */
+/** A marker file that exists while the journal is ahead of its replicas. It holds the replicated position, if known. */
 const ALONE = "alone";
 
 /**
- * The journal as it grows, for whoever copies it to another machine: what is on disk, from any place on. While copies
- * are awaited nobody is told that something is on disk before it is copied too.
+ * Exposes the growing journal for replication to other machines: the bytes on disk, from any position. While
+ * replication is synchronous, no write is acknowledged until it has been copied too.
  */
 export class JournalTail {
-  /** Of this journal, whatever becomes of its folder; no other has it. */
+  /** The journal's unique name, independent of its directory. */
   readonly name: string;
-  /** Called when there is more. */
+  /** Called when the journal has grown. */
   grown: () => void = () => {};
-  /** All of it, as it is on disk at this moment. */
+  /** The journal's files as they are on disk now. */
   readonly files: JournalFolder;
-  /** Whether its node had promised what nobody else has, when it ended before this start. */
+  /** Whether the node's previous run ended with acknowledged writes that no replica had. */
   readonly wasAlone: boolean;
-  /** Up to where the journal was last known to be copied, in this run or before; undefined when it is not known. */
+  /** The last position known to be replicated, in this run or an earlier one; undefined when unknown. */
   copiedUpTo: JournalPlace | undefined;
   readonly #control: Int32Array;
   /** Batches that the writer may have released before it was made to wait for the copy. */
@@ -54,13 +54,13 @@ export class JournalTail {
     Atomics.store(control, JOURNAL_COPIED, EVERYTHING);
   }
 
-  /** The writer has come so far. */
+  /** Records the writer's new position. */
   written(end: JournalWritten): void {
     this.#end = end;
     this.grown();
   }
 
-  /** As far as it is still there, as it was when it had come to `end`. */
+  /** A view of the remaining files, truncated at `end`. */
   filesUpTo(end: JournalPlace): JournalReader {
     const last = segmentName(end.segment);
     return {
@@ -69,18 +69,18 @@ export class JournalTail {
     };
   }
 
-  /** How far it is on disk. */
+  /** The end of the data on disk. */
   get end(): JournalPlace {
     return this.#end;
   }
 
-  /** Where it begins by now: what lies before is not needed any more. */
+  /** The journal's current start; everything earlier has been compacted away. */
   get begin(): JournalPlace {
     const [oldest = this.#end.segment] = segmentNumbers(this.files.list());
     return { segment: oldest, offset: 0 };
   }
 
-  /** What stands at a place, at most so many bytes; undefined when that is the end, or no longer there. */
+  /** Reads at most `most` bytes at a position; undefined at the end of the journal or if the segment is gone. */
   read({ segment, offset }: JournalPlace, most: number): JournalPart | undefined {
     if (segment > this.#end.segment) return undefined;
     const isLast = segment === this.#end.segment;
@@ -89,13 +89,13 @@ export class JournalTail {
     const bytes = this.files.part(segmentName(segment), offset, length);
     if (bytes === undefined) return undefined;
     if (bytes.length > 0) return { segment, offset, bytes };
-    // Behind the last byte of one the next one begins.
+    // At the end of a segment, continue with the next one.
     return isLast ? undefined : this.read({ segment: segment + 1, offset: 0 }, most);
   }
 
-  /** Everything up to `end` is copied; who waits for that is told. `isAwaited`: from now on all wait for it. */
+  /** Marks everything up to `end` as copied and wakes the writer. With `isAwaited`, later batches wait for a copy. */
   copied(isAwaited: boolean): void {
-    // Before anything is promised that only this disk has.
+    // Write the marker before acknowledging anything that only this disk has.
     if (isAwaited === this.#isMarked) this.#mark(!isAwaited);
     const { segment, offset, batches } = this.#end;
     Atomics.store(this.#control, JOURNAL_COPIED, isAwaited ? batches : EVERYTHING);
@@ -111,7 +111,7 @@ export class JournalTail {
     Atomics.store(this.#control, JOURNAL_RETAINS, isRetained ? 1 : 0);
   }
 
-  /** The writer waits behind its next batch, until {@link copied} is called. */
+  /** Makes the writer wait after its next batch until {@link copied} is called. */
   holdBack(): void {
     Atomics.compareExchange(this.#control, JOURNAL_COPIED, EVERYTHING, this.#end.batches);
   }
@@ -123,11 +123,11 @@ export class JournalTail {
       else this.files.remove(ALONE);
       this.#isMarked = isAlone;
     } catch {
-      // A disk that does not take this takes no promises either, and its journal says so.
+      // A disk that fails here fails journal writes too, and the journal reports that.
     }
   }
 
-  /** Whether what is on disk is told of only when it is copied. */
+  /** Whether writes are acknowledged only after they are copied. */
   get isAwaited(): boolean {
     return this.#isAwaited;
   }
@@ -138,7 +138,7 @@ export class JournalTail {
   }
 }
 
-/** For the writer: whether its last batch is copied, or need not be. */
+/** For the writer: whether its last batch has been copied, or needs no copy. */
 export function isCopied(control: Int32Array): boolean {
   const copied = Atomics.load(control, JOURNAL_COPIED);
   return copied === EVERYTHING || ((copied - Atomics.load(control, JOURNAL_BATCHES)) | 0) >= 0;

@@ -1,4 +1,4 @@
-/** The thread of the journal's writer: it may wait for the disk, and nobody waits for it. */
+/** The journal writer's thread. It can block on the disk without blocking any other thread. */
 import { parentPort, workerData } from "node:worker_threads";
 import { lieDown, ringDoorbell, standUp } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
@@ -26,12 +26,12 @@ import {
   JournalWriter,
 } from "./journal-writer.ts";
 
-/** How far the journal is on disk, and by how many batches of this run. */
+/** The end of the data on disk, and the number of batches written in this run. */
 export interface JournalWritten extends JournalPlace {
   readonly batches: number;
 }
 
-/** What the writer's thread tells main. `failed`: it began to fail, with this positive error number. */
+/** A message from the writer's thread to main. `failed` is the positive errno with which writes began to fail. */
 export type JournalNews =
   | JournalWritten
   | { readonly failed: number }
@@ -44,11 +44,11 @@ export interface JournalTask {
   readonly threads: number;
   readonly plan: JournalPlan;
   readonly segmentBytes: number;
-  /** Control blocks of the threads, and the table of shapes. */
+  /** The threads' control blocks, and the table of message shapes. */
   readonly control: SharedArrayBuffer;
   readonly shapes: SharedArrayBuffer;
   readonly mesh: JournalMesh;
-  /** Main wants to know how far it has come, to copy it to other nodes. */
+  /** True if main replicates the journal to other nodes and needs the writer's position. */
   readonly isCopied: boolean;
   readonly start: Omit<JournalStart, "live"> & {
     readonly live: LiveParts<number>;
@@ -101,7 +101,7 @@ function tellMain(news: JournalNews): void {
   parentPort?.postMessage(news);
 }
 
-/** Tells main what there is to copy, and returns when it is, or need not be. */
+/** Reports the new position to main, and blocks until the batch has been copied or needs no copy. */
 function waitForCopy(control: Int32Array, end: JournalPlace): void {
   const batches = Atomics.load(control, JOURNAL_BATCHES);
   tellMain({ ...end, batches });
@@ -112,7 +112,7 @@ function waitForCopy(control: Int32Array, end: JournalPlace): void {
   }
 }
 
-/** The table as a text, the same one while it has not changed. */
+/** Returns a function that serializes the table, cached until the table changes. */
 function shapesOf(table: ShapeTable): () => string {
   let version = -1;
   let text = "";

@@ -21,80 +21,79 @@ import type { JournalFile, JournalFiles } from "./journal-files.ts";
 import type { LiveEntries } from "./journal-live.ts";
 import { segmentName } from "./journal-segments.ts";
 
-/** How long to wait before a disk that could not be written is tried again, ms. */
+/** Delay before a failed disk write is retried, ms. */
 export const JOURNAL_RETRY_MS = 250;
 
-/** Segments that are kept before the oldest is looked through, at least. */
+/** Minimum number of full segments before the oldest is compacted. */
 const LEAST_SEGMENTS = 4;
-/** So many more while a node is cut off: it has to repeat what it handles should it lose its sectors. */
+/** Extra segments kept while a node is partitioned. If it loses its sectors, it must replay what it handled. */
 const RETAINED_SEGMENTS = 32;
 
-/** Times that the rings are gone through for a batch; the last is main's alone. */
+/** Passes over the rings per batch; the last covers main's ring only. */
 const PASSES = 3;
 
-/** Where a journal goes on. */
+/** The state from which the writer continues a journal. */
 export interface JournalStart {
   readonly run: number;
-  /** Segments that stand, oldest first, and how many of their bytes count. */
+  /** The existing segments, oldest first, with their valid lengths. */
   readonly segments: readonly { readonly number: number; readonly bytes: number }[];
-  /** Of the next batch and entry. */
+  /** The numbers of the next batch and the next entry. */
   readonly sequence: number;
   readonly ordinal: number;
-  /** What of them counts, with the ordinal of each entry. */
+  /** The live entries, each with its ordinal. */
   readonly live: LiveEntries<number>;
-  /** Entries to begin with, of what the mesh has from elsewhere. */
+  /** Initial entries, from the cut that the mesh starts from. */
   readonly inherited?: readonly Uint8Array[];
 }
 
-/** A byte of a journal. */
+/** A byte position in a journal. */
 export interface JournalPlace {
   readonly segment: number;
   readonly offset: number;
 }
 
-/** What the writer needs of its mesh and machine. */
+/** The writer's dependencies. */
 export interface JournalWriterPorts {
   readonly files: JournalFiles;
-  /** By thread: what it hands over. */
+  /** By thread: the ring through which it submits entries. */
   readonly rings: readonly Ring[];
-  /** What all threads may read of the writer (`layout.ts`). */
+  /** The writer's shared status words (`layout.ts`). */
   readonly control: Int32Array;
-  /** What mesh this is, as JSON; stands in every segment. */
+  /** The mesh's identity as JSON; written in every segment. */
   readonly mesh: () => string;
-  /** The table of message shapes as JSON; the same object while it is the same. */
+  /** The table of message shapes as JSON; the same string while the table is unchanged. */
   readonly shapes: () => string;
-  /** Something of this thread's is on disk, and it wants to know. */
+  /** Wakes a thread that waits for its entries to reach the disk. */
   readonly wake: (thread: number) => void;
-  /** A batch is on disk; returns when whoever gave it may be told. */
+  /** Called when a batch is on disk; returns when the batch may be acknowledged. */
   readonly written?: (end: JournalPlace) => void;
-  /** Where the extent of the journal is recorded; `write` returns false when it could not be. */
+  /** Records the journal's extent; `write` returns false on failure. */
   readonly extent?: { write(extent: JournalExtent): boolean; remove(): void };
-  /** A segment is full when it has so many bytes. */
+  /** The size at which a segment is full, bytes. */
   readonly segmentBytes: number;
 }
 
 /**
- * The one writer of a journal. It takes what all threads have handed over, writes it as one batch, waits for the
- * disk, and only then gives the rings back: whatever arrived meanwhile is the next batch. So a commit waits for
- * nobody and many share one, and until it is on disk nothing is forgotten in memory.
+ * The journal's single writer, with group commit. It collects the entries of all threads, writes them as one batch,
+ * syncs, and only then releases the rings. Entries that arrive meanwhile form the next batch. So a commit waits for no
+ * other thread, many entries share it, and nothing leaves memory before it is on disk.
  *
- * **A batch is a cut.** What a thread did because of another's message was handed over later than what the other
- * did: rings are looked at until none has changed between two looks, and what lies before that moment has all
- * of its causes in it.
+ * Each batch is a consistent cut. An effect is always submitted after its cause. The rings are polled until none
+ * changes between two passes, so every entry before that moment has its causes in this batch or an earlier one.
  */
 export class JournalWriter {
   readonly #ports: JournalWriterPorts;
   readonly #start: JournalStart;
   readonly #live: LiveEntries<number>;
   readonly #draft = new JournalDraft();
-  /** Until they are on disk. */
+  /** Kept until they are on disk. */
   #inherited: readonly Uint8Array[];
   readonly #tails: Int32Array;
-  /** Full ones, oldest first. */
+  /** Closed segments, oldest first. */
   readonly #segments: { readonly number: number; readonly bytes: number }[];
   #file: JournalFile | undefined;
   #number: number;
-  /** Of the open segment; of the last one while none is open. */
+  /** Size of the open segment, or of the last one while none is open. */
   #bytes: number;
   #sequence: number;
   #ordinal: number;
@@ -104,7 +103,7 @@ export class JournalWriter {
   #isFailing = false;
   /** Number of the newest segment that has a batch. */
   #lastWritten: number;
-  /** What the last batch had: something of the threads, the last of a segment that is cleaned. */
+  /** Whether the last batch had new entries, and whether it completed a compaction. */
   #written = { hasNews: false, isCleaned: false };
 
   constructor(ports: JournalWriterPorts, start: JournalStart) {
@@ -126,7 +125,7 @@ export class JournalWriter {
     this.#say(JournalState.RUNNING, 0);
   }
 
-  /** True when a thread has handed something over, or the mesh has inherited it, that is not on disk. */
+  /** True when submitted or inherited entries are not yet on disk. */
   get hasNews(): boolean {
     if (this.#inherited.length > 0) return true;
     const { rings } = this.#ports;
@@ -134,24 +133,24 @@ export class JournalWriter {
     return false;
   }
 
-  /** It could not write, and should be called again in a while. */
+  /** True after a failed write; the caller should retry later. */
   get isFailing(): boolean {
     return this.#isFailing;
   }
 
-  /** Writes what there is, and tells who waits; false when there was nothing to do, or it could not be done. */
+  /** Writes pending entries and wakes the threads that wait. False when there was nothing to do or the write failed. */
   pump(): boolean {
     if (!this.write()) return false;
     if (this.#draft.count > 0) this.#ports.written?.(this.end);
     return this.release();
   }
 
-  /** How far the journal is on disk. */
+  /** The end of the data on disk. */
   get end(): JournalPlace {
     return { segment: this.#number, offset: this.#bytes };
   }
 
-  /** The first half of {@link pump}, for whoever cannot wait in between: nobody hears of it yet. */
+  /** The first half of {@link pump}, for callers that cannot block in between. Nothing is acknowledged yet. */
   write(): boolean {
     this.#draft.clear();
     const hasNews = this.hasNews;
@@ -159,16 +158,16 @@ export class JournalWriter {
     if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
     try {
       this.#openSegment();
-      // Each segment can be read by itself: those before it will be gone.
+      // Each segment must be readable alone, because the earlier ones will be deleted.
       if (this.#bytes === SEGMENT_BYTES) {
         this.#draft.addText(EntryKind.RUN, this.#ports.mesh());
         this.#shapes = "";
       }
-      // After a failure this is never nothing, so that a disk that works again is noticed without news.
+      // After a failure this makes the batch non-empty, so that a recovered disk is noticed without new entries.
       if (this.#shapes === "") this.#addShapes();
-      // Before what is new: that may end what is written again here.
+      // Before the new entries, which may end the ones rewritten here.
       const isCleaned = this.#cleaning?.draft(this.#draft, this.#live) ?? false;
-      // Before what may end it.
+      // Likewise before the entries that may end them.
       for (const entry of this.#inherited) this.#draft.add(entryMemory(entry.buffer), 0);
       if (hasNews) this.#collect();
       if (this.#draft.count > 0) this.#write();
@@ -180,7 +179,7 @@ export class JournalWriter {
     }
   }
 
-  /** The second half, after a {@link write} that has succeeded. */
+  /** The second half of {@link pump}; call it after a successful {@link write}. */
   release(): boolean {
     try {
       if (this.#written.hasNews) this.#giveBack();
@@ -199,7 +198,7 @@ export class JournalWriter {
     return true;
   }
 
-  /** Writes what is left, and that the mesh stopped in good order. */
+  /** Writes the remaining entries, then a clean-stop entry. */
   stop(): void {
     while (this.hasNews && this.pump());
     if (this.hasNews) Atomics.store(this.#ports.control, JOURNAL_UNSAVED, 1);
@@ -218,7 +217,7 @@ export class JournalWriter {
     this.#say(JournalState.STOPPED, Atomics.load(this.#ports.control, JOURNAL_ERRNO));
   }
 
-  /** Takes all that the threads have handed over by one moment. */
+  /** Adds to the draft everything that the threads had submitted at a single moment. */
   #collect(): void {
     const { rings } = this.#ports;
     const tails = this.#tails;
@@ -243,7 +242,7 @@ export class JournalWriter {
     }
   }
 
-  /** Adds the table of shapes to the draft, unless the segment has it as it is. */
+  /** Adds the table of shapes to the draft, unless the segment already has the current version. */
   #addShapes(): void {
     const shapes = this.#ports.shapes();
     if (shapes === this.#shapes) return;
@@ -256,7 +255,7 @@ export class JournalWriter {
     return this.#ports.extent?.write({ first, last: this.#number, bytes }) ?? true;
   }
 
-  /** Writes the draft, and waits for the disk. */
+  /** Writes the draft and syncs it. */
   #write(): void {
     const file = this.#file as JournalFile;
     const batch = this.#draft.seal(this.#sequence, this.#ordinal);
@@ -269,8 +268,8 @@ export class JournalWriter {
     try {
       file.sync();
     } catch (error) {
-      // What the system held of the file may be gone, whatever a second sync says: go on in another.
-      // The batch is cut off first, or a start after a crash would find what was reported as failed.
+      // After a failed sync the cached pages may be lost, whatever a second sync reports, so continue in a new segment.
+      // Truncate first, or a start after a crash would find a batch that was reported as failed.
       this.#cut(file);
       this.#abandon();
       throw error;
@@ -287,7 +286,7 @@ export class JournalWriter {
     Atomics.store(this.#ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
   }
 
-  /** Half a batch must not stand before the next one. */
+  /** Truncates a partial batch, which must not precede the next one. */
   #cut(file: JournalFile): void {
     try {
       file.truncate(this.#bytes);
@@ -296,7 +295,7 @@ export class JournalWriter {
     }
   }
 
-  /** The open segment counts as far as it is known to be on disk; the next one says how far. */
+  /** Closes the open segment at its last synced length, which the next segment's header records. */
   #abandon(): void {
     const file = this.#file;
     if (file === undefined) return;
@@ -305,7 +304,7 @@ export class JournalWriter {
     try {
       file.close();
     } catch {
-      // It is given up already.
+      // The file is abandoned anyway.
     }
   }
 
@@ -352,7 +351,7 @@ export class JournalWriter {
     this.#segments.push({ number: this.#number, bytes: this.#bytes });
   }
 
-  /** With too many segments, what still counts of the oldest one is written again, and it goes. */
+  /** Starts compacting the oldest segment when there are too many. */
   #beginCleaning(): void {
     const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
     if (this.#cleaning !== undefined || this.#segments.length < this.#limit + retained) return;
@@ -366,11 +365,11 @@ export class JournalWriter {
     // A record that still names this segment would stop the next start.
     if (!this.#recordExtent(SEGMENT_BYTES, number + 1)) this.#ports.extent?.remove();
     files.remove(segmentName(number));
-    // Before the next one goes: were that to go first, what ends in it would begin again.
+    // Sync before the next deletion. If that one reached the disk first, entries that it ends would be live again.
     files.syncFolder();
     this.#segments.shift();
     this.#cleaning = undefined;
-    // Where most of it still counts, looking through more often would write the same again and again.
+    // If most of the segment was live, compacting as often would rewrite the same entries repeatedly.
     if (rewritten > bytes / 2) this.#limit++;
     else this.#limit = Math.max(LEAST_SEGMENTS, this.#limit - 1);
   }
@@ -378,7 +377,7 @@ export class JournalWriter {
   #fail(error: unknown): void {
     this.#isFailing = true;
     this.#cleaning = undefined;
-    // Those that were in the batch that failed are nowhere: without them nobody can read what is encoded with them.
+    // Shapes in the failed batch were not written, and entries encoded with them are unreadable without them.
     this.#shapes = "";
     this.#reclaim();
     this.#say(JournalState.FAILING, (error as NodeJS.ErrnoException).errno ?? -5);
@@ -387,11 +386,11 @@ export class JournalWriter {
       if (ring.isWaitedFor()) this.#ports.wake(thread);
   }
 
-  /** On a full disk: segments of which nothing counts any more can go without a byte being written. */
+  /** For a full disk: deletes segments with no live entries, which requires no writing. */
   #reclaim(): void {
     try {
       for (let [oldest] = this.#segments; oldest !== undefined; [oldest] = this.#segments) {
-        // The newest batch stays: it says which run comes next.
+        // Keep the newest batch, which determines the next run number.
         if (oldest.number >= this.#lastWritten) return;
         this.#draft.clear();
         const cleaning = new SegmentCleaning(this.#ports.files, oldest.number, oldest.bytes);
@@ -400,7 +399,7 @@ export class JournalWriter {
         this.#dropCleaned();
       }
     } catch {
-      // Of the disk there is nothing better to be had now.
+      // Nothing more can be done with the disk now.
     } finally {
       this.#cleaning = undefined;
     }
@@ -419,9 +418,10 @@ export class JournalWriter {
 }
 
 /**
- * When in its batch an entry of a thread is written. What ends messages comes after what begins them: one thread may
- * have ended what another, whose ring comes later, had sent. But main's stay in their order, for it may have got back
- * what it had handed to another node. What a sector has brought voids all before it.
+ * The pass in which a thread's entry is written. Entries that end messages follow those that begin them, because a
+ * thread may have finished a message from a thread whose ring comes later. Main's entries keep their order, because it
+ * may get back a message that it handed to another node. BROUGHT, written when a sector arrives, comes last because it
+ * supersedes everything before it.
  */
 function passOf(kind: number, thread: number): number {
   if (kind === EntryKind.BROUGHT) return 2;
@@ -430,7 +430,7 @@ function passOf(kind: number, thread: number): number {
   return isEnd || (thread === 0 && isOfMessage) ? 1 : 0;
 }
 
-/** Highest incarnation of the threads with these control blocks by now, and of the runs `before`. */
+/** The highest epoch among the threads' control blocks and `before`, the highest of earlier runs. */
 export function highestEpoch(control: SharedArrayBuffer, threads: number, before: number): number {
   let highest = before;
   for (let thread = 0; thread < threads; thread++)

@@ -53,31 +53,31 @@ import { PopulationFile } from "./population-file.ts";
 const LOCK = "journal.lock";
 /** Bytes after which a segment is full. */
 const SEGMENT_BYTES = 8 * 1024 * 1024;
-/** Of a node, whose agents wait until whoever takes them has read its journal: the less the better. */
+/** Segment size with several nodes. It is smaller because agents wait while their new node reads the journal. */
 const COPIED_SEGMENT_BYTES = 1024 * 1024;
 const LEAST_RING_BYTES = 1024 * 1024;
-/** How often to look whether what somebody waits for is on disk, ms. */
+/** Polling interval while waiting for a write, ms. */
 const LOOK_MS = 1;
-/** What a writer gets to write the last of it, ms. */
+/** Time that the writer gets to finish at a stop, ms. */
 const STOP_MS = 10_000;
-/** Runs of one journal before its numbers could be another's, and journals that there are numbers for. */
+/** The run numbers available to one journal before they overlap another's, and the number of journal ids. */
 const RUNS = 2 ** 16;
 const JOURNALS = 2 ** 28;
 
-/** What main needs of a journal that runs; the simulator has one of its own. */
+/** What main needs from a running journal; the simulator has its own implementation. */
 export interface RunningJournal
   extends Pick<MeshJournal, "cut" | "flushed" | "acts" | "takeUnfinished" | "resumed"> {
   readonly population?: PopulationFile;
 }
 
-/** The journal of a mesh, from main's side: what is found in it, its writer, its end. */
+/** Main's side of a mesh's journal: recovers it, starts its writer and stops it. */
 export class MeshJournal implements Journal {
-  /** What the threads are told. */
+  /** The settings that the threads receive. */
   readonly plan: JournalPlan;
   readonly population: PopulationFile;
-  /** Where other nodes get it from; undefined on a mesh that has none. */
+  /** The source for replication to other nodes; undefined on a single node. */
   readonly tail: JournalTail | undefined;
-  /** What the mesh goes on from; undefined when there is nothing, and once it has begun. */
+  /** The recovered state to resume from; undefined when there is none, and once the mesh has started. */
   cut: Cut | undefined;
   #recovered: RecoveredJournal;
   readonly #dataDir: string;
@@ -88,9 +88,9 @@ export class MeshJournal implements Journal {
   readonly #threads: number;
   readonly #restored: JournalRestored;
   readonly #behaviorOf: (agent: number) => Behavior;
-  /** The mesh starts from a cut that is not this journal's. */
+  /** True if the mesh starts from a cut that did not come from this journal. */
   readonly #inherits: boolean;
-  /** Dead letters of that cut. Of several nodes one takes them, once it is known which. */
+  /** That cut's dead letters. With several nodes this is empty: one node takes them once it has been chosen. */
   #inheritedLetters: readonly CutDeadLetter[] = [];
   #worker: Worker | undefined;
   #alarm: JournalAlarm | undefined;
@@ -99,8 +99,8 @@ export class MeshJournal implements Journal {
   #isOver = false;
 
   /**
-   * Takes the folder for this mesh and reads what is there. Throws MESH_DATA_IN_USE, MESH_JOURNAL_CORRUPT,
-   * MESH_JOURNAL_MISMATCH; then nothing has been changed.
+   * Locks the data directory and reads the journal. Throws MESH_DATA_IN_USE, MESH_JOURNAL_CORRUPT or
+   * MESH_JOURNAL_MISMATCH, in which case nothing has been changed.
    */
   constructor(
     dataDir: string,
@@ -129,7 +129,7 @@ export class MeshJournal implements Journal {
       if (mesh !== undefined && !live.isEmpty) checkJournalMesh(this.#folder, mesh, this.#mesh);
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#folder);
       this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, nowMs);
-      // Main has the lock, and nobody else can have begun it.
+      // Main holds the lock, so no other process can be writing this segment.
       if (read.stillborn !== undefined) {
         files.remove(read.stillborn);
         files.syncFolder();
@@ -163,7 +163,7 @@ export class MeshJournal implements Journal {
     return new JournalTail(id.toString(36), files, this.#control, end);
   }
 
-  /** Starts the writer. Resolves when what the mesh has from a cut of another one is on disk here too. */
+  /** Starts the writer. Resolves when the entries inherited from another mesh's cut are on disk. */
   async begin(plan: MeshPlan, log: Log, onIncident: (incident: Incident) => void): Promise<void> {
     const { memory } = plan;
     const { read, live } = this.#recovered;
@@ -215,12 +215,12 @@ export class MeshJournal implements Journal {
     if (inherited.length > 0) await this.#until(() => this.status().batches > 0);
   }
 
-  /** Whether an agent that was READY for an operation with a T has still something to do at T. */
+  /** Whether the agent has an `act` hook to run at T after it is READY. */
   acts(agent: number): boolean {
     return this.#behaviorOf(agent).act !== undefined;
   }
 
-  /** Operations that had not ended, and states, once; what was found is not kept any longer. */
+  /** Returns the recovered operations and states, once, and releases the recovered data. */
   takeUnfinished(): Pick<RecoveredJournal["live"], "operations" | "states"> {
     const { live } = this.#recovered;
     this.#recovered = { ...this.#recovered, live: new LiveEntries() };
@@ -228,7 +228,7 @@ export class MeshJournal implements Journal {
     return live;
   }
 
-  /** So many of them are gone on with. */
+  /** Records the number of resumed operations. */
   resumed(operations: number): void {
     this.#resumed = operations;
   }
@@ -254,7 +254,7 @@ export class MeshJournal implements Journal {
     await this.#until(() => rings.every((ring, i) => ((tails[i] - ring.head) | 0) <= 0));
   }
 
-  /** Resolves when that is so; rejects when the disk cannot be written, and when the writer has ended. */
+  /** Resolves when `isWritten` is true. Rejects when the disk cannot be written or the writer has ended. */
   async #until(isWritten: () => boolean): Promise<void> {
     while (!isWritten()) {
       if (Atomics.load(this.#control, JOURNAL_STATE) === JournalState.FAILING) throw this.#error();
@@ -264,8 +264,8 @@ export class MeshJournal implements Journal {
   }
 
   /**
-   * Has the writer write what is left, tells who waits on main, and gives the folder free. Never rejects: resolves to
-   * the error (MESH_JOURNAL_DISK) when something could not be saved.
+   * Flushes and stops the writer, settles main's waiters and unlocks the directory. Never rejects: resolves to the
+   * error (MESH_JOURNAL_DISK) when something could not be saved.
    */
   async stop(main?: ThreadJournal): Promise<MeshError | undefined> {
     const worker = this.#worker;
@@ -297,7 +297,7 @@ export class MeshJournal implements Journal {
   }
 }
 
-/** The journal of a mesh with a data folder. */
+/** Opens the journal; undefined without a data directory. Throws InvalidOptionError if durable agents need one. */
 export function openJournal(
   settings: Settings,
   options: MeshOptions,
@@ -321,7 +321,7 @@ function planJournal(
   restored: boolean,
 ): JournalPlan {
   const { maxPayloadBytes, topology, checkpointMs } = settings;
-  // Half of a ring takes the longest entry (an operation with the map of its agents) wherever it begins.
+  // Half a ring must hold the longest entry (an operation with its map of agents), wherever the entry begins.
   const longest = Math.max(2 * maxPayloadBytes, maxPayloadBytes + topology.agents / 8) + 64 * 1024;
   const ringBytes = Math.max(LEAST_RING_BYTES, 2 ** Math.ceil(Math.log2(4 * longest)));
   const memory = new SharedArrayBuffer(journalBytes(threads, ringBytes));
@@ -337,7 +337,7 @@ function meshOf(
   const given = topologyFrom(options);
   const { classes } = given;
   return {
-    // Larger than any run, so that those of a journal from before they had ids stay the older ones.
+    // Larger than any run number, so that runs from before journals had ids still sort first.
     id: recovered.mesh?.id ?? randomInt(1, JOURNALS) * RUNS,
     run: (recovered.mesh?.run ?? 0) + 1,
     epoch: recovered.epoch,
@@ -352,13 +352,13 @@ function meshOf(
   };
 }
 
-/** What a module is called wherever it lies: of a file its name, of what has none its digest. */
+/** A location-independent module name: the file name, or the digest of a `data:` URL. */
 function moduleName(url: string): string {
   if (url.startsWith("data:")) return `data:${createHash("sha256").update(url).digest("hex")}`;
   return basename(new URL(url).pathname);
 }
 
-/** Keeps what there was, out of the way. */
+/** Renames an existing journal directory, so that it is kept but not used. */
 function setAside(folder: string): void {
   if (!existsSync(folder)) return;
   let number = 1;

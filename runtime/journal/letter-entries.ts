@@ -1,4 +1,4 @@
-/** Stored dead letters as the journal has them: the message's frame, and a DEAD entry that names it. */
+/** Stored dead letters as journal entries: the message's frame, and a DEAD entry that refers to it. */
 import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import {
   DEAD_BYTES,
@@ -11,7 +11,7 @@ import type { CutDeadLetter } from "../api/cut.ts";
 import { DEAD_LETTER_REASONS } from "../dispatch/dead-letter-code.ts";
 import { writeHeader } from "../dispatch/header.ts";
 
-/** The frame of the letter's message, in a buffer of its own. */
+/** The frame of the letter's message, in a new buffer. */
 export function frameOfLetter(letter: CutDeadLetter): Uint8Array {
   const { payload, target, sender, priority, origin, sequence, atMs } = letter;
   const body = payload !== undefined && "bytes" in payload ? payload.bytes : undefined;
@@ -37,12 +37,12 @@ export function frameOfLetter(letter: CutDeadLetter): Uint8Array {
   return bytes;
 }
 
-/** What the letter's DEAD entry says. */
+/** The contents of the letter's DEAD entry. */
 export function markOfLetter({ origin, sequence, reason, atMs }: CutDeadLetter): DeadMark {
   return { origin, sequence, code: DEAD_LETTER_REASONS.indexOf(reason), atMs };
 }
 
-/** Both entries of a letter, for a journal that has not heard of it. */
+/** Both entries of a letter, for a journal that does not have it yet. */
 export function entriesOfLetter(letter: CutDeadLetter): Uint8Array[] {
   const dead = entryMemory(new ArrayBuffer(DEAD_BYTES));
   writeDead(dead, 0, markOfLetter(letter));

@@ -1,4 +1,4 @@
-/** Something for each of some durable messages, by their names: origin and sequence. */
+/** A map keyed by durable message id: origin and sequence. */
 export class NameMap<Value> {
   readonly #origins = new Map<number, Map<number, Value>>();
 
@@ -12,7 +12,7 @@ export class NameMap<Value> {
     else sequences.set(sequence, value);
   }
 
-  /** Removes it, and gives what there was. */
+  /** Removes an entry and returns its value. */
   take(origin: number, sequence: number): Value | undefined {
     const sequences = this.#origins.get(origin);
     const value = sequences?.get(sequence);

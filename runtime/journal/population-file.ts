@@ -4,16 +4,15 @@ import { isDeepStrictEqual } from "node:util";
 import type { TopologySize } from "../../coordination/topology.ts";
 import { replaceFile } from "../machine/replaced-file.ts";
 
-/** Which places of a mesh have agents: runs of them, `to` not included. */
+/** The occupied agent slots of a mesh, as ranges; `to` is exclusive. */
 export type Runs = readonly { readonly from: number; readonly to: number }[];
 
-/** In the journal's folder: it goes wherever the journal goes, also when that is set aside. */
+/** Stored in the journal's directory, so that it moves with the journal, even when that is set aside. */
 const NAME = "population.json";
 
 /**
- * Which places of a mesh that grows have agents, on disk: who was added is there again after a crash, and who was
- * removed is not. Written whole when a mesh with a reserve first runs and at each change of size, so that the name
- * stands for one version or the next.
+ * Stores which agent slots of a growing mesh are occupied, so that additions and removals survive a crash. The file is
+ * replaced atomically when a mesh with a reserve first runs, and at each change of size.
  */
 export class PopulationFile {
   readonly #path: string;
@@ -22,12 +21,12 @@ export class PopulationFile {
     this.#path = join(folder, NAME);
   }
 
-  /** With the reserve; undefined when there is no file. Throws when it cannot be read. */
+  /** The size including the reserve; undefined when there is no file. Throws when it cannot be read. */
   get size(): TopologySize | undefined {
     return this.#read()?.size;
   }
 
-  /** Undefined when there is none, or it is of a mesh of another size. Throws when it cannot be read. */
+  /** Undefined when there is no file or it is for a mesh of another size. Throws when it cannot be read. */
   read(size: TopologySize): Runs | undefined {
     const kept = this.#read();
     return isDeepStrictEqual(kept?.size, size) ? kept?.agents : undefined;

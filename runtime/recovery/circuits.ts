@@ -24,9 +24,9 @@ import type { CutCircuit } from "../api/cut.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { isSilent } from "../dispatch/silent-agents.ts";
 
-/** What a probed agent has to answer in, ms. */
+/** Time that a probed agent has to answer, ms. */
 const PROBE_MS = 5_000;
-/** Agents of a cluster that are probed; of a sector one in each of so many clusters, of the mesh in so many sectors. */
+/** Agents probed in a cluster; and clusters of a sector, or sectors of the mesh, with one probe each. */
 const CLUSTER_PROBES = 3;
 const WIDE_PROBES = 30;
 
@@ -36,13 +36,13 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
   CLOSED: "CLOSE",
 };
 
-/** What counts against a circuit: an agent's failure, a whole cluster's, or failures that spread from a sector. */
+/** A failure that counts against a circuit breaker: of one agent, of a cluster, or spreading from a sector. */
 export interface CircuitFailure {
   readonly of: "agent" | "cluster" | "sector";
-  /** Counted over the mesh from 0. */
+  /** Mesh-wide, zero-based index. */
   readonly index: number;
   readonly reason: string;
-  /** Of an agent: how many turns it had ended when it failed. By default as many as by now. */
+  /** For an agent: the turns that it had completed when it failed. Defaults to its current count. */
   readonly handled?: number;
   /** Set when a message went unanswered. The node that runs the agents checks whether they were at fault. */
   readonly unanswered?: Unanswered;
@@ -51,12 +51,12 @@ export interface CircuitFailure {
 /** Agents of one cluster that did not answer. */
 export interface Unanswered {
   readonly agents: readonly number[];
-  /** How many of them must be at fault for it to count. */
+  /** How many of them must be at fault for the failure to count. */
   readonly least: number;
   readonly waitedMs: number;
 }
 
-/** What circuits need of their mesh. */
+/** The parts of the mesh that the circuit breakers use. */
 export interface CircuitPorts {
   readonly dispatcher: Dispatcher;
   readonly routes: RouteTable;
@@ -66,23 +66,23 @@ export interface CircuitPorts {
 }
 
 /**
- * The breakers of a mesh on main: they hear of failures, mark whom no traffic is to reach in shared memory, where
- * every thread looks before it sends, and probe what is open with real messages.
+ * A mesh's circuit breakers, on main. They count failures and mark blocked targets in shared memory, which every thread
+ * checks before it sends. Open breakers are probed with real messages.
  */
 export class MeshCircuits implements Circuits {
   readonly #ports: CircuitPorts;
   readonly #tree: BreakerTree;
   readonly #agents: FailingAgents;
-  /** One agent in so many is let through while HALF_OPEN. */
+  /** While HALF_OPEN, one agent in this many is let through. */
   readonly #stride: number;
   #rotation = 0;
-  /** Addresses of the circuits that stay open, and for what. */
+  /** The breakers that are held open, by address, with the reason. */
   readonly #held = new Map<string, string>();
-  /** Addresses of the circuits that somebody opened, until they are closed. */
+  /** Addresses of manually opened breakers, until they close. */
   readonly #byHand = new Set<string>();
-  /** How the circuit of the mesh stands at the node that decides of it, where that is another one. */
+  /** The state of the mesh-wide breaker as reported by the node that owns it, if that is another node. */
   #followed: CircuitState = "CLOSED";
-  /** Hears of failures in sectors that do not run here: their breakers are where they do. */
+  /** Receives failures in remote sectors, whose breakers are on the node that runs them. */
   onElsewhere: (sector: number, failure: CircuitFailure) => void = () => {};
 
   constructor(ports: CircuitPorts) {
@@ -100,7 +100,7 @@ export class MeshCircuits implements Circuits {
     this.#tree = new BreakerTree(topology, { onChange, probe, agents }, ports.settings);
   }
 
-  /** Counts a failure, or passes it to the node that runs its sector. True when it has counted here. */
+  /** Counts a failure, or forwards it to the node that runs its sector. True when it was counted here. */
   report(failure: CircuitFailure): boolean {
     if (this.#isHere(failure)) return this.take(failure);
     this.onElsewhere(this.#sectorOf(failure), failure);
@@ -108,8 +108,8 @@ export class MeshCircuits implements Circuits {
   }
 
   /**
-   * Counts a failure, whichever node has found it; those of spawned children open no circuit. False when its sector does
-   * not run here, or the evidence is lacking: the agents only waited for their worker, or most of the sector is healthy.
+   * Counts a failure that any node found; failures of spawned children open no breaker. False when the sector is remote
+   * or the evidence is lacking: the agents only waited for their worker, or most of the sector is healthy.
    */
   take(failure: CircuitFailure): boolean {
     if (!this.#isHere(failure)) return false;
@@ -128,7 +128,7 @@ export class MeshCircuits implements Circuits {
     return true;
   }
 
-  /** Marks the agents as failing whose own fault it was; false when they are too few. */
+  /** Marks the agents that were at fault as failing; false when there are too few of them. */
   #blame({ agents, least, waitedMs }: Unanswered, nowMs: number): boolean {
     const silent = agents.filter((agent) => isSilent(this.#ports.dispatcher, agent, waitedMs));
     if (silent.length < least) return false;
@@ -149,22 +149,22 @@ export class MeshCircuits implements Circuits {
   }
 
   /**
-   * Opens a circuit that no probe closes until it is released, and keeps its agents from all outside: the address of a
-   * cluster or a sector.
+   * Holds the breaker of a cluster or sector open, and blocks all outside traffic to its agents. Probes do not close it
+   * until it is released.
    */
   hold(address: string, reason: string): void {
     this.#held.set(address, reason);
     const place = this.#placeOf(address, false);
     const { routes } = this.#ports;
     routes.seal(place, true);
-    // One that was open already may have been marked for a node that had its sector before.
+    // If it was already open, the marks may still be those of the node that ran the sector before.
     if (!this.#tree.trip(place, this.#nowMs(), reason))
       routes.setCircuit(place, "OPEN", 0, this.#stride);
   }
 
   /**
-   * Lets go of a circuit that was held, as its sector is another node's from now on. Who sends from here finds it shut
-   * until that one has told how it stands.
+   * Drops a hold because the sector has moved to another node. Local senders see the breaker as open until that node
+   * reports its state.
    */
   pass(address: string): void {
     if (!this.#held.delete(address)) return;
@@ -173,7 +173,7 @@ export class MeshCircuits implements Circuits {
     this.#ports.routes.setCircuit(place, "OPEN", 0, this.#stride);
   }
 
-  /** Closes a circuit that was held. */
+  /** Releases and closes a held breaker. */
   release(address: string): void {
     if (!this.#held.delete(address)) return;
     const place = this.#placeOf(address, false);
@@ -181,7 +181,7 @@ export class MeshCircuits implements Circuits {
     this.#tree.reset(place, this.#nowMs(), "THREAT: lifted by a person");
   }
 
-  /** What is not closed, for a cut. */
+  /** The breakers that are not closed, for a cut. */
   carried(): readonly CutCircuit[] {
     const nowMs = this.#nowMs();
     return this.list().map(({ target, state, reason = "", dueMs = nowMs }) => ({
@@ -191,23 +191,23 @@ export class MeshCircuits implements Circuits {
     }));
   }
 
-  /** Opens what was not closed in another process. */
+  /** Opens the breakers that were not closed in a cut. */
   adopt(circuits: readonly CutCircuit[]): void {
     for (const { target, reason, probeInMs } of circuits)
       this.#tree.trip(this.#placeOf(target, false), this.#nowMs(), reason, probeInMs);
   }
 
-  /** Says who decides of the circuit of the mesh. */
+  /** Sets the test for whether this node owns the mesh-wide breaker. */
   set leads(leads: () => boolean) {
     this.#tree.leads = leads;
   }
 
-  /** So many sectors are OPEN at other nodes. */
+  /** Sets the number of sectors that are OPEN on other nodes. */
   setElsewhere(count: number): void {
     this.#tree.setElsewhere(count, this.#nowMs());
   }
 
-  /** Keeps traffic from the mesh as the node says that decides of its circuit; undefined when that is closed. */
+  /** Mirrors the mesh-wide breaker from the node that owns it; undefined means closed. */
   follow(circuit: CircuitStatus | undefined): void {
     const { state, openings } = circuit ?? { state: "CLOSED", openings: 0 };
     if (state === this.#followed) return;
@@ -221,13 +221,13 @@ export class MeshCircuits implements Circuits {
     );
   }
 
-  /** Probes and closes what is due; called about once a second. */
+  /** Probes and closes the breakers that are due; called about once a second. */
   tick(): void {
     this.#agents.sample(this.#nowMs());
     this.#tree.tick(this.#nowMs());
   }
 
-  /** For what it stays open until it is released; undefined when it does not. */
+  /** The reason why a breaker is held open; undefined when it is not held. */
   heldFor(address: string): string | undefined {
     return this.#held.get(address);
   }
@@ -317,7 +317,7 @@ export class MeshCircuits implements Circuits {
     onEvent({ type: "CIRCUIT", action: ACTIONS[to], scope: level, targetId, reason, atMs });
   }
 
-  /** Asks some of its agents for a sign of life; true when at least half of them give one. */
+  /** Probes some of the breaker's agents; true when at least half of them answer. */
   async #probe(place: CircuitPlace): Promise<boolean> {
     const agents = this.#probed(place);
     const signs = await Promise.all(agents.map((agent) => this.#isAlive(agent)));
@@ -344,7 +344,7 @@ export class MeshCircuits implements Circuits {
     }
   }
 
-  /** Up to `count` active agents of a range, each time beginning with another. */
+  /** Up to `count` active agents of a range, starting at a different agent each time. */
   #active(from: number, size: number, count: number): readonly number[] {
     const { state } = this.#ports.dispatcher.view.registry;
     const found: number[] = [];
@@ -356,7 +356,7 @@ export class MeshCircuits implements Circuits {
     return found;
   }
 
-  /** A message through the agent's mailbox, answered in its turn. */
+  /** Sends a probe through the agent's mailbox, so that it is answered in a turn. */
   #isAlive(agent: number): Promise<boolean> {
     const { dispatcher } = this.#ports;
     dispatcher.nowMs = this.#nowMs();

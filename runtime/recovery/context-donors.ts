@@ -5,23 +5,23 @@ import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { ShardRequests } from "../dispatch/shard-requests.ts";
 import type { NoContext, SharedContext } from "../dispatch/treatments.ts";
 
-/** Agents that are asked before it is taken that nobody shares. */
+/** Donors to ask before giving up. */
 const ATTEMPTS = 8;
 const SHARE_MS = 1000;
 
-/** A context, and where it is from in words: a sector, or a cluster of the sector that needs it. */
+/** A context and a description of its source: another sector, or a cluster or agent in the same sector. */
 export interface Loan extends SharedContext {
   readonly from: string;
 }
 
 /**
- * Finds healthy agents that lend their context: of the same behavior module, near first (the same cluster, the
- * same sector, then sector by sector away from it), of the same class first.
+ * Finds a healthy agent of the same module to share its context. It prefers the nearest (same cluster, same sector,
+ * then sectors by distance), and within each of those an agent of the same class.
  */
 export class ContextDonors {
   readonly #dispatcher: Dispatcher;
   readonly #requests: ShardRequests;
-  /** What one healing has found, by sector and module. */
+  /** Contexts found during one heal, by sector and module. */
   readonly #found = new Map<string, Loan | undefined>();
 
   constructor(dispatcher: Dispatcher, requests: ShardRequests) {
@@ -29,7 +29,7 @@ export class ContextDonors {
     this.#requests = requests;
   }
 
-  /** A context for an agent that has lost its own; undefined when nobody near shares one. */
+  /** A context for an agent that has lost its own; undefined when no nearby agent shares one. */
   async loanFor(agent: number): Promise<Loan | undefined> {
     const { topology } = this.#dispatcher.view;
     const key = `${sectorOf(topology, agent)}/${this.#moduleOf(agent)}`;
@@ -69,7 +69,7 @@ export class ContextDonors {
     }
   }
 
-  /** One of the same class and, when it will not do, one of another. */
+  /** One donor from a range: of the same class if possible, otherwise of another. */
   *#fitting(agent: number, from: number, count: number): Iterable<number> {
     const { classOf } = this.#dispatcher.view.topology;
     const { state } = this.#dispatcher.view.registry;

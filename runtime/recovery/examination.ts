@@ -14,25 +14,25 @@ import type { DeadLetters, WorkerStatus } from "../api/mesh-api.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { type AgentRange, selectRange } from "../operations/selection.ts";
 
-/** A turn that has run for longer holds up its worker enough to be ended by order, ms. */
+/** A turn that has run longer than this blocks its worker, and `heal` replaces the worker, ms. */
 const BLOCKED_MS = 1000;
 
-/** Targets that mean all of it. */
+/** Targets that mean the whole mesh. */
 export const WHOLE_MESH: ReadonlySet<string> = new Set(["auto", "mesh", "orchestrator"]);
 
-/** A circuit that healing leaves open. */
+/** A circuit breaker that healing leaves open. */
 export interface LeftCircuit {
   readonly address: string;
   readonly why: string;
 }
 
-/** Circuits, for whoever keeps them. */
+/** The circuit breaker operations that healing needs. */
 export interface HealCircuits {
-  /** Addresses of the circuits at or below any of these places (`mesh`, or an address) that are not closed. */
+  /** Addresses of the non-closed breakers at or below any of these places (`mesh`, or an address). */
   open(places: readonly string[]): readonly string[];
-  /** Others that keep traffic from these places, and why they stay open. */
+  /** Other breakers that block traffic to these places, and why they stay open. */
   left(places: readonly string[]): readonly LeftCircuit[];
-  /** Closes one. */
+  /** Closes a breaker. */
   reset(address: string): void | Promise<void>;
 }
 
@@ -44,22 +44,22 @@ export interface ExaminationPorts {
   readonly circuits: () => HealCircuits | undefined;
 }
 
-/** What is to be healed: agents by ranges, none of which goes beyond its sector, and the workers that run them. */
+/** The scope of a heal: agent ranges, each within one sector, and the workers that run them. */
 export interface HealScope {
   readonly target: string;
   readonly ranges: readonly AgentRange[];
   readonly threads: ReadonlySet<number>;
-  /** Where its circuits are: the target, or of a worker the sectors that it runs. */
+  /** Where to look for breakers: the target, or for a worker the sectors that it runs. */
   readonly places: readonly string[];
 }
 
-/** Agents of one cluster that are not well, or whose cluster is not. */
+/** A range within one cluster where an agent, or the cluster itself, is unhealthy. */
 export type SickRange = AgentRange;
 
-/** What is wrong. */
+/** The problems found in a scope. */
 export interface Diagnosis {
   readonly findings: readonly HealFinding[];
-  /** Workers to be replaced, and those to be waited for. */
+  /** Workers to replace, and workers to wait for. */
   readonly replace: readonly number[];
   readonly awaited: readonly number[];
   /** Clusters with work to do. */
@@ -68,7 +68,7 @@ export interface Diagnosis {
   readonly left: readonly LeftCircuit[];
 }
 
-/** Finds what is wrong with a part of the mesh, all from shared memory: it asks nobody. */
+/** Diagnoses a part of the mesh from shared memory alone, without sending messages. */
 export class Examination {
   readonly #ports: ExaminationPorts;
 
@@ -76,7 +76,7 @@ export class Examination {
     this.#ports = ports;
   }
 
-  /** Reads a target as people write it: `auto`, an address in either case, `worker-1`. UnknownActorError for others. */
+  /** Parses a target: `auto`, a case-insensitive address or `worker-1`. Throws UnknownActorError for anything else. */
   scopeOf(given: string): HealScope {
     const { view, plan } = this.#ports.dispatcher;
     const { topology, placement } = view;
@@ -95,7 +95,7 @@ export class Examination {
     const named = isMesh ? all : selectRange(topology, target);
     if (named[0].from >= topology.agents)
       throw new UnknownActorError(given, "auto, a sector, a cluster, an agent or a worker");
-    // Sectors of other nodes are main's here, and theirs to heal.
+    // Remote sectors are placed on thread 0 here, and are healed by their own node.
     const ranges = named.filter(({ from }) => placement[from] !== 0);
     if (!isMesh && ranges.length === 0)
       throw new MeshError("MESH_NODE_SILENT", `heal: ${target} is on its way to another node`);
@@ -129,12 +129,12 @@ export class Examination {
     return { findings, replace, awaited, sick, circuits, left };
   }
 
-  /** Whether a worker has been in one turn for so long that it is to be replaced. */
+  /** Whether a worker has been in one turn long enough to be replaced. */
   isBlocked(thread: number): boolean {
     return problemOf(this.#ports.workers()[thread - 1]) === "blocked";
   }
 
-  /** The clusters of a range, cut to it, in which something is to be done. */
+  /** The clusters that need repair, clipped to the range. */
   #examine(
     range: AgentRange,
     away: ReadonlySet<number>,
@@ -143,7 +143,7 @@ export class Examination {
     const { topology, registry, placement, seats } = this.#ports.dispatcher.view;
     const { agentsPerCluster } = topology;
     const sick: SickRange[] = [];
-    // Whose worker is away comes back with it.
+    // Agents of a worker that is down come back with it.
     const isAway = away.has(placement[range.from]);
     for (let from = range.from; from < range.to; ) {
       const cluster = Math.floor(from / agentsPerCluster);

@@ -24,38 +24,38 @@ import type { ShardIncident } from "../dispatch/failures.ts";
 import type { Gather } from "../operations/gather.ts";
 import type { MeshCircuits } from "./circuits.ts";
 
-/** A second failure of an agent within this time is one of its replacement, ms. */
+/** A second failure of an agent within this time counts as consecutive, ms. */
 const REPLACED_MS = 60_000;
-/** Agents whose last failure is remembered, and sectors of the last failures. */
+/** Limits on the agents whose last failure is remembered, and on the list of recently failing sectors. */
 const REMEMBERED = 10_000;
 const RECENT = 256;
 /** Characters of an answer that are kept as evidence. */
 const EVIDENCE = 200;
 
-/** What the watch needs of its mesh. */
+/** The parts of the mesh that failure classification uses. */
 export interface FailureWatchPorts {
   readonly dispatcher: Dispatcher;
   readonly circuits: MeshCircuits;
   readonly routes: RouteTable;
   readonly log: Log;
-  /** Whether the whole mesh is frozen: nobody has failed who does not answer then. */
+  /** Whether the whole mesh is frozen, in which case a missing answer is not a failure. */
   readonly standsStill: () => boolean;
   readonly onIncident: (incident: Incident) => void;
 }
 
 /**
- * Says of what class failures are (spec 6.1), feeds the breakers with them, and does what a class wants of main:
- * routes around spikes, has liars quarantined, isolates the sector from which failures spread.
+ * Classifies failures, feeds them to the circuit breakers, and carries out main's response to each class: it routes
+ * around impedance spikes, quarantines Byzantine agents and isolates a sector from which failures spread.
  */
 export class FailureWatch implements FailureReport {
   readonly #ports: FailureWatchPorts;
   readonly #counts = new Map<FailureClass, { count: number; escalated: number; lastMs: number }>();
-  /** By agent: when it failed last, and how often on end. */
+  /** By agent: the time of its last failure, and the number of consecutive failures. */
   readonly #crashes = new Map<number, { readonly atMs: number; readonly onEnd: number }>();
   readonly #silences = new Silences();
   readonly #growth = new FailureGrowth();
   readonly #spikes: SpikeWatch;
-  /** Sectors of the last failures, the latest last. */
+  /** The sectors of recent failures, oldest first. */
   readonly #recent: number[] = [];
 
   constructor(ports: FailureWatchPorts) {
@@ -76,7 +76,7 @@ export class FailureWatch implements FailureReport {
     });
   }
 
-  /** Takes a shard's incident; returns it with its class. What an operator ended did not fail, nor who is watched. */
+  /** Classifies a shard's incident. A kill by an operator, or an agent that is only watched, is not a failure. */
   take({ handled, ...incident }: ShardIncident): Incident {
     const { topology } = this.#ports.dispatcher.view;
     const { subject, atMs, error, decision } = incident;
@@ -86,7 +86,7 @@ export class FailureWatch implements FailureReport {
     // A snapshot that cannot be saved or restored says nothing about the agent's neighbours.
     if (decision === "rollback" || decision === "keep-state") return whole;
     const failure = incident.class ?? "AGENT_CRASH";
-    // A lead that fails is the last of its agents' failures, which have all been counted.
+    // A lead fails as the result of its agents' failures, which have already been counted.
     const isAgent = subject < topology.agents || subject >= topology.spawnBase;
     const escalated =
       incident.escalated ??
@@ -96,7 +96,7 @@ export class FailureWatch implements FailureReport {
     return { ...whole, class: failure, ...(escalated && { escalated }) };
   }
 
-  /** An ask from outside was not answered within `waitedMs`, by the agent's fault or at another node. */
+  /** Records an outside ask that got no answer within `waitedMs`, from an agent that is at fault or remote. */
   silent(agent: number, waitedMs: number): void {
     if (this.#ports.standsStill()) return;
     const { registry, topology, placement } = this.#ports.dispatcher.view;
@@ -115,7 +115,7 @@ export class FailureWatch implements FailureReport {
     this.#tell("TRANSIENT_NETWORK", addressOf(topology, agent), "escalate", SILENT);
   }
 
-  /** An operation has ended: a cluster in which hardly anybody answered has failed. */
+  /** Checks a finished operation: a cluster in which most agents did not answer has failed. */
   gathered({ shares, plan }: Gather): void {
     if (this.#ports.standsStill()) return;
     const { topology, registry, routes } = this.#ports.dispatcher.view;
@@ -132,7 +132,7 @@ export class FailureWatch implements FailureReport {
         const counts = asked.get(cluster) ?? { agents: [], all: 0 };
         asked.set(cluster, counts);
         counts.all++;
-        // Who has failed is known from its incident, and who is not there is not silent.
+        // A failed agent is already counted through its incident, and an absent one is not silent.
         if (!share.has(ProgressMap.DONE, bit) && isBeating(registry.state[agent]))
           counts.agents.push(agent);
       }
@@ -147,7 +147,7 @@ export class FailureWatch implements FailureReport {
     }
   }
 
-  /** A worker was lost, and not by order: a failure of the agent whose turn or `init` ran, and of no other. */
+  /** Counts an unplanned worker loss as a failure of only the agent whose turn or `init` was running. */
   workerLost(thread: number, reason: string): void {
     if (reason === BY_OPERATOR) return;
     const { dispatcher, circuits } = this.#ports;
@@ -158,7 +158,7 @@ export class FailureWatch implements FailureReport {
       circuits.report({ of: "agent", index, reason: `AGENT_CRASH: worker-${thread}: ${reason}` });
   }
 
-  /** These contradict their peers on a question with one right answer: their shards quarantine them. */
+  /** Has the shards quarantine agents that contradicted their peers on a question with one right answer. */
   contradicted(liars: readonly (readonly [agent: number, answer: string])[]): void {
     const { dispatcher } = this.#ports;
     for (const [agent, answer] of liars) {
@@ -170,7 +170,7 @@ export class FailureWatch implements FailureReport {
     dispatcher.nudge();
   }
 
-  /** Looks who spikes; called about once a second. */
+  /** Checks for impedance spikes; called about once a second. */
   tick(): void {
     const { dispatcher, routes, log } = this.#ports;
     const { registry, topology, placement } = dispatcher.view;
@@ -181,7 +181,7 @@ export class FailureWatch implements FailureReport {
     const { around, back, clusters } = this.#spikes.look(spiking, this.#nowMs());
     for (const agent of around) {
       routes.setMark(agent, 1, RouteMark.SPIKE, true);
-      // Every node goes around it; its own one tells of it.
+      // Every node routes around the agent, but only its own node reports it.
       if (placement[agent] === 0) continue;
       this.#count("IMPEDANCE_SPIKE", false, this.#nowMs());
       this.#tell(
@@ -219,7 +219,7 @@ export class FailureWatch implements FailureReport {
     known.lastMs = atMs;
   }
 
-  /** With this one; more than one when it failed a moment ago, so that it is its replacement that fails now. */
+  /** Records a failure and returns the agent's number of consecutive failures, including this one. */
   #failuresOnEnd(agent: number, atMs: number): number {
     const before = this.#crashes.get(agent);
     const onEnd = before !== undefined && atMs - before.atMs < REPLACED_MS ? before.onEnd + 1 : 1;
@@ -230,7 +230,7 @@ export class FailureWatch implements FailureReport {
     return onEnd;
   }
 
-  /** A failure of an agent: for the breakers, and for whether failures spread. */
+  /** Reports an agent's failure to the breakers, and checks whether failures are spreading. */
   #failed(agent: number, reason: string, nowMs: number, handled?: number): void {
     const { circuits, dispatcher } = this.#ports;
     const sector = sectorOf(dispatcher.view.topology, agent);

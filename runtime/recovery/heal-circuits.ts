@@ -1,7 +1,7 @@
 import type { MeshCircuits } from "./circuits.ts";
 import type { HealCircuits } from "./examination.ts";
 
-/** The circuit breakers as healing sees them: it closes those at or below what it heals that no threat holds. */
+/** The circuit breakers as healing sees them. It closes those at or below its target, unless a threat holds them. */
 export function healCircuits(circuits: MeshCircuits): HealCircuits {
   const notClosed = (): readonly string[] => circuits.list().map(({ target }) => target);
   const isToClose = (at: string, places: readonly string[]): boolean =>

@@ -15,43 +15,43 @@ import {
   type HealScope,
 } from "./examination.ts";
 
-/** Findings and failures that a result lists. */
+/** Maximum findings, and maximum failures, listed in a result. */
 export const MAX_LISTED = 1000;
-/** What a worker gets to be back, ms. */
+/** Time that a worker has to come back, ms. */
 const WORKER_MS = 30_000;
-/** What an agent gets to show that it takes its turns, ms. */
+/** Time that an agent has to answer a probe, ms. */
 const PROBE_MS = 2000;
-/** Agents of one request at most, so that its answer fits in the smallest payload; probes out at once. */
+/** Maximum agents per request, so that the reply fits in the smallest payload. Also limits concurrent probes. */
 const AT_ONCE = 64;
 const LOOK_MS = 10;
 
-/** What healing needs of its mesh. */
+/** The parts of the mesh that healing uses. */
 export interface HealPorts extends ExaminationPorts {
   readonly requests: ShardRequests;
   readonly pool: Pick<ShardPool, "kill" | "replace" | "revive">;
-  /** Something of the mesh is well again after so long, ms. */
+  /** Records that a part of the mesh recovered after `ms`. */
   readonly recovered: (endedMs: number, ms: number, scope: "agent" | "cluster" | "sector") => void;
 }
 
-/** What one healing has done so far. */
+/** The progress of one heal. */
 interface Course {
   readonly scope: HealScope;
   readonly startMs: number;
   restarted: number;
   replaced: number;
   readonly workers: string[];
-  /** Agents informed, by where from. */
+  /** The number of agents given a context, by its source. */
   readonly contexts: Map<string, number>;
   readonly broughtHome: string[];
   readonly circuits: string[];
   readonly failed: Map<string, string>;
-  /** Agents that must show that they are well. */
+  /** Agents that must answer a probe afterwards. */
   readonly treated: number[];
 }
 
 /**
- * Heals what is wrong with a part of the mesh (spec 7.1): says what it will do, does it, and sees for itself
- * whether that helped. One healing at a time: two would begin the same agents twice.
+ * Repairs a part of the mesh: reports its plan, carries it out and verifies the result. Heals run one at a time,
+ * because two would restart the same agents twice.
  */
 export class Healer {
   readonly #ports: HealPorts;
@@ -102,7 +102,7 @@ export class Healer {
 
   async #act(course: Course, diagnosis: Diagnosis): Promise<void> {
     await this.#healWorkers(course, diagnosis);
-    // What the workers were away for is well by itself, or is found now.
+    // Diagnose again: agents of the replaced workers have either recovered or show up now.
     const { sick } =
       diagnosis.replace.length + diagnosis.awaited.length === 0
         ? diagnosis
@@ -125,13 +125,13 @@ export class Healer {
 
   async #replace(thread: number): Promise<void> {
     this.#ports.pool.replace(thread, "replaced by heal");
-    // Until its end is seen, its words are those of the old one.
+    // Until the exit is noticed, the control words are still those of the old worker.
     await this.#until(() => this.#stateOf(thread) !== ThreadState.RUNNING, REQUEST_MS);
   }
 
   /**
-   * Whether a worker takes its turns again, or has been given up. What held it up is delivered again, and holds it up
-   * again until it is a dead letter: one answer may still have come before that.
+   * Whether a worker is running turns again, or has been given up. It must answer twice: the message that blocked it is
+   * redelivered until it becomes a dead letter, and one answer may slip in before it blocks again.
    */
   async #isBack(thread: number, { scope: { ranges }, workers }: Course): Promise<boolean> {
     const { dispatcher, requests } = this.#ports;
@@ -173,7 +173,7 @@ export class Healer {
     return true;
   }
 
-  /** Heals the agents of one cluster, by the module that they are of. */
+  /** Heals the agents of one cluster, module by module. */
   async #healRange(course: Course, { from, to }: AgentRange, donors: ContextDonors): Promise<void> {
     for (let first = from; first < to; first += AT_ONCE) {
       const end = Math.min(to, first + AT_ONCE);
@@ -210,7 +210,7 @@ export class Healer {
     try {
       treated = (await requests.ask(from, request, REQUEST_MS)) as Treated | undefined;
     } catch (error) {
-      // Also a context that does not fit in a message any more: nobody is begun anew without what it needs.
+      // This includes a context too large for a message: no agent is restarted without the context it needs.
       course.failed.set(subject, `could not be healed: ${String(error)}`);
       return;
     }
@@ -234,7 +234,7 @@ export class Healer {
       );
   }
 
-  /** Whoever was treated takes a turn, and nothing that was wrong is so any more; only then traffic comes back. */
+  /** Checks that every repaired agent takes a turn and that the problems are gone, and only then restores traffic. */
   async #verify(course: Course): Promise<void> {
     const { requests, dispatcher } = this.#ports;
     const { topology } = dispatcher.view;
@@ -246,16 +246,16 @@ export class Healer {
     }
     const { findings, circuits, left } = this.#examination.diagnose(course.scope);
     for (const { subject, problem, remedy } of findings) {
-      // What waits at its sender, or for a person, is not what healing is measured by.
+      // Findings without a remedy and open breakers do not count as failures here.
       if (remedy === "none" || problem === "circuit-open" || course.failed.has(subject)) continue;
       course.failed.set(subject, `is still ${problem}`);
     }
     await this.#letTrafficBack(course, circuits);
-    // After the others are closed: these say nothing against that.
+    // Added last, so that these do not keep the other breakers from closing.
     for (const { address, why } of left) course.failed.set(address, why);
   }
 
-  /** Closes the circuits at and below which nothing has failed; the others go on isolating what is broken. */
+  /** Closes the breakers with no failure at or below them. The others keep isolating what is broken. */
   async #letTrafficBack(course: Course, circuits: readonly string[]): Promise<void> {
     const failed = [...course.failed.keys()];
     for (const circuit of circuits) {
@@ -268,7 +268,7 @@ export class Healer {
     }
   }
 
-  /** Whether what failed is at or below a circuit, or is the worker that runs what is there. */
+  /** Whether a failed subject is at or below a breaker, or is the worker that runs the breaker's agents. */
   #isWithin(circuit: string, subject: string): boolean {
     if (circuit === "orchestrator" || subject === circuit) return true;
     if (!subject.startsWith("worker-")) return subject.startsWith(`${circuit}/`);

@@ -20,16 +20,16 @@ import { Healer, type HealPorts } from "./healer.ts";
 /** How long `inspect` waits for the agent's shard to print its state, ms. */
 const INSPECT_MS = 250;
 
-/** What interventions need of their mesh. */
+/** The parts of the mesh that administrative actions use. */
 export interface InterventionPorts extends Omit<HealPorts, "requests"> {
   readonly status: StatusReader;
   readonly capabilities: CapabilityTable;
   readonly isHalted: () => boolean;
-  /** Throws while the mesh stands still. */
+  /** Throws while the mesh is frozen. */
   readonly mustGo: (what: string) => void;
 }
 
-/** What an operator does to single actors and workers: look inside, restart, kill. */
+/** An operator's actions on individual actors and workers: inspect, restart, kill and heal. */
 export class Interventions {
   readonly #ports: InterventionPorts;
 
@@ -50,7 +50,7 @@ export class Interventions {
     return this.#healer.heal(target, options);
   }
 
-  /** What the registry says of an address. */
+  /** The registry's data for an address. */
   rowsOf(address: string, incidents: readonly Incident[]): Omit<Inspection, "state"> {
     const { dispatcher, status, capabilities } = this.#ports;
     const index = indexOfAddress(dispatcher.view.topology, address);
@@ -82,7 +82,7 @@ export class Interventions {
     };
   }
 
-  /** What the agent's shard tells of it; undefined when it does not answer soon. */
+  /** The shard's report on an agent; undefined when it does not answer within `INSPECT_MS`. */
   async look(index: number): Promise<InspectReply | undefined> {
     return (await this.request(index, { verb: "inspect" }, INSPECT_MS)) as InspectReply | undefined;
   }
@@ -159,7 +159,7 @@ export class Interventions {
       );
   }
 
-  /** Asks the shard of `target` something; undefined when it does not answer in time. */
+  /** Sends a request to the shard of `target`; undefined when it does not answer in time. */
   request(target: number, request: Request, timeoutMs: number): Promise<unknown> {
     return this.#requests.ask(target, request, timeoutMs);
   }

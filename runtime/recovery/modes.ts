@@ -15,16 +15,16 @@ import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../api/mode-
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { countFinished, countIsolated, isMember } from "../inspection/agent-counts.ts";
 
-/** Operations that wait for a better mode; one more is refused. */
+/** Maximum operations waiting for a better mode; further ones are refused. */
 const MAX_QUEUED = 256;
-/** Operations that wait for a person's consent; one more is refused. */
+/** Maximum operations waiting for human approval; further ones are refused. */
 const MAX_APPROVALS = 64;
-/** What of a mesh is mesh-wide: more than this share of its agents. */
+/** An operation or isolation that covers more than this share of the agents counts as mesh-wide. */
 const WIDE_SHARE = 0.5;
-/** From this mode on people are alerted and the state is preserved. */
+/** In this mode and worse ones, operators are alerted and the state is saved. */
 const SEVERE = rankOf("DEGRADED_SEVERE");
 
-/** What modes need of their mesh. */
+/** The parts of the mesh that the operating modes use. */
 export interface ModePorts {
   readonly dispatcher: Dispatcher;
   readonly routes: RouteTable;
@@ -34,13 +34,13 @@ export interface ModePorts {
   readonly onIncident: (incident: Incident) => void;
 }
 
-/** An operation that wants to begin. */
+/** A request to start an operation. */
 export interface Wish {
   readonly operation: string;
-  /** Agents that it names; asked only where it matters. */
+  /** Counts the agents that it addresses; called only when needed. */
   readonly agents: () => number;
   readonly priority: number;
-  /** One message to each of many agents, so that the limit on these holds. */
+  /** True if it sends one message to each of many agents, so that the `maxScatter` limit applies. */
   readonly scatters: boolean;
   readonly signal: AbortSignal | undefined;
 }
@@ -52,7 +52,7 @@ interface Waiting {
   readonly forget: () => void;
 }
 
-/** The operating mode on main: it follows the count of active agents, and keeps each restriction of spec 6.3. */
+/** The operating mode, on main. It follows the share of active agents and enforces each mode's restrictions. */
 export class MeshModes implements Modes {
   readonly #ports: ModePorts;
   #watch = new ModeWatch();
@@ -63,14 +63,14 @@ export class MeshModes implements Modes {
   #agents: number;
   #queue: Waiting[] = [];
   #approvals = 0;
-  /** Aborts when the mode ends, or the mesh: what a person was asked in it is then no question any more. */
+  /** Aborts when the mode changes or the mesh stops, which withdraws pending approval requests. */
   #term = new AbortController();
   #stopped = false;
-  /** Has all nodes take a mode, where the mesh has several; resolves when this one has. */
+  /** With several nodes: sets the mode on all of them. Resolves when this node has taken it. */
   spread: ((mode: OperatingMode, forced: boolean) => Promise<unknown>) | undefined;
-  /** Whether the counts of active agents decide here; of several nodes only one decides. */
+  /** Whether this node derives the mode from the agent counts. With several nodes, only one does. */
   leads: () => boolean = () => true;
-  /** Ends operations that are planned for a moment that has not come. */
+  /** Cancels operations that are scheduled for a future time. */
   callOff: ((reason: MeshError) => void) | undefined;
 
   constructor(ports: ModePorts) {
@@ -88,12 +88,12 @@ export class MeshModes implements Modes {
     return MODES[rankOf(this.mode)].limits;
   }
 
-  /** Follows the counts of this moment; called about once a second. */
+  /** Updates the mode from the current counts; called about once a second. */
   tick(active: number, total: number): void {
     this.#activeRate = total > 0 ? active / total : 0;
     this.#agents = total;
     this.#isolatedRate = total > 0 ? countIsolated(this.#ports.dispatcher.view) / total : 0;
-    // An agent that has stopped itself is no outage.
+    // An agent that has stopped itself is not an outage.
     const well = active < total ? active + countFinished(this.#ports.dispatcher.view) : active;
     const from = this.mode;
     const isDue =
@@ -136,7 +136,7 @@ export class MeshModes implements Modes {
     return this.status();
   }
 
-  /** Takes a mode that was decided: by an operator (`forced`), or at another node. */
+  /** Applies a mode chosen by an operator (`forced`) or by another node. */
   take(mode: OperatingMode, forced: boolean): void {
     checkMode(mode);
     const from = this.mode;
@@ -144,7 +144,7 @@ export class MeshModes implements Modes {
     if (this.#watch.force(mode)) this.#changed(from);
   }
 
-  /** Options whose timeout nobody has chosen, with the timeout of the mode (spec 6.3 "increase retry timeouts"). */
+  /** Scales the default timeout for the current mode. A timeout that the caller chose is left alone. */
   patient<O extends { readonly timeoutMs?: number }>(options: O | undefined, usualMs: number): O {
     const { patience } = this.limits;
     if (patience === 1 || options?.timeoutMs !== undefined) return options as O;
@@ -152,27 +152,27 @@ export class MeshModes implements Modes {
   }
 
   /**
-   * Whether a single message from outside may be sent. Only an operator's EMERGENCY halts these: that other agents are
-   * away is no reason to refuse a message, which is either handled or waits in its mailbox.
+   * Whether a single outside message may be sent. Only an EMERGENCY set by an operator halts these. Other agents being
+   * down is no reason to refuse a message, which is either handled or waits in its mailbox.
    */
   admits(priority: number): boolean {
     const { halted, background } = this.limits;
     return priority === 3 || (!(halted && this.#forced) && (background || priority > 0));
   }
 
-  /** Whether the mesh may begin work of this priority by itself; what may not waits for a better mode. */
+  /** Whether the mesh may start its own work at this priority. Other work waits for a better mode. */
   letsBegin(priority: number): boolean {
     const { halted, leastPriority, background } = this.limits;
     return !halted && priority >= leastPriority && (background || priority > 0);
   }
 
-  /** MeshError MESH_MODE when a single message from outside may not be sent; else undefined. */
+  /** The MESH_MODE error if a single outside message may not be sent; otherwise undefined. */
   refusalOf(priority: number): MeshError | undefined {
     if (this.admits(priority)) return undefined;
     return this.#refusal(`messages of priority ${priority} are off`);
   }
 
-  /** Begins the work when the mode allows it: at once, later, after a person's consent, or never (MESH_MODE). */
+  /** Starts the work when the mode allows it: immediately, later, after human approval, or never (MESH_MODE). */
   async run<T>(wish: Wish, work: () => Promise<T>): Promise<T> {
     if (this.mode === "FULL") return work();
     if (this.#stopped) throw new MeshStoppedError();
@@ -195,7 +195,7 @@ export class MeshModes implements Modes {
     return mayBegin ? work() : this.run(wish, work);
   }
 
-  /** The mesh stops: what waits is refused. */
+  /** Rejects all waiting work; called when the mesh stops. */
   abandon(): void {
     this.#stopped = true;
     for (const { refuse, forget } of this.#queue.splice(0)) {
@@ -229,7 +229,7 @@ export class MeshModes implements Modes {
     });
   }
 
-  /** Waits for a person's consent; false when the mode has changed first. MESH_APPROVAL when it is refused. */
+  /** Waits for human approval; false if the mode changes first. Rejects with MESH_APPROVAL if it is refused. */
   async #isApproved(
     { operation, priority, signal: wanted }: Wish,
     agents: number,
@@ -273,14 +273,14 @@ export class MeshModes implements Modes {
     else log.warn(facts, sentence);
     const restrictions = restrictionsOf(rank);
     onEvent({ from, to, atMs, activeRate, forced: this.#forced, restrictions, alert });
-    // Where several nodes take it, one tells people.
+    // With several nodes, only one raises the alert.
     if (alert && rank > rankOf(from) && this.leads()) this.#alert(to, atMs);
-    // It was planned when nobody had to consent to it.
+    // Scheduled operations were admitted when they needed no approval.
     if (this.limits.halted) this.callOff?.(this.#refusal("what was planned is called off"));
     this.#release();
   }
 
-  /** Tells people, and has the state preserved before anything else happens to it. */
+  /** Alerts operators, and saves the state before anything else happens to it. */
   #alert(mode: OperatingMode, atMs: number): void {
     const { onIncident, operators } = this.#ports;
     const tell = (error: string): void =>
@@ -296,7 +296,7 @@ export class MeshModes implements Modes {
     });
   }
 
-  /** Lets begin what the mode allows now, in the order in which it came; each is looked at again, as are the asked. */
+  /** Releases the queued work that the mode now allows, in order. It is checked again, as are pending approvals. */
   #release(): void {
     const { leastPriority } = this.limits;
     const free = this.#queue.filter(({ wish }) => wish.priority >= leastPriority);
@@ -310,7 +310,7 @@ export class MeshModes implements Modes {
     term.abort();
   }
 
-  /** Keeps operations from sectors that are not healthy, where the mode wants that and there are others. */
+  /** Keeps operations away from unhealthy sectors, if the mode requires that and a healthy sector exists. */
   #markSectors(): void {
     const { routes, dispatcher } = this.#ports;
     const { view } = dispatcher;
@@ -333,7 +333,7 @@ export class MeshModes implements Modes {
   }
 }
 
-/** What a promise gives; undefined when the signal aborts first, whether or not the promise heeds it. */
+/** The promise's value, or undefined if the signal aborts first, even if the promise ignores the signal. */
 function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
     const leave = (): void => resolve(undefined);
@@ -342,7 +342,7 @@ function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T |
   });
 }
 
-/** What comes out of a file or from another node may be no mode. */
+/** A value from a file or another node may not be a valid mode. */
 function checkMode(mode: OperatingMode): void {
   if (rankOf(mode) < 0)
     throw new InvalidOptionError("mode", mode, `one of ${MODES.map((m) => m.mode).join(", ")}`);

@@ -12,38 +12,38 @@ import type { Later } from "../machine/later.ts";
 import type { ThreatBook } from "./threat-book.ts";
 import type { UsualActsFile } from "./usual-acts.ts";
 
-/** Operators who are suspended at most; whoever was first is let go for one more, and the mesh stays frozen. */
+/** Maximum suspended operators. Beyond it the earliest suspension is dropped, and the mesh stays frozen. */
 const MOST_SUSPENDED = 256;
-/** How soon a freeze that another one was in the way of is tried again, ms. */
+/** Delay before retrying a freeze that collided with another one, ms. */
 const AGAIN_MS = 5;
 
-/** What the guard needs of its mesh. */
+/** The parts of the mesh that the guard uses. */
 export interface OperatorGuardPorts {
   readonly book: ThreatBook;
   readonly later: Later;
   readonly nowMs: () => number;
-  /** Freezes the whole mesh and preserves its state; rejects when it cannot yet. */
+  /** Freezes the whole mesh and saves its state; rejects when that is not possible yet. */
   readonly freeze: () => Promise<unknown>;
   readonly standsStill: () => boolean;
   /** Whether there is anything left to freeze. */
   readonly isRunning: () => boolean;
-  /** Where it is kept what is usual for operators; undefined: as long as the process lives. */
+  /** Stores the operators' baseline behavior; without it, the baseline lasts only as long as the process. */
   readonly usual?: UsualActsFile | undefined;
 }
 
 /**
- * Answers what a compromised operator does (spec 9.2): their orders are refused from that moment on, and the mesh is
- * frozen until a person has looked. A credential is suspended before anything else, so that one credential freezes the
- * mesh once at most: whoever stole it cannot keep a mesh frozen that people let go again.
+ * Responds to a compromised operator: their commands are refused from then on, and the mesh is frozen until a person
+ * has reviewed the threat. The credential is suspended first, so it can freeze the mesh at most once, and a thief
+ * cannot refreeze a mesh that people have thawed.
  */
 export class OperatorGuard {
   readonly #ports: OperatorGuardPorts;
   readonly #watch: OperatorWatch;
-  /** Names, and the threats that they are suspended for. */
+  /** Suspended operators by name, with the id of the threat. */
   readonly #suspended = new Map<string, string>();
-  /** Those of them who are at this machine. */
+  /** The suspended operators who are local to this machine. */
   readonly #local = new Set<string>();
-  /** Threats for which the mesh stands still. */
+  /** Ids of the threats that keep the mesh frozen. */
   readonly #holds = new Set<string>();
   #freezing = false;
 
@@ -52,7 +52,7 @@ export class OperatorGuard {
     this.#watch = new OperatorWatch(ports.usual?.read());
   }
 
-  /** Keeps what is usual for operators, now and then, and when the mesh ends. */
+  /** Saves the operators' baseline; called periodically, and with `isLast` when the mesh stops. */
   keepUsual(isLast = false): void {
     const { usual, nowMs } = this.#ports;
     usual?.write(() => this.#watch.usual, nowMs(), isLast);
@@ -63,14 +63,14 @@ export class OperatorGuard {
   }
 
   /**
-   * Operators who may only look and freeze, and the threat for which. Not who was at the machine: whoever starts a mesh
-   * from the cut is, too, and would be kept from lifting it for ever.
+   * The suspended operators and their threats, for a cut. Local operators are left out: the person who starts a mesh
+   * from the cut is local too, and would never be able to lift the threat.
    */
   carried(): CutGuards["suspended"] {
     return [...this.#suspended].filter(([name]) => !this.#local.has(name));
   }
 
-  /** Suspends who was suspended in another process; that this one runs is a person's will. */
+  /** Restores suspensions from a cut. The mesh is not frozen again, because a person chose to start it. */
   adopt(suspended: CutGuards["suspended"]): void {
     for (const [name, threat] of suspended) this.#suspended.set(name, threat);
   }
@@ -79,7 +79,7 @@ export class OperatorGuard {
     return this.#holds.size > 0;
   }
 
-  /** MeshError MESH_HELD while the mesh is frozen for a threat that nobody has lifted. */
+  /** Throws MESH_HELD while the mesh is frozen for a threat that has not been lifted. */
   mayThaw(): void {
     const [id] = this.#holds;
     if (id === undefined) return;
@@ -94,9 +94,9 @@ export class OperatorGuard {
     this.#watch.enrol(operator, enrolment);
   }
 
-  /** MeshError MESH_SUSPENDED when the act is not to be done. */
+  /** Checks an operator's action. Throws MESH_SUSPENDED when it must not be carried out. */
   act(act: OperatorAct): void {
-    // Looking harms nobody, and whoever pulls the brake wants it pulled.
+    // Read-only commands and emergency freezes are always allowed.
     if (act.kind === "brake" || act.kind === "look") return;
     this.mustBeTrusted(act.who.name);
     const alarm = this.#watch.act(act, this.#ports.nowMs());
@@ -110,7 +110,7 @@ export class OperatorGuard {
     if (alarm !== undefined) this.#answer(sign.who, alarm, sign.sign);
   }
 
-  /** A person has looked at it. */
+  /** Lifts a threat's hold and suspensions after a person has reviewed it. */
   lift(id: string): void {
     this.#holds.delete(id);
     for (const [name, threat] of this.#suspended) {
@@ -121,7 +121,7 @@ export class OperatorGuard {
     }
   }
 
-  /** MeshError MESH_SUSPENDED when who bears this name is suspended. */
+  /** Throws MESH_SUSPENDED when the named operator is suspended. */
   mustBeTrusted(name: string): void {
     const id = this.#suspended.get(name);
     if (id === undefined) return;
@@ -155,7 +155,7 @@ export class OperatorGuard {
     this.#freeze(threat.id);
   }
 
-  /** Until it stands still: another freeze or thaw may be in the way, or a part be on its way. */
+  /** Retries until the mesh is frozen. Another freeze or thaw may be in progress, or a sector may be moving. */
   #freeze(id: string): void {
     const { book, freeze, standsStill, isRunning, later } = this.#ports;
     const done = (): void => {
@@ -178,7 +178,7 @@ export class OperatorGuard {
       }
       freeze().then(done, (error: unknown) => {
         if (standsStill()) {
-          // Frozen, though not preserved: that is told, and is no reason to let it run.
+          // Frozen but not saved. Report that, and keep the mesh frozen.
           book.respond(id, String((error as Error).message), false);
           done();
         } else if (isRunning()) later(AGAIN_MS, attempt);

@@ -14,7 +14,7 @@ import { MeshModes } from "./modes.ts";
 import { ThreatDesk, type Traffic } from "./threat-desk.ts";
 import type { UsualActsFile } from "./usual-acts.ts";
 
-/** What safeguards need of their mesh. */
+/** The parts of the mesh that the safeguards use. */
 export interface SafeguardPorts {
   readonly dispatcher: Dispatcher;
   readonly routes: RouteTable;
@@ -24,19 +24,19 @@ export interface SafeguardPorts {
   readonly breakers: Partial<BreakerSettings>;
   readonly operators: OperatorOptions;
   readonly later: Later;
-  /** Freezes the whole mesh, for a threat. */
+  /** Freezes the whole mesh in response to a threat. */
   readonly freeze: () => Promise<unknown>;
   readonly standsStill: () => boolean;
   readonly isRunning: () => boolean;
-  /** Where it is kept what is usual for operators. */
+  /** Stores the operators' baseline behavior. */
   readonly usual?: UsualActsFile | undefined;
-  /** Ends a worker; a successor takes over. */
+  /** Terminates a worker; a successor takes over. */
   readonly replace: (thread: number, reason: string) => void;
 }
 
 const NO_TRAFFIC: Traffic = Object.freeze({ sent: 0, shed: 0, dropped: 0 });
 
-/** What keeps failures from spreading (spec part 6): breakers, operating modes, and the watch that feeds them. */
+/** Keeps failures from spreading: circuit breakers, operating modes, failure classification and threat response. */
 export class Safeguards {
   readonly circuits: MeshCircuits;
   readonly modes: MeshModes;
@@ -66,7 +66,7 @@ export class Safeguards {
     );
   }
 
-  /** What is in force, for a cut. */
+  /** The safeguards in force, for a cut. */
   carried(): CutGuards {
     const { forced, mode } = this.modes.status();
     return {
@@ -76,27 +76,27 @@ export class Safeguards {
     };
   }
 
-  /** Puts in force what was so in another process. */
+  /** Restores the safeguards of a cut. */
   adopt({ circuits, mode, threats, suspended }: CutGuards): void {
     this.circuits.adopt(circuits);
     if (mode !== undefined) this.modes.take(mode, true);
     this.threats.adopt(threats, suspended);
   }
 
-  /** A shard's incident: of what class it is, and whether somebody attacks. Returns what is listed. */
+  /** Classifies a shard's incident and checks it for signs of an attack. Returns the incident to list. */
   take(incident: ShardIncident): Incident {
     const listed = this.failures.take(incident);
     this.threats.noticed(incident);
     return listed;
   }
 
-  /** The mesh ends: nobody is asked any more, and what is usual is kept. */
+  /** Called when the mesh stops: withdraws approval requests and saves the operators' baseline. */
   close(): void {
     this.modes.abandon();
     this.threats.close();
   }
 
-  /** Looks after all of them; called about once a second while the mesh runs. */
+  /** Updates all safeguards; called about once a second while the mesh runs. */
   tick(active: number, total: number, traffic: Traffic = NO_TRAFFIC): void {
     this.modes.tick(active, total);
     this.failures.tick();

@@ -2,12 +2,12 @@ import type { Log } from "../../actors/ports.ts";
 import type { Incident } from "../api/incident-api.ts";
 import type { Threat, ThreatKind } from "../api/threat-api.ts";
 
-/** Threats that are kept; of more the oldest that are not open go first, then rogue agents. */
+/** Maximum threats kept. Beyond it the oldest closed threats are dropped first, then rogue agents. */
 const KEPT = 256;
-/** Lines of evidence, and of responses, of one threat. */
+/** Maximum lines of evidence, and of responses, per threat. */
 const LINES = 16;
 
-/** What the book tells others of. */
+/** The threat log's clock and outputs. */
 export interface ThreatBookPorts {
   readonly log: Log;
   readonly nowMs: () => number;
@@ -15,13 +15,13 @@ export interface ThreatBookPorts {
   readonly onThreat: (threat: Threat) => void;
 }
 
-/** What is found. */
+/** A detected threat. */
 export interface Found {
   readonly kind: ThreatKind;
   readonly subject: string;
   readonly rule?: Threat["rule"];
   readonly evidence: string;
-  /** What is done about it, for the incident; absent where there is one already. */
+  /** The response to record in an incident; absent when an incident already exists. */
   readonly decision?: Incident["decision"];
 }
 
@@ -34,7 +34,7 @@ const NONE: Readonly<Record<ThreatKind, number>> = Object.freeze({
   timing_attack: 0,
 });
 
-/** The threats of a mesh as they were found, one entry for one story; each change is logged and told. */
+/** The threat log of a mesh, with one entry per ongoing threat. Every change of state is logged and emitted. */
 export class ThreatBook {
   readonly #ports: ThreatBookPorts;
   readonly #threats = new Map<string, Threat>();
@@ -58,7 +58,7 @@ export class ThreatBook {
     return this.#threats.get(id);
   }
 
-  /** The open one of this kind and subject. */
+  /** The open threat of this kind and subject. */
   open(kind: ThreatKind, subject?: string): Threat | undefined {
     for (const threat of this.#threats.values())
       if (threat.state === "open" && threat.kind === kind)
@@ -70,7 +70,7 @@ export class ThreatBook {
     return [...this.#threats.values()].filter(({ state }) => state === "open");
   }
 
-  /** Enters a threat, or adds to the evidence of the one that is open already; true when it is new. */
+  /** Records a threat, or adds evidence to the matching open one. */
   enter({ kind, subject, rule, evidence, decision }: Found): { threat: Threat; isNew: boolean } {
     const known = this.open(kind, subject);
     if (known !== undefined)
@@ -109,14 +109,14 @@ export class ThreatBook {
     return { threat, isNew: true };
   }
 
-  /** Takes over one that was found in another process, under its id. */
+  /** Restores a threat from another process, keeping its id. */
   adopt(threat: Threat): void {
     this.#serial = Math.max(this.#serial, Number(threat.id.replace("threat-", "")) || 0);
     this.#found[threat.kind]++;
     this.#threats.set(threat.id, threat);
   }
 
-  /** Notes what was done; with `all` it is all that is done. */
+  /** Records a response. `all` marks the response to the threat as complete. */
   respond(id: string, response: string, all: boolean): void {
     const threat = this.#threats.get(id);
     if (threat === undefined) return;
@@ -126,7 +126,7 @@ export class ThreatBook {
     this.#ports.onThreat(this.#change(threat, { responses, ...answered }));
   }
 
-  /** Ends a threat: lifted by a person, or over by itself. */
+  /** Closes a threat that a person lifted or that ended on its own. */
   close(threat: Threat, how: Partial<Threat> & Pick<Threat, "state">): Threat {
     const closed = this.#change(threat, how);
     const { id, kind, subject, state, liftedBy, reason } = closed;
@@ -145,7 +145,7 @@ export class ThreatBook {
   #forget(): void {
     if (this.#threats.size <= KEPT) return;
     const all = [...this.#threats.values()];
-    // What the mesh stands still or is locked for can be lifted only as long as it is here.
+    // A threat that freezes the mesh or isolates a part of it can be lifted only while it is kept here.
     const goes =
       all.find(({ state }) => state !== "open") ??
       all.find(({ kind }) => kind === "rogue_agent") ??
@@ -154,7 +154,7 @@ export class ThreatBook {
   }
 }
 
-/** The first lines say how it began, the last how it is. */
+/** Appends a line. When the list is full it drops one from the middle, keeping the earliest and the latest. */
 function added(lines: readonly string[], line: string): readonly string[] {
   if (lines.at(-1) === line) return lines;
   if (lines.length < LINES) return [...lines, line];

@@ -18,14 +18,14 @@ import { StallLog } from "../dispatch/stalls.ts";
 import type { DebuggerPort } from "../machine/worker-stack.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 
-/** A thread that does not move. */
+/** A thread that makes no progress. */
 export interface Hang {
   readonly thread: number;
-  /** Index of the agent in whose turn it hangs; −1 when it hangs outside of any turn. */
+  /** Index of the agent whose turn hangs; −1 when the thread hangs outside any turn. */
   readonly agent: number;
-  /** False when the agent was only the last one resumed before: it hangs in some continuation or callback. */
+  /** False when the thread hangs in a continuation or callback, and `agent` is only the last one resumed. */
   readonly certain: boolean;
-  /** It hangs in the `init` of the agent, while its thread starts. */
+  /** True when the thread hangs in the agent's `init`, during startup. */
   readonly starting: boolean;
   readonly sinceMs: number;
   /** The option `watchdogMs`. */
@@ -38,28 +38,28 @@ interface Seen {
   booted: number;
   epoch: number;
   movedMs: number;
-  /** Time since then in which the process was suspended, ms. */
+  /** Time since `movedMs` for which the process was suspended, ms. */
   pausedMs: number;
   /** Whether a debugger held the thread when the inspector was last asked; undefined before its first answer. */
   isDebugged?: boolean;
-  /** When to ask the inspector again, ms; Infinity while a question is open. */
+  /** When to query the inspector again, ms; Infinity while a query is pending. */
   askAtMs?: number;
 }
 
-/** Between two looks, ms, at most: a hang is noticed when it begins, and named when it is due, up to that much late. */
+/** Maximum polling interval, ms. Both the start of a hang and its deadline can be noticed this much late. */
 const LOOK_MS = 80;
-/** A thread with nothing to do is asked to show that it is well once it has been still for this share of the limit. */
+/** An idle thread is woken to prove that it is alive after this share of the limit without progress. */
 const RING_SHARE = 0.5;
-/** With an open inspector, a thread that stays still is checked for a breakpoint this often, ms. */
+/** With an open inspector, a thread without progress is checked for a breakpoint this often, ms. */
 const DEBUG_EVERY_MS = 250;
-/** A thread that starts has so many times the limit for one `init`: it is done once, and may load much. */
+/** Multiplier of the limit for one `init` during startup, which runs once and may load a lot. */
 const START_PATIENCE = 5;
 
 /**
- * Reads the control words of each thread and names the one that has begun neither a turn nor a cycle for
- * longer than the limit or, while it starts, hangs in the `init` of one agent. Costs the threads nothing
- * but a doorbell now and then, so that a sleeping one shows that it could wake. Time in which the whole process was
- * suspended, or a debugger held the thread, does not count.
+ * Polls each thread's control words. Reports a thread that has started no turn or cycle within the limit, or that hangs
+ * in an agent's `init` during startup. The only cost to the threads is an occasional doorbell, which makes a sleeping
+ * thread prove that it can wake. Time in which the whole process was suspended, or a debugger held the thread, does not
+ * count.
  */
 export class Watchdog {
   readonly #plan: MeshPlan;
@@ -99,11 +99,11 @@ export class Watchdog {
     clearInterval(this.#timer);
   }
 
-  /** One look at all threads. */
+  /** Checks all threads once. */
   look(): void {
     const nowMs = this.#clock.nowMs();
-    // A worker cannot move while the process is suspended. One interval counts, so that a hang is found in the end
-    // even if the main thread is blocked again and again.
+    // A worker cannot make progress while the process is suspended. One interval still counts, so that a hang is
+    // eventually found even if the main thread blocks repeatedly.
     const pausedMs = this.#pauses.pulse(nowMs);
     if (pausedMs > 0)
       for (const seen of this.#seen) if (seen) seen.pausedMs += pausedMs - this.#everyMs;
@@ -135,15 +135,15 @@ export class Watchdog {
       return;
     }
     const sinceMs = controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];
-    // Of a turn it is known when it began, after the last look that did not see it; of anything else only that it
-    // had begun by the look that first saw it.
+    // A turn records its start time, which is after the last poll that did not see it. For anything else, we know only
+    // that it had started by the poll that first saw it.
     const earliestMs = current === 0 || starting ? seen.movedMs : seen.movedMs - this.#everyMs;
     const movedMs = Math.min(seen.movedMs, Math.max(sinceMs, earliestMs));
     if (debug !== undefined && this.#mayBeDebugged(debug, control, seen, movedMs, nowMs)) return;
     const stillMs = nowMs - movedMs - seen.pausedMs;
     const limitMs = this.#limitMs * (starting ? START_PATIENCE : 1);
     if (stillMs < limitMs) {
-      // A thread with nothing to do shows by waking that it is well.
+      // An idle thread proves that it is alive by waking.
       if (stillMs >= limitMs * RING_SHARE) ringDoorbell(control);
       return;
     }
@@ -159,7 +159,7 @@ export class Watchdog {
     });
   }
 
-  /** Whether a thread that has been still since `movedMs` is at a breakpoint, or the inspector has yet to say. */
+  /** True if a thread without progress since `movedMs` is at a breakpoint, or the inspector has not answered yet. */
   #mayBeDebugged(
     debug: DebuggerPort,
     control: Int32Array,
@@ -167,7 +167,7 @@ export class Watchdog {
     movedMs: number,
     nowMs: number,
   ): boolean {
-    // An idle thread moves when it is rung, and is not asked about.
+    // An idle thread responds to the doorbell, so the inspector is never queried for it.
     ringDoorbell(control);
     if (nowMs >= (seen.askAtMs ?? movedMs + DEBUG_EVERY_MS)) {
       seen.askAtMs = Number.POSITIVE_INFINITY;

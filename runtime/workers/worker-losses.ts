@@ -17,26 +17,26 @@ import { culpritOf } from "./culprit.ts";
 import type { PoolListener } from "./shard-pool.ts";
 import type { Hang } from "./watchdog.ts";
 
-/** What main knows and does when workers are lost. */
+/** What main needs to handle lost workers. */
 export interface LossPorts {
   readonly dispatcher: Dispatcher;
   readonly incidents: Incidents;
   readonly listeners: MeshListeners;
-  /** Messages delivered again on a thread since the start. */
+  /** Messages redelivered on a thread since the start. */
   readonly redelivered: (thread: number) => number;
-  /** Ends a worker whatever it does; a successor takes over. */
+  /** Terminates a worker; a successor takes over. */
   readonly replace: (thread: number, reason: string) => void;
 }
 
-/** Main's part when a worker is lost, hangs, comes back or does not: rows, incidents, listeners. */
+/** Main's response when a worker dies, hangs, recovers or cannot start: registry rows, incidents and events. */
 export class WorkerLosses implements PoolListener {
   readonly #ports: LossPorts;
-  /** Threads whose loss has been reported already, with who held them up. */
+  /** Threads whose loss has already been reported as a hang. */
   readonly #reported = new Set<number>();
-  /** Messages delivered again before the last loss, by thread. */
+  /** By thread: the redelivery count before the last loss. */
   readonly #redeliveredBefore: number[] = [];
   readonly #takeovers: Takeovers;
-  /** By agent: the deaths of its worker that it has caused in a row, and when the last was. At most one entry an agent. */
+  /** By agent: the consecutive worker deaths that it caused, and the time of the last. One entry per agent at most. */
   readonly #kills = new Map<number, { readonly count: number; readonly atMs: number }>();
   /** By thread: the agent that its next worker starts without, and how many deaths it has caused. */
   readonly #accused = new Map<number, { readonly agent: number; readonly count: number }>();
@@ -52,7 +52,7 @@ export class WorkerLosses implements PoolListener {
     return this.#hopeless;
   }
 
-  /** Its agents are nobody's until the successor has them: main writes their rows, since no one else does. */
+  /** Its agents have no owner until the successor starts, so main writes their registry rows. */
   onLost(thread: number, reason: string): void {
     const { dispatcher, incidents, listeners, redelivered } = this.#ports;
     this.#vacate(thread);
@@ -76,7 +76,7 @@ export class WorkerLosses implements PoolListener {
    */
   #blame(thread: number): void {
     const { plan, view, ports } = this.#ports.dispatcher;
-    // The worker did not come up without that agent either, so the cause is one that its agents share.
+    // The worker failed to start without that agent too, so that agent was not the cause.
     const acquitted = this.#accused.get(thread);
     if (acquitted !== undefined) view.registry.state[acquitted.agent] = OFFLINE;
     this.#accused.delete(thread);
@@ -87,7 +87,7 @@ export class WorkerLosses implements PoolListener {
     const before = this.#kills.get(agent);
     const count = before !== undefined && atMs - before.atMs < withinMs ? before.count + 1 : 1;
     this.#kills.set(agent, { count, atMs });
-    // One poison message alone is no reason: it ends as a dead letter.
+    // A single poison message must not cause a quarantine; it ends as a dead letter.
     if (count <= Math.max(maxRestarts, plan.maxDeliveries)) return;
     this.#kills.delete(agent);
     view.registry.state[agent] = QUARANTINED;
@@ -140,7 +140,7 @@ export class WorkerLosses implements PoolListener {
     });
   }
 
-  /** Names who holds a thread up, and replaces its worker. */
+  /** Reports the agent that blocks a thread, and replaces the worker. */
   onHang(hang: Hang): void {
     const { dispatcher, incidents, replace } = this.#ports;
     const nowMs = dispatcher.ports.clock.nowMs();
@@ -166,7 +166,7 @@ export class WorkerLosses implements PoolListener {
     const { dispatcher, incidents } = this.#ports;
     this.#vacate(thread);
     const sentence = `worker-${thread} cannot start: ${error.message}`;
-    // What the modules themselves had to say needs no other words.
+    // A module's own error needs no wrapping.
     this.#hopeless ??=
       error instanceof MeshError ? error : new MeshError("MESH_WORKER", sentence, { cause: error });
     incidents.add({
