@@ -7,7 +7,7 @@ import type { GatherAbout } from "./gathers.ts";
 import type { Attempt } from "./operation-attempt.ts";
 import { planGather } from "./operation-plan.ts";
 
-/** An operation that is out, as plain data: `payload` is the bytes that its sectors read. */
+/** Serializes a running operation for a cut. `payload` is the encoded bytes that its sectors read. */
 export function carriedGather(
   gather: Gather,
   about: GatherAbout,
@@ -26,7 +26,7 @@ export function carriedGather(
     deadlineMs,
     readyBy,
     priority,
-    // Another process has a journal of its own, or none.
+    // The process that resumes it has a different journal, or none.
     flags: plan.flags & ~OperationFlag.JOURNALED,
     threshold: isOpen ? 0 : plan.threshold,
     payload,
@@ -40,17 +40,17 @@ export function carriedGather(
   };
 }
 
-/** What reading an operation of another process needs of this one. */
+/** Dependencies for reading an operation that another process started. */
 export interface CarriedPorts {
   readonly codec: PayloadCodec;
   readonly agentsPerSector: number;
   /** Bits of these capabilities, low and high word. */
   readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
-  /** How much later all its times are here. */
+  /** Added to all of the operation's times, ms. */
   readonly shiftMs: number;
 }
 
-/** The plan and the attempt to go on with, of an operation that was begun in another process. */
+/** Rebuilds the plan and the attempt of an operation that another process started. */
 export function readCarried(
   carried: CutGather,
   shares: ReadonlyMap<number, SectorShare>,
@@ -67,7 +67,7 @@ export function readCarried(
   return { attempt: attemptOfCarried(carried, plan, Int32Array.from(agents)), plan };
 }
 
-/** The plan to go on by in this process, with all times as much later as `shiftMs`. */
+/** The plan for resuming in this process, with all times shifted by `shiftMs`. */
 function planOfCarried(
   carried: CutGather,
   payload: unknown,
@@ -95,7 +95,7 @@ function planOfCarried(
   };
 }
 
-/** The attempt that such a plan is of: what judges its result, and what `resume` tries again. */
+/** The attempt for such a plan: the settings that judge its result, and what `resume` retries. */
 function attemptOfCarried(
   { kind, windowMs, thresholds, next }: CutGather,
   plan: GatherPlan,

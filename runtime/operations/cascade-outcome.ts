@@ -16,8 +16,8 @@ import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";
 import { addSkipCounts, countSkips, type Skip } from "./skips.ts";
 
 /**
- * The result of a cascade: the gathers of its phases as one, and how far it came on each tier. `unphased` are selected
- * and in no phase.
+ * The result of a cascade: its phases combined, and its progress on each tier. `unphased` are selected agents that are
+ * in no phase.
  */
 export function cascadeOutcome(
   strategy: CascadeStrategy,
@@ -42,8 +42,8 @@ export function cascadeOutcome(
 }
 
 /**
- * The phases of one operation as one; their times add up. A resume of it tries all that is left. `blocked` are phases
- * that a resume could not try, because traffic may go to none of their unfinished agents.
+ * Combines the phases of one operation; their times add up. Resuming the result retries all unfinished agents.
+ * `blocked` are phases that a resume could not retry, because none of their unfinished agents is routable.
  */
 function wholeOf(
   ended: readonly Ended[],
@@ -71,7 +71,7 @@ function wholeOf(
   return withOwn(whole, { quorum, status: quorum.achieved ? "SUCCESS" : "PARTIAL" });
 }
 
-/** Each phase has its own threshold: one that missed it is not made up for by the others. The counts are of all. */
+/** Each phase must meet its own threshold; other phases cannot make up for it. The counts cover all phases. */
 function quorumOf(ended: readonly Ended[], counts: QuorumDecision): QuorumDecision {
   const { readyCount, conflictCount, transitCount, confidence } = counts;
   const counted = { readyCount, conflictCount, transitCount, confidence };
@@ -84,7 +84,7 @@ function quorumOf(ended: readonly Ended[], counts: QuorumDecision): QuorumDecisi
   return { ...counted, achieved: true, decision: "PROCEED" };
 }
 
-/** The class that a phase is of: that of any of its agents, also when it was sent to none. */
+/** The class of a phase: that of any of its agents, even if it was sent to none. */
 function classNameOf({ shares }: Gather, { topology, leftOut }: OutcomeFacts): string {
   const { classOf, agentsPerSector } = topology;
   for (const share of shares.values())
@@ -93,19 +93,19 @@ function classNameOf({ shares }: Gather, { topology, leftOut }: OutcomeFacts): s
   return IMPEDANCE_CLASSES[classOf[leftOut[0].agent]].name;
 }
 
-/** A result with members of its own in place of some. */
+/** A copy of a result with some members overridden. */
 function withOwn<Own extends object>(
   whole: GatherResult,
   own: Own,
 ): Omit<GatherResult, keyof Own> & Own {
-  // By descriptors, so that what is made when it is read stays so.
+  // Copy descriptors, so that getters stay lazy.
   return Object.defineProperties(
     {},
     { ...Object.getOwnPropertyDescriptors(whole), ...Object.getOwnPropertyDescriptors(own) },
   ) as Omit<GatherResult, keyof Own> & Own;
 }
 
-/** Resumes the phases that have something left, one after the other; the result is of all of them. */
+/** Resumes the unfinished phases in order, and combines their results. */
 async function resumeOpen(
   ended: readonly Ended[],
   unphased: readonly Skip[],
@@ -120,7 +120,7 @@ async function resumeOpen(
       const isLater = again.some(({ nobody }) => nobody === undefined);
       again.push(await one.resume(options, isLater));
     } catch (error) {
-      // What is left of a phase may all be behind open circuits: the next one is tried all the same.
+      // A phase's remaining agents may all be behind open breakers; the next phase is still tried.
       if (!(error instanceof MeshError) || error.code !== "MESH_NOTHING_LEFT") throw error;
       blocked.push(one);
     }
@@ -147,7 +147,7 @@ function tiersOf({ gather, end, sectors, startedMs, endedMs }: Ended, topology: 
     reporting++;
     plannedMs = Math.max(plannedMs, share.plannedMs);
   }
-  // Without a gate a sector that has reported has confirmed as well.
+  // Without a gate, a sector's report counts as its confirmation.
   const confirmed =
     end === "gate-failed" ? sectors.confirmed : Math.max(sectors.confirmed, reporting);
   return {
@@ -168,7 +168,7 @@ function clustersOf(share: SectorShare, topology: Topology): number {
   return clusters.size;
 }
 
-/** Over phases: the furthest that any came, and the time of all. */
+/** Combines phases: the highest counts of any phase, and the total time. */
 function furthest(receipts: readonly TierReceipt[]): TierReceipt {
   let expected = 0;
   let reached = 0;

@@ -8,13 +8,13 @@ import type { OperationJournal } from "./operation-journal.ts";
 import { changes } from "./operation-plan.ts";
 import { pickAgents, type Selector } from "./selection.ts";
 
-/** How often a class looks whether the mesh goes on, ms. */
+/** How often a waiting phase checks whether the mesh has thawed, ms. */
 const LOOK_MS = 5;
 
-/** Has one class do it. */
+/** Runs the phase of one class. */
 export type Run = (attempt: Attempt) => Promise<Ended>;
 
-/** What the turns of classes need of their mesh. */
+/** Dependencies of {@link ClassTurns}. */
 export interface TurnPorts {
   readonly dispatcher: Dispatcher;
   readonly gathers: Gathers;
@@ -22,30 +22,30 @@ export interface TurnPorts {
   readonly later: Later;
   /** Begins the work when the operating mode allows it. */
   readonly admit: <T>(wish: AttemptWish, work: () => Promise<T>) => Promise<T>;
-  /** The mesh stands still as a whole, for a cut on the way or for longer, and will go on. */
+  /** True while the whole mesh is paused, by a live cut or a freeze, and will resume. */
   readonly standsStill: () => boolean;
-  /** Where operations that change something outlive the process; absent without a data folder. */
+  /** Persists operations with side effects; undefined without a data directory. */
   readonly journal: OperationJournal | undefined;
 }
 
 /**
- * The classes of one cascade take their turns, and much may have changed since it began: each goes by the routes, the
- * operating mode and the time that is left when its turn comes. Who is left out by then is skipped.
+ * Runs the phases of a priority-first cascade, one class each. Conditions can change between phases, so each uses the
+ * routes, operating mode and remaining time at its own start. Agents that are excluded by then are skipped.
  *
- * A class that has ended stays in the journal, and in cuts, until the next one is there in its place. So whatever ends
- * the process in between, the rest is gone on with.
+ * A finished phase stays in the journal, and in cuts, until the next one replaces it. So the remaining phases are
+ * resumed even if the process ends between two of them.
  */
 export class ClassTurns {
   readonly #ports: TurnPorts;
   readonly #run: Run;
   readonly #whole: Attempt;
-  /** Number of the mode that was asked last, and why it lets no class begin. */
+  /** Number of the mode that was last checked; `#refusal` is why that mode allows no phase to begin. */
   #mode: number;
   #refusal: MeshError | undefined;
-  /** The class that had its turn last, by the number of its first attempt. */
+  /** The latest phase, by the number of its first attempt. */
   #last: number | undefined;
 
-  /** `mode` is the one that has let the cascade begin; `last` as above, of a cascade that is gone on with. */
+  /** `mode` is the mode that admitted the cascade. `last` is the latest phase of a cascade that is being resumed. */
   constructor(ports: TurnPorts, run: Run, whole: Attempt, mode: number, last?: number) {
     this.#ports = ports;
     this.#run = run;
@@ -54,7 +54,7 @@ export class ClassTurns {
     this.#last = last;
   }
 
-  /** Goes through the classes, each by `take`. What the end of the mesh cuts off is gone on with at its next start. */
+  /** Runs the phases, each through `take`. If the mesh stops meanwhile, the rest resumes at its next start. */
   async all<T>(go: (take: Run) => Promise<T>): Promise<T> {
     let isCutOff = false;
     try {
@@ -85,7 +85,7 @@ export class ClassTurns {
     return ended;
   }
 
-  /** Asks the mode, which is another one since; it may have the class wait, or a person decide. */
+  /** Requests admission again after a mode change. The new mode may delay the phase or require approval. */
   async #ask(): Promise<void> {
     const { dispatcher, admit } = this.#ports;
     const { agents, plan, settings } = this.#whole;
@@ -106,7 +106,7 @@ export class ClassTurns {
     }
   }
 
-  /** Whom traffic may go to at this moment, and whom not: a circuit may have opened since, or closed. */
+  /** Splits the agents by the current routes: a breaker may have opened or closed since the cascade began. */
   #routed({ agents, shut, plan, settings }: Attempt): Pick<Attempt, "agents" | "shut"> {
     const { selector, dispatcher } = this.#ports;
     if (dispatcher.view.routes.isClear) return { agents, shut };
@@ -120,7 +120,7 @@ export class ClassTurns {
     };
   }
 
-  /** Why it would be in vain to send to anybody. */
+  /** The error if sending is pointless: no agent is routable, or the cascade has expired. */
   #vain(
     { agents, shut }: Pick<Attempt, "agents" | "shut">,
     expiresMs: number,
@@ -131,7 +131,7 @@ export class ClassTurns {
     return new MeshError("MESH_NOBODY_IN_TIME", "ttlMs: it was over before their turn");
   }
 
-  /** The class that had its turn last is followed by another, or by none. */
+  /** Removes the latest phase from the journal and from cuts, once it is replaced or the cascade is over. */
   #leave(): void {
     if (this.#last === undefined) return;
     const { gathers, journal } = this.#ports;

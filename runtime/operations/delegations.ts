@@ -28,18 +28,18 @@ import type { Selector } from "./selection.ts";
 import { type Attempt, type Entry, TaskBook } from "./task-book.ts";
 import { firstOf, heard, LacksCapability, type Won } from "./task-race.ts";
 
-/** Agents asked when nobody says how many (spec 7.1). */
+/** Default sample size. */
 export const SAMPLE = 100;
-/** Addresses named of a group of answers. */
+/** Addresses listed per group of answers. */
 const NAMED = 10;
 /** Agents tried one after the other before a delegation gives up. */
 const MAX_TRIED = 3;
-/** With an idempotent task a competitor starts when the first is later than this probability expected. */
+/** An idempotent task is hedged when the first attempt exceeds this quantile of its predicted time. */
 const HEDGE_AT = 0.95;
-/** How long a delegation waits when nobody says, ms (spec 7.1). */
+/** Default timeout of a delegation, ms. */
 export const DELEGATE_MS = 300_000;
 
-/** What delegations need of their mesh. */
+/** Dependencies of {@link Delegations}. */
 export interface DelegationPorts {
   readonly dispatcher: Dispatcher;
   readonly forecasts: Forecasts;
@@ -47,28 +47,28 @@ export interface DelegationPorts {
   readonly later: Later;
   readonly isRunning: () => boolean;
   readonly selector: Selector;
-  /** These contradict their peers on a question with one right answer. */
+  /** Reports agents that contradict their peers on a question with one right answer. */
   readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
-  /** A delegation, or the asks of a sample, have ended: what KPIs are kept by. */
+  /** Records a finished delegation or sample in the KPIs. */
   readonly scoreAnswers: ScoreAnswers;
 }
 
-/** Agents that may be given a task, whoever would finish it first at its front; each is taken once. */
+/** Agents that may get a task, earliest predicted finish first. Each is taken once. */
 interface Candidates {
-  /** Capabilities that they have to have, by bit. */
+  /** Required capabilities, by bit. */
   readonly needs: readonly number[];
-  /** −1 when there is no one left, of those that `suits` lets pass. */
+  /** The best remaining agent that `suits` accepts; −1 if there is none. */
   take(suits?: (agent: number) => boolean): number;
-  /** Why there is no one. */
+  /** The error that explains why no agent is left. */
   error(): NoCapableAgentError;
 }
 
-/** Work for whoever will have finished it first, questions to a sample, and work from hand to hand. */
+/** Implements asks from outside the mesh, samples, delegation to the fastest agent, and pipelines. */
 export class Delegations {
   readonly #ports: DelegationPorts;
-  /** Tasks out at each agent: its row does not show those that are on their way. */
+  /** Open tasks per agent: its registry row does not include those still in transit. */
   readonly #out: Int32Array;
-  /** What is out, and who has finished what. */
+  /** Open tasks, and statistics of finished ones. */
   readonly book: TaskBook = new TaskBook();
 
   constructor(ports: DelegationPorts) {
@@ -76,7 +76,7 @@ export class Delegations {
     this.#out = new Int32Array(ports.dispatcher.view.topology.rows);
   }
 
-  /** Tasks that are out at an agent. */
+  /** Number of open tasks at an agent. */
   outAt(agent: number): number {
     return this.#out[agent];
   }
@@ -104,7 +104,7 @@ export class Delegations {
     }
   }
 
-  /** Asks a sample of a selection, and groups what they answer by value, the largest group first. */
+  /** Asks a sample of a selection, and groups the answers by value, the largest group first. */
   async askMany<V>(
     selection: AskSelection,
     message: unknown,
@@ -139,7 +139,7 @@ export class Delegations {
         if ("state" in outcome && outcome.state !== 0) responses++;
         if ("state" in outcome && outcome.state === 1)
           answers.push([agent, writeMeaning(outcome.value)]);
-        // What cannot be compared is a group of its own.
+        // An answer that cannot be compared forms its own group.
         const key = keyOf(outcome) ?? `agent ${agent}`;
         const group = groups.get(key) ?? { outcome, agents: [], count: 0 };
         groups.set(key, group);
@@ -164,7 +164,7 @@ export class Delegations {
     };
   }
 
-  /** A sample without repetition. */
+  /** A random sample without replacement. */
   #draw(agents: Int32Array, count: number): readonly number[] {
     const left = Int32Array.from(agents);
     const drawn: number[] = [];
@@ -177,8 +177,8 @@ export class Delegations {
   }
 
   /**
-   * Gives a task to the agent that is expected to finish it first. Who cannot take it, or answers
-   * CAPABILITY_MISMATCH, is followed by the next best; with `idempotent` a straggler gets a competitor.
+   * Sends a task to the agent that is predicted to finish it first. If that agent cannot take it or answers
+   * CAPABILITY_MISMATCH, the next best is tried. With `idempotent`, a slow attempt is hedged.
    */
   async delegate<V>(task: unknown, options: DelegateOptions = {}): Promise<DelegationResult<V>> {
     checkSendOptions(options);
@@ -244,10 +244,10 @@ export class Delegations {
       } catch (error) {
         race.abort(error);
         options.signal?.throwIfAborted();
-        // An answer, like CONFLICT: the task is not offered to others.
+        // A refusal is an answer, like CONFLICT: the task is not offered to other agents.
         if (isRefusal(error)) throw error;
         if (error instanceof LacksCapability) mismatched = error.won;
-        // By order, and no fault of the agent: it is not one of its tries.
+        // A reassignment is not the agent's failure, so it does not count as a try.
         else if (moved >= 0) attempt--;
         else failure = error;
       }
@@ -256,12 +256,12 @@ export class Delegations {
     const elapsedMs = this.#ports.dispatcher.ports.clock.nowMs() - startedMs;
     this.#score(mismatched?.answer, elapsedMs);
     if (mismatched === undefined) throw failure;
-    // Everyone who could be asked has said that they cannot: that is the answer.
+    // Every candidate lacks the capability, so the mismatch is the answer.
     const { agent, answer } = mismatched;
     return { agent: this.#address(agent), answer, elapsedMs, tried, hedged };
   }
 
-  /** Counts a delegation; undefined when everyone has failed. */
+  /** Records a delegation in the KPIs; `answer` is undefined if all attempts failed. */
   #score(answer: Answer | undefined, elapsedMs: number): void {
     const ready = answer?.state === 1 ? 1 : 0;
     const conflict = answer?.state === -1 ? 1 : 0;
@@ -282,7 +282,7 @@ export class Delegations {
     this.book.finished(needs, view.registry.class[agent], ports.clock.nowMs() - at.startedMs);
   }
 
-  /** Passes a message from stage to stage: each stage gets what the one before answered. */
+  /** Passes a message through the stages; each stage gets the previous one's answer. */
   async pipeline<V>(
     message: unknown,
     stages: readonly string[],
@@ -367,7 +367,7 @@ export class Delegations {
     race: AbortSignal,
     at?: Attempt,
   ): Promise<Won<V>> {
-    // Its own, so that many delegations can share one signal without a warning about listeners.
+    // A derived signal, so that many delegations can share one without a max-listeners warning.
     const signal = options.signal && AbortSignal.any([options.signal]);
     const { priority, ttlMs, requiresCapabilities } = options;
     const { dispatcher } = this.#ports;
@@ -377,12 +377,12 @@ export class Delegations {
       ...(signal !== undefined && { signal }),
       ...(priority !== undefined && { priority }),
       ...(ttlMs !== undefined && { ttlMs }),
-      // Who was chosen for them looks again: what it can do may have changed on the way.
+      // The receiver checks them again: its capabilities may change while the message is in transit.
       ...(requiresCapabilities?.length && { requiresCapabilities }),
     };
     const onOpen = (ask: number): void => {
       if (at !== undefined) at.ask = ask;
-      // Only the caller's abort reaches the agent: how long the loser of a race takes is still to be learned.
+      // Only the caller's abort reaches the agent: the loser of a race runs on, so that its time is learned.
       dispatcher.asks.abortWith(ask, race);
     };
     this.#out[agent]++;
@@ -406,8 +406,8 @@ export class Delegations {
   }
 
   /**
-   * Starts a competitor once the first is later than expected and somebody has less to do; its agent is known from then
-   * on. There is none for a first that has failed or expired: the next attempt is not to wait for it.
+   * Starts a hedged attempt once the first is later than expected and another agent has fewer tasks; `agent` is set
+   * from then on. No hedge starts after the first has failed or expired, so that the next try is not delayed.
    */
   #rival<V>(
     first: Attempt,
@@ -432,7 +432,7 @@ export class Delegations {
       };
       const lookAfter = (waitMs: number): void => {
         callOff = later(waitMs, () => {
-          // A mesh that stops lets the first finish, and begins nothing new.
+          // A stopping mesh lets the first attempt finish, and starts nothing new.
           if (!isRunning()) return;
           this.#now();
           const rival = candidates.take((other) => this.outAt(other) < this.outAt(first.agent));
@@ -456,7 +456,7 @@ export class Delegations {
   }
 }
 
-/** A signal that so many may listen to, where the given one would warn of a leak. */
+/** Derives a signal that allows this many listeners without a leak warning. */
 function shared(
   signal: AbortSignal | undefined,
   listeners: number,
@@ -474,7 +474,7 @@ function isMismatch(answer: Answer): answer is Answer<never> {
   return answer.state === -1 && answer.conflict.type === "CAPABILITY_MISMATCH";
 }
 
-/** The same for answers that mean the same; undefined for one that cannot be compared. */
+/** A grouping key that is equal for equivalent answers; undefined for an answer that cannot be compared. */
 function keyOf(outcome: Answer | { readonly error: string }): string | undefined {
   return "waitedMs" in outcome ? "no answer" : writeMeaning(outcome);
 }

@@ -4,7 +4,7 @@ import type { Gather, GatherEnd } from "./gather.ts";
 import type { OutcomeFacts } from "./gather-outcome.ts";
 import type { Skip } from "./skips.ts";
 
-/** How an attempt ended: what was gathered, and the tiers on the way. */
+/** A finished attempt: what was gathered, and how far it got on each tier. */
 export interface Ended {
   readonly gather: Gather;
   readonly end: GatherEnd;
@@ -13,21 +13,21 @@ export interface Ended {
   readonly sectors: { readonly confirmed: number; readonly openedMs: number };
   readonly facts: OutcomeFacts;
   readonly outcome: GatherResult;
-  /** Why no agent was sent to, where none could be READY in time. */
+  /** Why the attempt was sent to no agent, if so. */
   readonly nobody: MeshError | undefined;
-  /** What `onProgress` has thrown, the first time. */
+  /** The first error that `onProgress` threw. */
   readonly fault: { readonly error: unknown } | undefined;
-  /** Tries the rest again; `isLater` when others have had their turn at T before. */
+  /** Retries the unfinished agents. `isLater`: an earlier phase has already used T. */
   resume(options: ResumeOptions | undefined, isLater: boolean): Promise<Ended>;
-  /** Its unfinished agents with the reason as of now, for when `resume` finds that traffic may go to none of them. */
+  /** Its unfinished agents with their current skip reasons, for when `resume` finds none of them routable. */
   unreachable(): readonly Skip[];
-  /** Counts these as one operation, which also skipped `others` agents that are in no attempt. */
+  /** Records these attempts in the KPIs as one operation, which also skipped `others` agents that are in no attempt. */
   score(attempts: readonly Ended[], others: number): void;
 }
 
 /**
- * All attempts of one operation, which is over with them and counts as one. Throws why not when none of them has
- * reached anybody, unless others were asked beside them, and what `onProgress` has thrown on the way.
+ * Finishes an operation, and scores all its attempts as one. Throws if no attempt reached any agent, unless
+ * `areOthersAsked`. Rethrows an error from `onProgress`.
  */
 export function conclude<E extends readonly Ended[]>(
   attempts: E,

@@ -1,6 +1,6 @@
 import type { ErrorSummary } from "../api/operation-api.ts";
 
-/** What 90 % of messages should be within (spec 11.1). */
+/** The accuracy target: 90% of arrivals should be within this time of T, ms. */
 const CLOSE_MS = 50;
 
 /** Distribution of |errors|, ms, and the shares within ± 50 ms and within ± `windowMs`. */
@@ -19,7 +19,7 @@ export function summarizeErrors(errors: Float64Array, windowMs: number): ErrorSu
   };
 }
 
-/** The usual quantiles of values, which are put in order; NaN of none. */
+/** The p50, p95 and p99 of `values`, which are sorted in place; NaN if there are none. */
 export function quantiles(values: Float64Array): {
   readonly p50: number;
   readonly p95: number;

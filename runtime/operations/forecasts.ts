@@ -22,19 +22,19 @@ import type { MeshPlan, ThreadView } from "../plan/memory.ts";
 import type { GatherSettings, OperationPlan } from "./operation-plan.ts";
 import { countSkips, endedReason, type Skip, skipPlan, unroutable } from "./skips.ts";
 
-/** What an operation takes on its way to agents before any lead time counts, ms; and for each agent. */
+/** Dispatch overhead of an operation before lead times count, ms: a fixed part, and a part per agent. */
 const DISPATCH_MS = 2;
 const DISPATCH_MS_AN_AGENT = 1e-4;
 
 const MEASURED = FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
 
-/** Mean deviations above the median within which nearly all is done. */
+/** Mean deviations above the median that cover nearly all samples. */
 const SURE_SPREADS = 2;
-/** Margins of .90 and .99 of a normal distribution, where that of .95 is 1. */
+/** The .90 and .99 quantiles of a normal distribution, relative to its .95 quantile. */
 const NORMAL_90 = 0.78;
 const NORMAL_99 = 1.41;
 
-/** What a forecast is about. */
+/** The input of a forecast. */
 export interface Question {
   readonly agents: Int32Array;
   readonly nowMs: number;
@@ -44,13 +44,13 @@ export interface Question {
   readonly quorum: number;
   /** READY within this time after T counts, ms. */
   readonly windowMs: number;
-  /** No turn begins later than so long after now, ms. */
+  /** No turn begins later than this after `nowMs`, ms. */
   readonly ttlMs: number;
 }
 
 /**
- * What will probably happen, from the estimates that the threads keep of their agents in shared memory:
- * reading them costs the agents nothing and works while they hang.
+ * Predicts operations from the per-agent estimates that the workers keep in shared memory. Reading them involves no
+ * agent and works while workers hang.
  */
 export class Forecasts {
   readonly #view: ThreadView;
@@ -61,7 +61,7 @@ export class Forecasts {
 
   readonly #behaviorOf: (agent: number) => Weighing | undefined;
 
-  /** `behaviors` are by module, for what they say of weights. */
+  /** `behaviors` are indexed by module, and supply message weights. */
   constructor(plan: MeshPlan, view: ThreadView, behaviors: readonly Weighing[]) {
     this.#view = view;
     this.#behaviorOf = (agent) => behaviors[plan.moduleOf?.[agent] ?? 0];
@@ -73,16 +73,16 @@ export class Forecasts {
   }
 
   /**
-   * The earliest T by which `quorum` of the agents are expected READY, ms of the mesh clock. People do not
-   * count unless nobody else is asked.
+   * The earliest T by which `quorum` of the agents are expected to be READY, ms of the mesh clock. People count only if
+   * no other agents are asked.
    */
   earliestQuorumMs(question: Question): number {
     return this.#earliest(question, this.#leads(question));
   }
 
   /**
-   * Tells how it would go with T at `arrivalMs`; lists at most `limit` of those who would be skipped. `shut` are
-   * selected too, and the routes exclude them.
+   * Predicts the outcome with T at `arrivalMs`, listing at most `limit` skipped agents. `shut` are selected agents that
+   * the routes exclude.
    */
   forecast(
     question: Question,
@@ -117,13 +117,13 @@ export class Forecasts {
         slow.push({
           agent,
           reason: "insufficient_lead_time",
-          // One that is over before T would have to last until then.
+          // An operation that expires before T would need to last until T.
           wouldNeedMs: isInVain ? availableMs : leads[i],
           availableMs: Math.min(availableMs, question.ttlMs),
         });
         continue;
       }
-      // It is sent at its lead time, not at once, so it has that and the window.
+      // It is sent at its lead time, not immediately, so it has only the lead time and the window.
       const hasMs = isLate ? availableMs : leads[i];
       byT += isLate ? this.#probabilityReady(agents[i], hasMs, question) : question.readyBy;
       inWindow.push(this.#probabilityReady(agents[i], hasMs + question.windowMs, question));
@@ -147,8 +147,8 @@ export class Forecasts {
   }
 
   /**
-   * How long a message to `agent` takes until it is READY, with probability `q`, ms. `out` is how many the
-   * asker knows to be on their way there.
+   * The `q` quantile of the time from sending to `agent` until it is READY, ms. `out` is the number of messages that
+   * the caller knows to be in transit to it.
    */
   leadMs(agent: number, q: number, weight: number, nowMs: number, out = 0): number {
     const thread = this.#view.placement[agent];
@@ -160,7 +160,7 @@ export class Forecasts {
     return predictor.predict(index, q, load) * proportionOf(this.#behaviorOf(agent), weight);
   }
 
-  /** The same of another node's agent: of it there is nothing here but its row. */
+  /** {@link leadMs} for another node's agent, estimated from its registry row alone. */
   #awayMs(agent: number, q: number, out: number): number {
     const { registry } = this.#view;
     const processingMs = registry.processingMs[agent];
@@ -171,11 +171,11 @@ export class Forecasts {
     return usualMs + (q > 0.5 ? SURE_SPREADS * spreadMs : 0);
   }
 
-  /** The inverse: an agent of another node is READY by then as surely as its row lets expect. */
+  /** The inverse: the probability that another node's agent is READY within `availableMs`. */
   #probabilityAway(agent: number, availableMs: number): number {
     const usualMs = this.#awayMs(agent, 0.5, 0);
     if (availableMs < usualMs) {
-      // Nothing is READY before it has come.
+      // It cannot be READY before the message arrives.
       const wayMs = this.#view.registry.latencyMs[agent];
       return availableMs <= wayMs ? 0 : (0.5 * (availableMs - wayMs)) / (usualMs - wayMs);
     }
@@ -183,12 +183,12 @@ export class Forecasts {
     return probabilityAt(availableMs - usualMs, sureMs * NORMAL_90, sureMs, sureMs * NORMAL_99);
   }
 
-  /** Whether an agent that is believed too slow is sent to all the same, as its shard would. */
+  /** Whether the agent's shard would send to it even though it is predicted to be too slow. */
   #isTried(agent: number, q: number, leadMs: number, availableMs: number): boolean {
     const thread = this.#view.placement[agent];
     const { registry } = this.#view;
     const predictor = this.#predictors[thread];
-    // Another node tells whether it has measured an agent, and not how often.
+    // Another node reports only whether it has measured an agent, not how often.
     if (predictor === undefined && (registry.flags[agent] & MEASURED) !== 0) return false;
     const index = agent - this.#firstAgents[thread];
     if (isTried(predictor?.samples(index) ?? 0, timingClass(registry, agent), availableMs))
@@ -197,11 +197,11 @@ export class Forecasts {
     return isDelayedByWorker(registry, agent, predictor, index, q, leadMs, availableMs);
   }
 
-  /** How heavy `payload` is to `agent`; `weight` is what its sender says, 1 for nothing. */
+  /** The weight of `payload` for `agent`. `weight` is the sender's value; 1 means unspecified. */
   weightFor(agent: number, payload: unknown, weight = 1): number {
     const behavior = this.#behaviorOf(agent);
     if (weight !== 1 || behavior?.weigh === undefined) return weight;
-    // Of one payload thousands of agents are asked in a row.
+    // Cached, because this is called for thousands of agents in a row with one payload.
     if (payload !== this.#weighed.payload) this.#weighed = { payload, weights: new Map() };
     let own = this.#weighed.weights.get(behavior);
     if (own === undefined) {
@@ -225,7 +225,7 @@ export class Forecasts {
 
   #leads({ agents, readyBy, weight, payload, nowMs }: Question): Float64Array {
     const leads = new Float64Array(agents.length);
-    // The same object may have become heavier since it was asked about last.
+    // Clear the cache: the payload object may have been mutated since the last forecast.
     this.#weighed = { payload: undefined, weights: new Map() };
     for (let i = 0; i < agents.length; i++) {
       const load = this.weightFor(agents[i], payload, weight);
@@ -250,13 +250,13 @@ export class Forecasts {
       if (!isPerson(registry, agents[i])) machines[count++] = leads[i];
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
     const dispatchMs = DISPATCH_MS + DISPATCH_MS_AN_AGENT * agents.length;
-    // A quorum that nobody is needed for has a T all the same, at which somebody can be READY.
+    // Even with a quorum of 0, choose a T at which one agent can be READY.
     const share = Math.max(quorum, 1 / counted.length);
     return earliestArrivalMs(nowMs, counted, share) + dispatchMs;
   }
 }
 
-/** When could they be READY, of agents that an operation is planned for. */
+/** The forecast input for a planned operation and its agents. */
 export function questionOf(
   plan: OperationPlan,
   { thresholds, windowMs }: GatherSettings,

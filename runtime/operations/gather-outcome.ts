@@ -28,7 +28,7 @@ import { quantiles, summarizeErrors } from "./error-summary.ts";
 import type { Gather, GatherCounts, SectorShare } from "./gather.ts";
 import { type Skip, skipPlan } from "./skips.ts";
 
-/** What a result needs besides what its sectors have told. */
+/** What a result needs in addition to the sectors' reports. */
 export interface OutcomeFacts {
   readonly topology: Topology;
   readonly windowMs: number;
@@ -37,7 +37,7 @@ export interface OutcomeFacts {
   readonly leftOut: readonly Skip[];
   /** In a share, and skipped by their sector. */
   readonly skips: readonly Skip[];
-  /** Both by reason. Of an operation that another process began, `leftOut` is known only as these counts. */
+  /** Both, counted by reason. If another process began the operation, `leftOut` is known only by these counts. */
   readonly skippedBy: SkipCounts;
   readonly elapsedMs: number;
   /** From the start until the quorum was known to be READY, ms; undefined when it never was. */
@@ -46,8 +46,8 @@ export interface OutcomeFacts {
 }
 
 /**
- * The result of an operation over what was gathered, in one gather or in those of its phases. Counts are as
- * of now; what takes a scan of all agents is made when it is read.
+ * Builds an operation's result from one gather, or from those of its phases. Counts are computed now; members that need
+ * a scan of all agents are computed on access.
  */
 export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): GatherResult {
   const [{ plan }] = gathers;
@@ -58,7 +58,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const refusals = refusalsOf(gathers, facts.topology);
   const { leftOut, skips, skippedBy } = facts;
   const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
-  // Of nobody there is no quorum, and who was skipped why is in the plan.
+  // With no agent addressed the quorum must fail; the plan has the skip reasons.
   const quorum = decideQuorum(
     { addressed: Math.max(1, addressed), ready, conflict },
     facts.thresholds,
@@ -79,7 +79,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     ready,
     conflict,
     transit: addressed - ready - conflict,
-    // To a sector both are turns without a result.
+    // A sector reports both failures and refusals as turns without a result.
     failed: counts.failed - refusals.length,
     refused: refusals.length,
     refusals,
@@ -138,11 +138,11 @@ export function refusalsOf(gathers: readonly Gather[], topology: Topology): Refu
   return reports;
 }
 
-/** What an operation's predictions are judged by: nothing of one without T. Times are ms, early ones negative. */
+/** The errors by which an operation's predictions are judged, ms; negative is early. Empty without a T. */
 export interface Punctuality {
   /** READY − T of all agents that were READY. */
   readonly ready: Float64Array;
-  /** Arrival − T: of those that held, when they acted; otherwise when they were READY. */
+  /** Arrival − T, where arrival is the time of acting with `hold`, and of READY otherwise. */
   readonly arrival: Float64Array;
 }
 
@@ -164,7 +164,7 @@ function sumOf(gathers: readonly Gather[]): GatherCounts {
   return sum;
 }
 
-/** The rows of all agents, column by column. */
+/** Column-wise access to the timing rows of all agents. */
 class Columns {
   readonly #gathers: readonly Gather[];
   readonly #agents: number;
@@ -176,12 +176,12 @@ class Columns {
     this.#timed = timed;
   }
 
-  /** A column, of the agents for which it is known. */
+  /** A column, for the agents that have a value in it. */
   of(column: number): Float64Array {
     return this.#pick(column, column, false);
   }
 
-  /** A column, of the agents that were READY. */
+  /** A column, for the agents that were READY. */
   ofReady(column: number): Float64Array {
     return this.#pick(column, this.#timed ? ROW_READY_ERROR : 0, true);
   }
@@ -190,7 +190,7 @@ class Columns {
     const values = new Float64Array(this.#agents);
     let count = 0;
     for (const { shares, counts } of this.#gathers) {
-      // Who is in CONFLICT has come too, and is told from the READY by its bit.
+      // Agents in CONFLICT have a time too; only the bitmaps distinguish them from READY ones.
       const isMixed = isOfReady && counts.conflict + counts.failed > 0;
       for (const share of shares.values()) {
         const { rows = NO_ROWS } = share;
@@ -204,9 +204,9 @@ class Columns {
     return values.subarray(0, count);
   }
 
-  /** READY after sending, by agent. */
+  /** Time from sending to READY, for each agent. */
   latencies(): Float64Array {
-    // Without T a row is just that.
+    // Without a T, a row holds only that latency.
     if (!this.#timed) return this.ofReady(0).slice();
     const errors = this.ofReady(ROW_READY_ERROR);
     const leads = this.ofReady(ROW_LEAD);
@@ -338,7 +338,7 @@ function makeMessage(
   });
 }
 
-/** How far an operation is. */
+/** The progress of an operation, for `onProgress`. */
 export function progressOf(gather: Gather): OperationProgress {
   const { counts, addressed } = gather;
   const tier = gather.finals > 0 || counts.ready > 0 ? "agents" : "sectors";

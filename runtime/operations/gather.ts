@@ -26,17 +26,17 @@ import type { SkipCounts, SkipReason } from "../api/operation-api.ts";
 import type { Part } from "../dispatch/part.ts";
 import type { OperationFacts } from "../dispatch/shared-payloads.ts";
 
-/** Details of conflicts, and messages of refusals, that an operation keeps; all are counted. */
+/** Conflict details, and refusal messages, that an operation keeps. Further ones are only counted. */
 const MAX_CONFLICTS = 10_000;
 
-/** All numbers of an operation, as its frames carry them. Times are ms of the mesh clock. */
+/** The parameters of an operation, as its frames carry them. Times are ms of the mesh clock. */
 export interface GatherPlan {
   readonly payload: unknown;
   readonly facts: OperationFacts;
-  /** Number of the first attempt, of an operation that is tried again. */
+  /** For a retry: the number of the first attempt. */
   readonly root: number | undefined;
   readonly createdMs: number;
-  /** 0 when as soon as they can. */
+  /** T; 0 means as soon as possible. */
   readonly arrivalMs: number;
   readonly closeMs: number;
   readonly deadlineMs: number;
@@ -44,45 +44,45 @@ export interface GatherPlan {
   readonly priority: number;
   /** `OperationFlag`s. */
   readonly flags: number;
-  /** Sectors that must confirm before anything goes out; 0 for none. */
+  /** Sectors that must confirm before any agent gets the message; 0 for none. */
   readonly threshold: number;
   readonly requiresLow: number;
   readonly requiresHigh: number;
   /** Agents that were selected and are in no share, because the routes exclude them; absent when there are none. */
   readonly leftOut?: SkipCounts;
-  /** Another node has begun it, and counts the whole; here is what its sectors of this node do. */
+  /** Another node began the operation and counts the total; this gather covers only this node's sectors. */
   readonly isPart?: boolean;
 }
 
-/** One sector's share of an operation, as its coordinator has last told it. */
+/** One sector's share of an operation, as its coordinator last reported it. */
 export class SectorShare {
   readonly sector: number;
   /** Agents of the sector. */
   readonly agents: number;
   /** A bit for each agent addressed. */
   readonly map: Int32Array;
-  /** How many these are. */
+  /** Number of agents addressed. */
   selected = 0;
-  /** Done, conflict, failed, skipped, acted: one after the other. */
+  /** Concatenated bitmaps: done, conflict, failed, skipped, acted. */
   readonly maps: Int32Array;
-  /** `ROW_…` of the agents addressed, in their order. */
+  /** Timing rows (`ROW_…`) of the addressed agents, in index order. */
   rows: Float32Array | undefined;
   clusters = 0;
-  /** When its leads had their part, ms of the mesh clock; 0 while that is not known. */
+  /** When its leads had their parts, ms of the mesh clock; 0 while unknown. */
   plannedMs = 0;
-  /** When its coordinator had it; 0 while that is not known. */
+  /** When its coordinator received it; 0 while unknown. */
   takenMs = 0;
-  /** When its final report was sent, and when main had it; 0 before. */
+  /** When its final report was sent, and when main received it; 0 until then. */
   reportedMs = 0;
   arrivedMs = 0;
   final = false;
   /** Its frame is on the sector's lane, or another node has it. */
   sent = false;
-  /** The sector was at it in another process: its maps go with its frame. */
+  /** The sector has earlier progress, so `maps` is sent along with its frame. */
   carried = false;
-  /** Agents that were READY and missed T: nobody had their sector then, or its thread hung. */
+  /** Agents that were READY and missed T, because their sector had no host or its thread hung. */
   readonly late: number[] = [];
-  /** Why all of its agents were skipped, where the sector was not asked. */
+  /** Why all of its agents were skipped, if the sector was not asked. */
   skipReason: SkipReason | undefined;
   /** The highest term of a coordinator that has reported. */
   #term = 0;
@@ -103,7 +103,7 @@ export class SectorShare {
     this.selected = agents;
   }
 
-  /** Addresses agent `bit` of the sector; harmless when it is already. */
+  /** Addresses agent `bit` of the sector. Idempotent. */
   add(bit: number): void {
     const mask = 1 << (bit & 31);
     if ((this.map[bit >>> 5] & mask) !== 0) return;
@@ -111,14 +111,14 @@ export class SectorShare {
     this.selected++;
   }
 
-  /** Nobody is sent to: there is nothing to ask the sector. */
+  /** Skips all its agents, so that no frame is sent to the sector. */
   skipAll(reason: SkipReason): void {
     this.skipReason = reason;
     this.maps.set(this.map, ProgressMap.SKIPPED * this.map.length);
     this.final = true;
   }
 
-  /** Takes over whom a share of another process addresses, and how far they are. */
+  /** Restores the addressed agents and their progress from another process's share. */
   adopt(map: readonly number[], maps: readonly number[]): void {
     this.map.set(map.slice(0, this.map.length));
     this.maps.set(maps.slice(0, this.maps.length));
@@ -130,17 +130,17 @@ export class SectorShare {
     return (this.map[bit >>> 5] & (1 << (bit & 31))) !== 0;
   }
 
-  /** Notes in one of its maps what is known of an agent. */
+  /** Sets an agent's bit in one of the progress bitmaps. */
   note(map: number, bit: number): void {
     this.maps[map * this.map.length + (bit >>> 5)] |= 1 << (bit & 31);
   }
 
-  /** Notes all that somebody else knows of it. */
+  /** Merges progress bitmaps from another source. */
   learn(maps: Int32Array): void {
     for (let i = 0; i < this.maps.length; i++) this.maps[i] |= maps[i] ?? 0;
   }
 
-  /** From now on another coordinator is at it, which is told how far this one got. */
+  /** Prepares the share to be resent to a new coordinator, with the progress so far. */
   beginElsewhere(): void {
     this.carried = true;
     this.sent = false;
@@ -153,7 +153,7 @@ export class SectorShare {
     return (this.maps[map * this.map.length + (bit >>> 5)] & (1 << (bit & 31))) !== 0;
   }
 
-  /** What has become of an agent; TRANSIT, too, of one that failed. */
+  /** An agent's outcome; a failed agent is TRANSIT. */
   stateOf(bit: number): Trinary {
     if (this.has(ProgressMap.CONFLICT, bit)) return -1;
     return this.has(ProgressMap.DONE, bit) && !this.has(ProgressMap.FAILED, bit) ? 1 : 0;
@@ -166,13 +166,13 @@ export class SectorShare {
     return bits;
   }
 
-  /** Agent `bit` was READY and never acts. */
+  /** Records that agent `bit` was READY and missed its `act`. */
   leaveOut(bit: number): void {
     this.maps[ProgressMap.DONE * this.map.length + (bit >>> 5)] &= ~(1 << (bit & 31));
     this.late.push(bit);
   }
 
-  /** Takes over what its part in custody says, of a sector that has not told its last. */
+  /** Reads the progress directly from custody, for a sector that has not sent its final report. */
   standIn(part: Part): void {
     for (let map = 0; map < PROGRESS_MAPS; map++) {
       for (let i = 0; i < this.map.length; i++)
@@ -180,7 +180,7 @@ export class SectorShare {
     }
   }
 
-  /** Takes a frame of a report of an operation, with T or without, in; not of a coordinator that was replaced since. */
+  /** Applies a report frame; `timed` if the operation has a T. Ignores reports of a replaced coordinator. */
   read({ words, doubles }: FrameMemory, word: number, timed: boolean, nowMs: number): void {
     if (words[word + REPORT_TERM] < this.#term) return;
     this.#term = words[word + REPORT_TERM];
@@ -222,13 +222,13 @@ export class SectorShare {
     this.#received += rows;
   }
 
-  /** Bits of the agents addressed, in their order. */
+  /** Bit positions of the addressed agents, ascending. */
   bits(): Iterable<number> {
     return bitsOf(this.map);
   }
 }
 
-/** The places of the bits that are set, lowest first. */
+/** The positions of the set bits, ascending. */
 export function* bitsOf(map: Int32Array): Iterable<number> {
   for (let word = 0; word < map.length; word++) {
     for (let left = map[word]; left !== 0; left &= left - 1)
@@ -248,7 +248,7 @@ export interface GatherCounts {
 /** Why a gather has ended. */
 export type GatherEnd = "reported" | "timeout" | "gate-failed" | "aborted" | "mesh-stopped";
 
-/** An operation from the orchestrator's side while it is out: what its sectors have told of it. */
+/** The orchestrator's state of a running operation: what its sectors have reported. */
 export class Gather {
   readonly operation: number;
   readonly plan: GatherPlan;
@@ -269,7 +269,7 @@ export class Gather {
   /** Sectors whose final report is in. */
   finals = 0;
   timer = 0;
-  /** Why it was ended before its moment, where the mesh did that and not who asked for it. */
+  /** The reason, if the mesh rather than the caller cancelled the operation before T. */
   calledOff: Error | undefined;
 
   constructor(
@@ -297,7 +297,7 @@ export class Gather {
     this.leftOut = Object.values(plan.leftOut ?? {}).reduce((sum, count) => sum + count, 0);
   }
 
-  /** All sectors have told their last. */
+  /** All sectors have sent their final report. */
   get complete(): boolean {
     return this.finals === this.shares.size;
   }
@@ -307,7 +307,7 @@ export class Gather {
     return this.selected - this.counts.skipped;
   }
 
-  /** Takes a frame of a sector's report in, at `nowMs`; false when the sector has no part in it. */
+  /** Applies a frame of a sector's report, received at `nowMs`. False if the sector has no share. */
   report(sector: number, ring: FrameMemory, word: number, nowMs: number): boolean {
     const share = this.shares.get(sector);
     if (share === undefined) return false;
@@ -319,7 +319,7 @@ export class Gather {
     return true;
   }
 
-  /** What another node says of a part that was under way when this one went on with the operation. */
+  /** Merges another node's progress on a part that was already running when this node took over the operation. */
   stands(sector: number, maps: Int32Array, final: boolean): void {
     const share = this.shares.get(sector);
     if (share === undefined || share.final) return;
@@ -330,7 +330,7 @@ export class Gather {
     if (final) this.finals++;
   }
 
-  /** Counts what stands in custody of a sector that has not told its last, and will not in time. */
+  /** Counts the progress in custody of a sector whose final report will not arrive in time. */
   standIn(part: Part): void {
     const share = this.shares.get(part.sector);
     if (share === undefined || share.final) return;
@@ -339,7 +339,7 @@ export class Gather {
     this.#count(share, 1);
   }
 
-  /** Its time is over: who was READY, and is not known to have done at T what it `has` to do, never does it. */
+  /** At the timeout, marks as late each agent that was READY, `has` an action, and is not known to have acted. */
   giveUpHeld(has: (agent: number) => boolean): void {
     if ((this.plan.flags & OperationFlag.HOLD) === 0) return;
     for (const share of this.shares.values()) {
@@ -364,7 +364,7 @@ export class Gather {
     counts.acted += sign * share.count(ProgressMap.ACTED);
   }
 
-  /** What one agent answered; 0 is a refusal. */
+  /** Records one agent's answer; `trinary` 0 is a refusal. */
   respond(agent: number, trinary: number, value: unknown): void {
     if (trinary === 1) this.values?.set(agent, value);
     else if (trinary === 0) {

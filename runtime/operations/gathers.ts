@@ -37,59 +37,59 @@ import { digestOf } from "../dispatch/shared-payloads.ts";
 import { carriedGather } from "./carried-gather.ts";
 import { Gather, type GatherEnd, type GatherPlan, SectorShare } from "./gather.ts";
 
-/** Sectors get a moment longer than the deadline to say what they know. */
+/** Time after the deadline for the sectors' reports to arrive, ms. */
 const REPORT_GRACE_MS = 250;
 
-/** Frames that found their lane full are tried again after this time. */
+/** Delay before retrying frames whose lane was full, ms. */
 const RETRY_MS = 1;
 
-/** Who wants to know how an operation stands. */
+/** Receives the progress of one operation. */
 export interface GatherListener {
-  /** What the plan does not say, for whoever goes on with the operation in another process; without it nobody does. */
+  /** What another process needs, besides the plan, to resume the operation. Without it, it is not resumed. */
   readonly about?: GatherAbout;
-  /** Some sector has reported. */
+  /** A sector has reported. */
   onReport?(gather: Gather): void;
   onEnd(gather: Gather, end: GatherEnd): void;
-  /** The frame of a report, and what an agent says, for whoever passes them on. */
+  /** Raw report frames and (`onValue`) agents' answers, for listeners that forward them. */
   onFrame?(sector: number, ring: FrameMemory, word: number): void;
   onValue?(agent: number, trinary: number, value: unknown): void;
 }
 
-/** The way to sectors that are not on this node. */
+/** Relays operations to sectors on other nodes. */
 export interface GatherRelay {
-  /** An operation begins; `about` is undefined when nobody is to go on with it. */
+  /** An operation begins; `about` is undefined if no other node should take it over. */
   began(gather: Gather, about: GatherAbout | undefined): void;
-  /** Sends a sector its part; false when it is not known where the sector is. */
+  /** Sends a sector its part; false if the sector's host is unknown. */
   send(gather: Gather, share: SectorShare): boolean;
   ended(gather: Gather, end: GatherEnd): void;
 }
 
-/** How an operation is judged. */
+/** The settings by which an operation's result is judged. */
 export type GatherAbout = Pick<CutGather, "kind" | "windowMs" | "thresholds" | "next" | "leftOut">;
 
-/** Who keeps an eye on all operations. */
+/** Observes the start and end of all operations. */
 export interface GatherWatcher {
   began(gather: Gather): void;
-  /** Its gate is still to be read. */
+  /** Called while the operation's gate can still be read. */
   ended(gather: Gather, end: GatherEnd): void;
 }
 
-/** One sector's part of an operation on its way. */
+/** One sector's part of an operation, waiting to be sent. */
 interface SectorFrame {
   readonly gather: Gather;
   readonly share: SectorShare;
 }
 
 /**
- * Operations from the orchestrator's side: the payload is encoded and hashed once and held in main's custody,
- * each sector gets one frame with a bitmap of its agents addressed, and answers with reports.
+ * The orchestrator's side of scatter-gather. The payload is encoded and hashed once, and held in main's custody. Each
+ * sector gets one frame with a bitmap of its addressed agents, and answers with reports.
  */
 export class Gathers {
   readonly #dispatcher: Dispatcher;
   readonly #gathers = new Map<number, { gather: Gather; listener: GatherListener }>();
-  /** Classes of cascades that have ended before the next one began, by the number of their first attempt. */
+  /** Finished cascade phases whose next phase has not begun, by the number of their first attempt. */
   readonly #before = new Map<number, { gather: Gather; about: GatherAbout }>();
-  /** Frames that wait for room in their lanes, oldest first. */
+  /** Frames that wait for space in their lanes, oldest first. */
   #waiting: SectorFrame[] = [];
   #retryTimer = 0;
   #operation = 0;
@@ -103,12 +103,12 @@ export class Gathers {
     this.#heldActs = new HeldActs(dispatcher);
   }
 
-  /** Has all operations from now on told to `watcher`. */
+  /** Reports all later operations to `watcher`. */
   watch(watcher: GatherWatcher): void {
     this.#watchers.push(watcher);
   }
 
-  /** When the oldest that is out began, ms of the mesh clock; Infinity when none is. */
+  /** When the oldest running operation began, ms of the mesh clock; Infinity if none is running. */
   get oldestMs(): number {
     let oldestMs = Infinity;
     for (const { gather } of this.#gathers.values())
@@ -120,7 +120,7 @@ export class Gathers {
     return this.#gathers.size;
   }
 
-  /** Those that are out. */
+  /** The running operations. */
   get all(): Gather[] {
     return [...this.#gathers.values()].map(({ gather }) => gather);
   }
@@ -130,7 +130,7 @@ export class Gathers {
     return this.#dispatcher.epoch * 2 ** 40 + ++this.#operation;
   }
 
-  /** Agents (indices, each once) by sector; some of them were `ready` before, and have yet to act. */
+  /** Groups agents (distinct indices) by sector. Those in `ready` were READY earlier, and have yet to act. */
   sharesOf(agents: Int32Array, ready: readonly number[] = []): Map<number, SectorShare> {
     const shares = this.#addressing(agents);
     const { agentsPerSector } = this.#dispatcher.view.topology;
@@ -166,8 +166,8 @@ export class Gathers {
   }
 
   /**
-   * Sends an operation down the tree under the number `operation`; the listener hears of each report and,
-   * once, of the end. Throws PayloadTooLargeError, and when too many are out at once.
+   * Sends an operation down the tree under the number `operation`. The listener is called for each report, and once at
+   * the end. Throws PayloadTooLargeError, or MeshError if too many operations are running.
    */
   scatter(
     operation: number,
@@ -194,23 +194,23 @@ export class Gathers {
     this.relay?.began(gather, listener.about);
     this.#sendWaiting();
     this.#dispatcher.nudge();
-    // Nobody is sent to, or all of a carried one have reported before; whoever listens is not yet ready to hear of it.
+    // All agents were skipped or had reported earlier. End in a later tick: the caller has no `gather` yet.
     if (gather.complete)
       wheel.schedule(this.#dispatcher.nowMs, { onTimer: () => this.#reportedAll(gather) }, 0);
     return gather;
   }
 
-  /** The operation of this number while it is out. */
+  /** The running operation with this number. */
   gatherOf(operation: number): Gather | undefined {
     return this.#gathers.get(operation)?.gather;
   }
 
-  /** Another class has begun after the one of this number, or none is to come. */
+  /** Forgets a finished phase, because the next one has begun or none remains. */
   leave(root: number): void {
     this.#before.delete(root);
   }
 
-  /** What is out and may still go to agents, and what others are still to come after, for a cut. */
+  /** For a cut: running operations that may still reach agents, and finished phases that others will follow. */
   carried(): CutGather[] {
     const { view, codec } = this.#dispatcher;
     const { words, bytes } = view.custody;
@@ -248,13 +248,13 @@ export class Gathers {
     custody.describe(slot, view.topology.orchestrator, -1, 0);
     custody.words[slot + SLOT_AUX] = 1;
     custody.words[slot + SLOT_FRAME + FRAME_PAYLOAD] = length;
-    // Of this use of the slot, not of the bytes alone: a later operation may hold the same.
+    // Mix in the operation: a later one may reuse the slot with the same bytes.
     custody.words[slot + SLOT_FRAME + FRAME_HASH] = digest[0] ^ operation;
     custody.stamp(slot, SlotState.PAYLOAD, 0);
     return { slot, digest };
   }
 
-  /** Sends what waits, in order for each lane; what finds its lane full waits on, until its deadline. */
+  /** Sends waiting frames, in order for each lane. A frame whose lane is full keeps waiting until its deadline. */
   #sendWaiting(): void {
     const { view, wheel, nowMs } = this.#dispatcher;
     const full = new Set<number>();
@@ -284,7 +284,7 @@ export class Gathers {
     this.#retryTimer = wheel.schedule(nowMs + RETRY_MS, { onTimer: retry }, 0);
   }
 
-  /** Sends a sector its part once more, where it is by now, with what has been told of it so far. */
+  /** Resends a sector's part to its current host, with the progress reported so far. */
   sendAgain(gather: Gather, share: SectorShare): void {
     if (!this.#gathers.has(gather.operation) || share.final) return;
     share.beginElsewhere();
@@ -293,7 +293,7 @@ export class Gathers {
     this.#dispatcher.nudge();
   }
 
-  /** False when there is no room. */
+  /** False if the lane is full. */
   #send(gather: Gather, share: SectorShare, thread: number): boolean {
     const { view, outbox, ledger } = this.#dispatcher;
     const { topology, custody } = view;
@@ -337,7 +337,7 @@ export class Gathers {
     return true;
   }
 
-  /** An ACK frame: what one sector knows of its part. */
+  /** Handles an ACK frame: one sector's progress report. */
   onReport(ring: FrameMemory, word: number): void {
     const entry = this.#gathers.get(ring.doubles[(word >>> 1) + FRAME_OPERATION_F64]);
     if (entry === undefined) return;
@@ -351,7 +351,7 @@ export class Gathers {
     if (gather.complete) this.#reportedAll(gather);
   }
 
-  /** The same of a part at another node that was under way when this one went on with the operation. */
+  /** Handles the progress of a remote part that was already running when this node took over the operation. */
   onStanding(operation: number, sector: number, maps: Int32Array, final: boolean): void {
     const entry = this.#gathers.get(operation);
     if (entry === undefined) return;
@@ -367,7 +367,7 @@ export class Gathers {
     this.end(gather, failed ? "gate-failed" : "reported");
   }
 
-  /** A RESPONSE frame: what one agent says. */
+  /** Handles a RESPONSE frame: one agent's answer. */
   onResponse(agent: number, operation: number, trinary: number, value: unknown): void {
     const entry = this.#gathers.get(operation);
     entry?.listener.onValue?.(agent, trinary, value);
@@ -382,13 +382,13 @@ export class Gathers {
     return true;
   }
 
-  /** When enough sectors had confirmed, ms of the mesh clock, and how many have. */
+  /** When enough sectors had confirmed, ms of the mesh clock, and how many have confirmed. */
   gateOf(gather: Gather): { readonly openedMs: number; readonly confirmed: number } {
     const { gates } = this.#dispatcher.view;
     return { openedMs: gates.openedMs(gather.gate), confirmed: gates.confirmed(gather.gate) };
   }
 
-  /** Ends an operation as it stands; what has not gone out to agents stays. Harmless when it has ended. */
+  /** Ends an operation with its current results; unsent messages are not sent. Idempotent. */
   end(gather: Gather, end: GatherEnd): void {
     const entry = this.#gathers.get(gather.operation);
     if (entry === undefined) return;
@@ -410,7 +410,7 @@ export class Gathers {
     this.#dispatcher.giveBack(gather.payload);
   }
 
-  /** The orchestrator speaks for sectors that nobody else has spoken for: their thread hangs, or all are away. */
+  /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
   #standIn(gather: Gather): void {
     const { view, plan } = this.#dispatcher;
     const silent = new Set<number>();
@@ -423,19 +423,19 @@ export class Gathers {
     gather.giveUpHeld((agent) => this.#heldActs.has(agent));
   }
 
-  /** Ends what is planned for a moment that has not come; whoever asked for it gets `reason`. */
+  /** Cancels operations whose T has not come; their callers get `reason`. */
   callOff(reason: Error): void {
     const nowMs = this.#dispatcher.ports.clock.nowMs();
     this.#dispatcher.nowMs = nowMs;
     for (const { gather } of [...this.#gathers.values()]) {
-      // The part of another node's operation ends with that.
+      // A part of another node's operation ends when that operation does.
       if (gather.plan.arrivalMs <= nowMs || gather.plan.isPart === true) continue;
       gather.calledOff = reason;
       this.end(gather, "aborted");
     }
   }
 
-  /** Ends all as they are: the mesh stops. */
+  /** Ends all operations with their current results, because the mesh is stopping. */
   abandon(): void {
     for (const { gather } of [...this.#gathers.values()]) this.end(gather, "mesh-stopped");
   }

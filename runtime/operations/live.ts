@@ -32,25 +32,25 @@ import { momentsOf } from "./moments.ts";
 import type { Scorekeeper } from "./scorekeeper.ts";
 import { strategyOf } from "./strategy.ts";
 
-/** Operations that are out and told of at once. */
+/** Running operations that are listed at once. */
 const MAX_LIVE = 8;
-/** Ended ones that are remembered. */
+/** Ended operations that are kept. */
 const MAX_ENDED = 60;
-/** Points of impedance to a step of its byte. */
+/** Impedance points per step of a cell's byte. */
 const POINTS_A_STEP = 4;
 const HIGHEST = 250;
 const NOT_UP = 255;
-/** Byte of a place nobody is in. */
+/** Cell value of a vacant place. */
 const NOBODY = 254;
 const MARKS = 8;
 
-/** Agents of an operation: a bit for each, by sector. All that is kept of one that has ended. */
+/** A bitmap of an operation's agents in one sector. Kept after the operation has ended. */
 interface Addressed {
   readonly sector: number;
   readonly map: Int32Array;
 }
 
-/** Reads the registry as pictures, and remembers how operations went. */
+/** Implements `mesh.live`: reads the registry for visualizations, and keeps the results of recent operations. */
 export class LiveMesh implements Live, GatherWatcher {
   readonly #view: ThreadView;
   readonly #gathers: Gathers;
@@ -75,7 +75,7 @@ export class LiveMesh implements Live, GatherWatcher {
   began(gather: Gather): void {
     this.#out.set(gather.operation, gather);
     this.#newestOperation = gather.operation;
-    // The maps alone: the gather itself has a row for each agent.
+    // Keep only the bitmaps: the gather itself has a row for each agent.
     this.#newest = Array.from(gather.shares.values(), ({ sector, map }) => ({ sector, map }));
   }
 
@@ -192,7 +192,7 @@ export class LiveMesh implements Live, GatherWatcher {
     };
   }
 
-  /** What the marks of its agents say, which is newer than what its sectors have reported. */
+  /** Counts from the agents' registry marks, which are more recent than the sectors' reports. */
   #look(gather: Gather): {
     readonly sectors: number;
     readonly expected: number;
@@ -240,7 +240,7 @@ function countsOfMarks({ selected, leftOut }: Gather, counts: Uint32Array): Oper
   };
 }
 
-/** As its sectors have reported. */
+/** Counts from the sectors' reports. */
 function countsOf({ selected: inShares, leftOut, counts }: Gather): OperationCounts {
   const { ready, acted, conflict, failed } = counts;
   const selected = inShares + leftOut;

@@ -3,7 +3,7 @@ import type { CapabilityTable } from "../../coordination/capability.ts";
 import type { RouteTable } from "../../coordination/routes.ts";
 import type { AvoidedRoute, Routes } from "../api/operation-api.ts";
 
-/** The routes of a mesh by the names of capabilities instead of their bits. */
+/** Implements `mesh.route` over the route table, translating capability names to bits. */
 export class MeshRoutes implements Routes {
   readonly #table: RouteTable;
   readonly #capabilities: CapabilityTable;
@@ -37,12 +37,12 @@ export class MeshRoutes implements Routes {
     return this.#table.allow(target, this.#bitOf(options.capability));
   }
 
-  /** Keeps traffic from the source of a conflict until {@link release}, whatever people avoid and allow. */
+  /** Routes around the source of a conflict until {@link release}, regardless of `avoid` and `allow`. */
   hold(source: string, conflictId: string): void {
     this.#table.hold(source, conflictId, this.#nowMs(), `HASH_MISMATCH, ${conflictId}`);
   }
 
-  /** The conflict holds its source no longer; true when it did. */
+  /** Ends a conflict's hold on its source; true if there was one. */
   release(source: string, conflictId: string): boolean {
     return this.#table.release(source, conflictId);
   }
@@ -62,8 +62,8 @@ export class MeshRoutes implements Routes {
   }
 
   /**
-   * Avoids what people avoided in another mesh, but for capabilities that nobody has here. What conflicts held is held
-   * again by the log that has them.
+   * Restores another mesh's avoided routes, except for capabilities that this mesh lacks. Holds for conflicts are
+   * skipped: the conflict log restores them.
    */
   adopt(routes: readonly AvoidedRoute[]): void {
     for (const { target, capability, reason, conflictId } of routes) {

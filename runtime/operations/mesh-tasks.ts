@@ -18,13 +18,13 @@ import type { Later } from "../machine/later.ts";
 import type { Attempt, Entry, TaskBook } from "./task-book.ts";
 import type { TaskOutlook } from "./task-outlook.ts";
 
-/** A task is overdue when it takes so many times what it was expected to take with high probability. */
+/** A task is overdue after this multiple of its predicted p95 time. */
 const OVERDUE = 2;
-/** How long a worker has to take tasks from its agent, ms; and the new ones to end. */
+/** Timeouts, ms: for a worker to withdraw tasks from its agent, and for reassigned tasks to end. */
 const WITHDRAW_MS = 2_000;
 const TASK_MS = 60_000;
 
-/** What the tasks need of their mesh. */
+/** Dependencies of {@link MeshTasks}. */
 export interface TaskPorts {
   readonly dispatcher: Dispatcher;
   readonly book: TaskBook;
@@ -34,18 +34,18 @@ export interface TaskPorts {
   readonly later: Later;
 }
 
-/** A task where it is. */
+/** A task with its current attempt. */
 interface Placed {
   readonly entry: Entry;
   readonly at: Attempt;
 }
 
-/** Delegated tasks on their way: who has them, whether it is able to do them, and giving them to somebody else. */
+/** Implements `mesh.tasks`: lists open delegations, finds misassigned ones, and reassigns them. */
 export class MeshTasks implements Tasks {
   readonly #ports: TaskPorts;
-  /** What other nodes tell; nothing where there are none. */
+  /** Other nodes' task reports; empty on a single node. */
   elsewhere: () => readonly ToldTasks[] = () => [];
-  /** Has an agent's node take tasks from it; undefined when that is this one. */
+  /** Withdraws tasks from an agent on another node; undefined if the agent is local. */
   withdrawElsewhere: (agent: string, asks: readonly number[]) => Promise<boolean> | undefined =
     () => undefined;
 
@@ -57,13 +57,13 @@ export class MeshTasks implements Tasks {
     return this.#ports.outlook.of(select, this.#nowMs());
   }
 
-  /** Of other nodes as well. */
+  /** Includes other nodes' tasks. */
   list(): readonly OpenTask[] {
     const others = this.elsewhere().flatMap(({ open }) => open);
     return [...this.own().open, ...others].sort((a, b) => b.sinceMs - a.sinceMs);
   }
 
-  /** What was delegated by way of this node. */
+  /** The tasks delegated through this node. */
   own(): ToldTasks {
     const { capabilities, dispatcher, book } = this.#ports;
     const nowMs = this.#nowMs();
@@ -86,7 +86,7 @@ export class MeshTasks implements Tasks {
       return records.flatMap((record, index) => {
         const agents = concerned.filter(({ agentClass }) => agentClass === record.agentClass);
         const suited = suitedAmong(records, index, free);
-        // One that finishes some of it is slow, not unable; and without another class it is nobody's else.
+        // A class that finishes some tasks is slow, not unable. Without a better class, nothing is misassigned.
         if (agents.length === 0 || record.finished > 0 || suited === undefined) return [];
         return [this.#misassignment(name, record, agents, suited, records)];
       });
@@ -146,7 +146,7 @@ export class MeshTasks implements Tasks {
     return { tasks, released: agents.filter((_, i) => released[i]) };
   }
 
-  /** What comes of it within so many ms; undefined when it takes longer. */
+  /** The promise's value, or undefined if it takes longer than `ms`. */
   async #within<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
     let callOff = (): void => {};
     const late = new Promise<undefined>((resolve) => {
@@ -159,7 +159,7 @@ export class MeshTasks implements Tasks {
     }
   }
 
-  /** Has the worker take these tasks from its agent; true when a turn was ended for it. */
+  /** Withdraws these tasks from an agent on any node; true if that ended a turn. */
   async #withdraw(agent: number, placed: readonly Placed[]): Promise<boolean> {
     if (placed.length === 0) return false;
     const asks = placed.map(({ at }) => at.ask);
@@ -167,7 +167,7 @@ export class MeshTasks implements Tasks {
     return elsewhere ?? this.withdraw(this.#address(agent), asks);
   }
 
-  /** The same of an agent of this node, by the numbers of the asks. */
+  /** Withdraws tasks, by ask number, from an agent on this node; true if that ended a turn. */
   async withdraw(address: string, asks: readonly number[]): Promise<boolean> {
     const reply = await this.#ports.requests
       .ask(this.#indexOf(address), { verb: "withdraw", asks }, WITHDRAW_MS)
@@ -176,8 +176,8 @@ export class MeshTasks implements Tasks {
   }
 
   /**
-   * How each class, by index, has done with a capability, and whether traffic for it goes to any of them; `late` are
-   * the overdue tasks that require it.
+   * For each class, by index: its record for a capability, and whether any of its agents is routable for it. `late` are
+   * the overdue tasks that require the capability.
    */
   #records(
     capability: string,
@@ -239,8 +239,8 @@ export class MeshTasks implements Tasks {
 }
 
 /**
- * The class whose work it is, other than the one at `not`: that has finished most of it, else that has most agents for
- * it of those with none overdue; undefined when there is no such class to which traffic goes (`free`).
+ * The best routable (`free`) class other than the one at index `not`: the one that finished the most tasks, else the
+ * one with the most capable agents among those with no overdue task. Undefined if there is none.
  */
 function suitedAmong(
   records: readonly ClassRecord[],

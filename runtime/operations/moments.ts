@@ -9,7 +9,7 @@ import {
 import type { MomentQuantiles, OperationMoments } from "../api/live-api.ts";
 import type { Gather } from "./gather.ts";
 
-/** From two seconds before T to one after it. */
+/** The histograms span from two seconds before T to one second after it. */
 const FROM_MS = -2000;
 const BIN_MS = 20;
 const BINS = 150;
@@ -17,7 +17,7 @@ const BINS = 150;
 const errors = new Histogram();
 const acts = new Histogram();
 
-/** When the agents of an operation were sent to, READY, and acted; undefined of one without T. */
+/** Histograms of when an operation's agents were sent to, were READY and acted; undefined without a T. */
 export function momentsOf(gather: Gather): OperationMoments | undefined {
   if (gather.plan.arrivalMs === 0) return undefined;
   const released = emptyBins();
@@ -34,7 +34,7 @@ export function momentsOf(gather: Gather): OperationMoments | undefined {
       const actError = rows[at + ROW_ACT_ERROR];
       const releaseError = rows[at + ROW_RELEASE_ERROR];
       if (!Number.isNaN(releaseError)) released[binOf(releaseError - rows[at + ROW_LEAD])]++;
-      // Who is in CONFLICT has come too.
+      // Agents in CONFLICT have a time too, so check the state.
       if (!Number.isNaN(readyError) && share.stateOf(bits[place]) === 1) {
         ready[binOf(readyError)]++;
         errors.add(Math.abs(readyError));

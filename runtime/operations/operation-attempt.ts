@@ -21,37 +21,37 @@ export interface Attempt {
   readonly plan: OperationPlan;
   readonly settings: GatherSettings;
   readonly agents: Int32Array;
-  /** Selected too, and no traffic may go to them: they are behind open circuits, for one. */
+  /** Selected agents that the routes exclude, for example behind open breakers. */
   readonly shut: Int32Array;
-  /** Some of `agents`: they were READY before, and have yet to act. */
+  /** Those of `agents` that were READY earlier, and have yet to act. */
   readonly ready?: readonly number[];
   readonly strategy: RoutingStrategy;
   readonly kind: OperationKind;
   readonly isWave: boolean;
-  /** Of a cascade by priority: the classes that come after this one. */
+  /** For a priority-first cascade: the classes after this one. */
   readonly next?: CutClasses;
-  /** Of a cascade by priority: how it stands when this class has its turn. */
+  /** For a priority-first cascade: the conditions at the start of this phase. */
   readonly turn?: ClassTurn;
-  /** Of an attempt that is not the first. */
+  /** For a retry: the identity of the first attempt. */
   readonly root?: { readonly operation: number; readonly messageId: string };
 }
 
-/** The turn of one class. */
+/** The conditions of one phase of a priority-first cascade. */
 export interface ClassTurn {
-  /** When the order is void, ms of the mesh clock, whichever class has its turn. */
+  /** When the whole cascade expires, ms of the mesh clock. */
   readonly expiresMs: number;
-  /** Why all of the class are skipped. */
+  /** Why all agents of the class are skipped. */
   readonly refusal?: MeshError;
-  /** To be called as soon as the class is written down: it stands for the one before it from then on. */
+  /** Call once the phase is journaled: from then on it replaces the previous phase. */
   readonly begun?: () => void;
 }
 
-/** The attempt that goes on with what the process before had begun, with the time that is left. */
+/** The attempt that resumes a journaled operation of the previous process, with its remaining time. */
 export function attemptOf(journaled: JournaledOperation, nowMs: number): Attempt {
   const { operation, messageId, kind, agents, plan, arrivalMs, deadlineMs, windowMs } = journaled;
   const { next } = journaled;
   const leftMs = Math.max(0, deadlineMs - nowMs);
-  // Who comes too late for T still does it, until the end, and acts at once.
+  // If T has passed, agents still run until the deadline, and act immediately.
   const at: OperationPlan["at"] =
     arrivalMs > nowMs ? { kind: "time", atMs: arrivalMs } : { kind: "now" };
   return {
@@ -67,7 +67,7 @@ export function attemptOf(journaled: JournaledOperation, nowMs: number): Attempt
   };
 }
 
-/** The attempt that tells a message to all of a selection, as soon as can be. */
+/** The attempt that sends a message to all selected agents as soon as possible. */
 export function broadcastAttempt(
   message: unknown,
   options: BroadcastOptions,
@@ -95,7 +95,7 @@ export function broadcastAttempt(
   };
 }
 
-/** What the journal is told of an attempt under the number of the first one. */
+/** The journal record of an attempt; `operation` is the number of the first attempt. */
 export function journaledOf(
   { agents, kind, plan: { at: _, ...plan }, settings, next }: Attempt,
   operation: number,
@@ -115,7 +115,7 @@ export function journaledOf(
   };
 }
 
-/** Nobody of an attempt could be sent to in time: says when its quorum could. */
+/** The error for an attempt that could reach no agent in time. It says how long the quorum would need. */
 export function nobodyInTime(
   { agents }: Attempt,
   { arrivalMs, closeMs, deadlineMs, createdMs }: GatherPlan,
@@ -131,7 +131,7 @@ export function nobodyInTime(
   return new MeshError("MESH_NOBODY_IN_TIME", `${why}; ${need}`);
 }
 
-/** What a later attempt or class tells the operating mode, which says whether and when it may begin. */
+/** The admission request of a retry or a later phase. The operating mode decides whether and when it may begin. */
 export interface AttemptWish {
   readonly operation: "resume" | "cascade";
   readonly agents: () => number;
@@ -153,8 +153,8 @@ export function unfinishedAgents({ shut }: Attempt, gather: Gather): Int32Array 
 }
 
 /**
- * The attempt for those that were neither READY nor in CONFLICT, under the id of the first one; who was READY and
- * missed T is not asked again, and acts. MeshError (MESH_NOTHING_LEFT) when there are none that traffic may go to.
+ * The retry for agents that were neither READY nor in CONFLICT, under the id of the first attempt. Agents that were
+ * READY and missed T only act. MeshError (MESH_NOTHING_LEFT) if no such agent is routable.
  */
 export function attemptAfter(
   attempt: Attempt,
@@ -169,7 +169,7 @@ export function attemptAfter(
   const late: number[] = [];
   for (const share of gather.shares.values())
     for (const bit of share.late) late.push(share.sector * mesh.agentsPerSector + bit);
-  // As of now: a circuit may have opened since, or closed.
+  // Use the current routes: a breaker may have opened or closed meanwhile.
   const left = unfinishedAgents(attempt, gather);
   const agents = pickAgents(left, mesh.isRoutable);
   const shut = pickAgents(left, (agent) => !mesh.isRoutable(agent));

@@ -9,21 +9,21 @@ import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./oper
 import { selectRange } from "./selection.ts";
 import { strategyOf } from "./strategy.ts";
 
-/** Ended operations that are remembered. */
+/** Ended operations that are kept. */
 const MAX_ENDED = 60;
-/** Bytes of their agents' rows; of the oldest only the sectors' times are kept when there are more. */
+/** Limit on the bytes of per-agent rows. Beyond it, the oldest operations keep only their sectors' times. */
 export const MAX_ROW_BYTES: number = 16 * 1_048_576;
-/** Paths that are told when nobody says how many, and at most. */
+/** Default and maximum number of paths in a trace. */
 const PATHS = 20;
 export const MAX_PATHS = 10_000;
 
-/** What names the newest of all. */
+/** The alias for the newest operation. */
 const LAST = "last";
 
-/** An operation that is out, or has ended. */
+/** A running or ended operation. */
 interface Remembered extends TierRecord {
   readonly id: string;
-  /** Another node has begun it. */
+  /** Another node began it. */
   readonly isPart: boolean;
   readonly verb: OperationTrace["verb"];
   readonly strategy: OperationTrace["strategy"];
@@ -35,7 +35,7 @@ interface Remembered extends TierRecord {
   readonly shares: readonly (ShareRecord & { rows: Float32Array | undefined })[];
 }
 
-/** Remembers the ways of operations: those that are out, and the last that have ended. */
+/** Keeps the traces of running and recently ended operations. */
 export class OperationHistory implements GatherWatcher {
   readonly #view: ThreadView;
   readonly #gathers: Gathers;
@@ -104,7 +104,7 @@ export class OperationHistory implements GatherWatcher {
     };
   }
 
-  /** The newest of this id: an operation that is tried again keeps its own. One that is whole rather than a part. */
+  /** The newest attempt with this id, which retries share. Prefers a whole operation to a part. */
   #find(operationId: string): Remembered {
     const isMeant = (id: string): boolean => operationId === LAST || id === operationId;
     for (const isPart of [false, true]) {
@@ -139,13 +139,13 @@ export class OperationHistory implements GatherWatcher {
       gateMs: strategy === "wave" && openedMs > 0 ? openedMs : undefined,
       endedMs,
       shares: Array.from(shares.values(), shareRecord),
-      // A later operation writes over the bytes of one that has ended.
+      // Later operations overwrite the marks of one that has ended.
       marks: endedMs === undefined ? this.#view.registry.mark : undefined,
     };
   }
 }
 
-/** Without what else a share holds, and so that its rows can be let go of. */
+/** Copies only the traced fields, so that the share can be collected and its rows dropped later. */
 function shareRecord(share: ShareRecord): ShareRecord & { rows: Float32Array | undefined } {
   const { sector, map, maps, rows, takenMs, plannedMs, reportedMs, arrivedMs } = share;
   return { sector, map, maps, rows, takenMs, plannedMs, reportedMs, arrivedMs };

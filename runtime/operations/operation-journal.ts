@@ -7,7 +7,7 @@ import type { ThreadJournal } from "../dispatch/thread-journal.ts";
 import type { RunningJournal } from "../journal/journal.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 
-/** An operation as the journal has it: what is needed to go on with it after the process has died. */
+/** The journal record of an operation: what is needed to resume it after a crash of the process. */
 export interface JournaledOperation {
   /** Number of its first attempt. */
   readonly operation: number;
@@ -15,28 +15,28 @@ export interface JournaledOperation {
   readonly kind: "scatter-gather" | "cascade";
   readonly plan: Omit<OperationPlan, "at">;
   readonly windowMs: number;
-  /** T, ms of the mesh clock; 0 when as soon as they can. */
+  /** T, ms of the mesh clock; 0 means as soon as possible. */
   readonly arrivalMs: number;
   /** No turn begins after it, ms of the mesh clock. */
   readonly deadlineMs: number;
-  /** Of a cascade by priority: the classes that come after this one. */
+  /** For a priority-first cascade: the classes after this one. */
   readonly next?: CutClasses;
-  /** Agents that it is to be done at. */
+  /** The target agents. */
   readonly agents: Int32Array;
 }
 
-/** One that the process before had begun and not ended. */
+/** An operation that the previous process began and did not finish. */
 export interface UnfinishedOperation extends JournaledOperation {
-  /** Those of its agents that were READY, whose state is as they left it: they have only to act. */
+  /** Agents that were READY and whose state was restored, so they only have to act. */
   readonly ready: readonly number[];
 }
 
-/** As it stands encoded: agents by a bit each. */
+/** The stored form, with the agents as a bitmap. */
 type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array };
 
 /**
- * Operations that change something, in the journal of their mesh: written down before any agent hears of them, over
- * when all that their agents did is on disk, and gone on with when the process died in between.
+ * Journals operations with side effects. An operation is recorded before any agent receives it, closed when all its
+ * agents' effects are on disk, and resumed if the process died in between.
  */
 export class OperationJournal {
   readonly #dispatcher: Dispatcher;
@@ -49,8 +49,8 @@ export class OperationJournal {
   }
 
   /**
-   * Writes an operation down with the open cycle; false without room. Throws when the disk cannot be written, and
-   * when the payload is too long.
+   * Records an operation in the current cycle; false if there is no space. Throws if the disk cannot be written or the
+   * payload is too large.
    */
   open(operation: JournaledOperation): boolean {
     const { fault } = this.#thread;
@@ -58,40 +58,40 @@ export class OperationJournal {
     const { agents, ...rest } = operation;
     const map = new Uint8Array(Math.ceil(this.#dispatcher.view.topology.agents / 8));
     for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
-    // As its agents get it, whichever value mode the next process has.
+    // Store the payload as its agents get it, whichever value mode the next process has.
     const { codec } = this.#dispatcher;
     const payload = codec.decodeOwn(codec.encodeKeyed(rest.plan.payload, "payload"));
     const plan = { ...rest.plan, payload };
     const length = this.#codec.encode({ ...rest, plan, map } satisfies Encoded);
     if (this.#thread.opened(operation.operation, this.#codec.bytes.subarray(0, length)))
       return true;
-    // For what no agent would be sent there may never be room.
+    // An oversized payload may never fit, so fail instead of letting the caller retry.
     const { maxPayloadBytes } = this.#dispatcher.plan;
     const bytes = this.#codec.encode(payload);
     if (bytes > maxPayloadBytes) throw new PayloadTooLargeError(bytes, maxPayloadBytes);
     return false;
   }
 
-  /** It did not begin, or nobody wants it any more. */
+  /** Closes an operation without a flush: it did not begin, or is no longer needed. */
   forget(operation: number): void {
     this.#thread.closed(operation);
     this.#dispatcher.nudge();
   }
 
-  /** Resolves when all that has become of operations is on disk; rejects when that cannot be. */
+  /** Resolves when all outcomes of operations so far are on disk; rejects if the write fails. */
   flushed(): Promise<void> {
     return this.#mesh.flushed();
   }
 
-  /** The same, and the operation is over then. */
+  /** Waits for {@link flushed}, then closes the operation. */
   async close(operation: number): Promise<void> {
     await this.flushed();
     this.forget(operation);
   }
 
   /**
-   * Goes on with what the process before had begun and not ended. What has no time left has nobody left, and what has
-   * nobody left is over, unless other classes are still to come.
+   * Resumes the previous process's unfinished operations. One that has expired or has no agents left is closed, unless
+   * further phases remain.
    */
   goOn(nowMs: number, run: (operation: UnfinishedOperation) => Promise<unknown>): void {
     const { log } = this.#dispatcher.ports;

@@ -6,7 +6,7 @@ import type { GatherOptions, Operation } from "../api/operation-api.ts";
 import { checkSendOptions } from "../dispatch/send-options.ts";
 import type { OperationFacts } from "../dispatch/shared-payloads.ts";
 
-/** Work that is only looked at may be asked twice, and changes nothing that would have to be saved. */
+/** Read-only verbs: they are safe to repeat, and change nothing that would have to be saved. */
 const LOOKING: ReadonlySet<Verb> = new Set(["observe", "orient"]);
 
 /** An operation with every default filled in. */
@@ -31,23 +31,23 @@ export interface GatherSettings {
   readonly select: string | undefined;
   readonly windowMs: number;
   readonly timeoutMs: number;
-  /** Somebody has chosen the timeout: it ends an operation with a T, too. */
+  /** The caller set the timeout, so it also ends an operation with a T. */
   readonly isTimeoutChosen: boolean;
   readonly thresholds: {
     readonly requiredReadyRate: number;
     readonly maxConflictRate: number;
     readonly maxTransitRate: number;
   };
-  /** The required READY rate, where somebody has chosen it: it holds for each class of a cascade by priority, too. */
+  /** The required READY rate, if the caller set it. It also applies to each class of a priority-first cascade. */
   readonly quorum: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly answers: boolean;
-  /** Answers are compared: whoever contradicts the others lies. */
+  /** Answers are compared, and an agent that contradicts the majority is treated as faulty. */
   readonly oneTruth: boolean;
   readonly onProgress: GatherOptions["onProgress"];
 }
 
-/** Reads an operation; InvalidOptionError names the field, the value and what was expected. */
+/** Validates an operation and fills in defaults. InvalidOptionError names the field, its value and what is valid. */
 export function planOperation(operation: Operation, nowMs: number): OperationPlan {
   if (typeof operation !== "object" || operation === null)
     throw new InvalidOptionError("operation", operation, "an object with at least `payload`");
@@ -78,10 +78,10 @@ export function planOperation(operation: Operation, nowMs: number): OperationPla
   };
 }
 
-/** Timeout that nobody has chosen, ms. */
+/** Default timeout, ms. */
 const USUAL_MS = 5_000;
 
-/** Reads how to gather; InvalidOptionError as above. Without a T it lasts `usualMs` where nobody has said how long. */
+/** Validates gather options like {@link planOperation}. `usualMs` is the default timeout without a T. */
 export function planGather(
   options: GatherOptions,
   quorum: number,
@@ -106,17 +106,17 @@ export function planGather(
   };
 }
 
-/** Whether it changes something, so that its effects are saved and had once. */
+/** Whether the operation has side effects, which must be saved and happen once. */
 export function changes(plan: OperationPlan): boolean {
   return !LOOKING.has(plan.verb);
 }
 
-/** Whether nobody can act at `arrivalMs` (0: no T) when no turn begins after `deadlineMs`: before T, or passed. */
+/** Whether no agent can act at `arrivalMs` (0: no T), because `deadlineMs` is before T or has passed. */
 export function isInVain(arrivalMs: number, deadlineMs: number, nowMs: number): boolean {
   return arrivalMs !== 0 && (deadlineMs < arrivalMs || deadlineMs <= nowMs);
 }
 
-/** The bits of a frame that say how an operation is to be done. */
+/** The `OperationFlag` bits for an operation's frames. */
 export function flagsOf(plan: OperationPlan, settings: GatherSettings, isWave: boolean): number {
   return (
     OperationFlag.ROWS |
@@ -129,7 +129,7 @@ export function flagsOf(plan: OperationPlan, settings: GatherSettings, isWave: b
   );
 }
 
-/** What travels beside the payload. */
+/** The metadata that is sent with the payload. */
 export function factsOf(
   plan: OperationPlan,
   messageId: string,

@@ -6,12 +6,12 @@ import type { Gather, GatherEnd } from "./gather.ts";
 import type { GatherWatcher } from "./gathers.ts";
 import { slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
 
-/** Spans of one operation's agents: of the slowest. And of its sectors and clusters, those of these agents first. */
+/** Span limits per operation. The slowest agents get spans, and their sectors and clusters take precedence. */
 export const MAX_AGENT_SPANS = 1_000;
 export const MAX_SECTOR_SPANS = 1_000;
 export const MAX_CLUSTER_SPANS = 2_000;
 
-/** A span that is open, to which others are added. */
+/** An open span, as the parent of further spans. */
 interface Tier {
   readonly span: Span;
   readonly context: Context;
@@ -19,14 +19,14 @@ interface Tier {
 }
 
 /**
- * Spans of operations: orchestrator ─▶ sector ─▶ cluster ─▶ agent. All are made by main, the lower tiers when the
- * operation has ended, with the times that its sectors have reported. So an SDK on main is enough, no worker does
- * anything for them, and they are one trace also of what a worker did that has died since.
+ * Spans of operations: orchestrator ─▶ sector ─▶ cluster ─▶ agent. Main creates all of them; the lower tiers are
+ * created after the operation ends, from the times that its sectors reported. So only main needs an SDK, workers do no
+ * tracing work, and the trace includes the work of a worker that has since died.
  */
 export class OperationSpans implements GatherWatcher {
   readonly #spans: Spans;
   readonly #topology: Topology;
-  /** Contexts of those that are out and recorded, by number. */
+  /** Trace contexts of running, recorded operations, by number. */
   readonly #out = new Map<number, Context>();
 
   constructor(spans: Spans, topology: Topology) {

@@ -1,9 +1,9 @@
 /**
- * The way of an operation down the tree and back, read from what its sectors have told of it:
+ * Reconstructs an operation's path down the tree and back from its sectors' reports:
  *
- *   created ─▶ taken by the sector ─▶ (gate) ─▶ planned by its leads ─▶ sent ─▶ READY ─▶ acted
- *                                                                                  │
- *   arrived at main ◀─ reported by the sector ◀─ folded: the last of the cluster ◀─┘
+ * created → taken by the sector → (gate) → planned by its leads → sent → READY → acted
+ *
+ * and back: folded (the cluster's last answer) → reported by the sector → arrived at main
  */
 import { addressOf } from "../../coordination/address.ts";
 import {
@@ -30,7 +30,7 @@ import { ProgressMap } from "../../supervisors/sector-coordinator.ts";
 import type { AgentPath, ClusterHop, PathOutcome, SectorHop } from "../api/trace-api.ts";
 import { bitsOf, type SectorShare } from "./gather.ts";
 
-/** What is kept of a sector's share: enough to tell its way. */
+/** The fields of a sector's share that a trace needs. */
 export type ShareRecord = Pick<
   SectorShare,
   "sector" | "map" | "maps" | "rows" | "takenMs" | "plannedMs" | "reportedMs" | "arrivedMs"
@@ -41,26 +41,26 @@ export interface TierRecord {
   /** Its number. */
   readonly operation: number;
   readonly createdMs: number;
-  /** 0 when it was to be as soon as possible. */
+  /** T; 0 means as soon as possible. */
   readonly arrivalMs: number;
   readonly shares: readonly ShareRecord[];
-  /** Bytes of the registry that say how its agents stand now; of one that has ended, only its sectors count. */
+  /** The registry's current per-agent marks; undefined for an ended operation, where only reports count. */
   readonly marks: Uint8Array | undefined;
 }
 
-/** A sector's hop with those below it. */
+/** A sector's hop with its clusters' hops. */
 export interface SectorTier {
   readonly hop: SectorHop;
   readonly clusters: readonly ClusterHop[];
 }
 
-/** The agents [from, to) alone are looked at. */
+/** Restricts a trace to the agents [from, to). */
 export interface AgentSpan {
   readonly from: number;
   readonly to: number;
 }
 
-/** An agent's part, before it is put into words. */
+/** An agent's raw times, before they are converted to an `AgentPath`. */
 interface AgentTimes {
   readonly share: ShareRecord;
   readonly agent: number;
@@ -83,7 +83,7 @@ const OUTCOMES: Readonly<Record<OperationMark, PathOutcome>> = {
   [MARK_PLANNED]: "planned",
 };
 
-/** All sectors and clusters that it concerned, in their order. */
+/** The hops of all sectors and clusters that took part, in order. */
 export function tiersOf(record: TierRecord, topology: Topology): SectorTier[] {
   return record.shares.map((share) => tierOf(record, share, topology));
 }
@@ -120,7 +120,7 @@ function tierOf(record: TierRecord, share: ShareRecord, topology: Topology): Sec
   return { hop, clusters };
 }
 
-/** Counts agents, and when the first was sent to and the last had answered. */
+/** Aggregates agents: their counts, the first send and the last answer. */
 class Fold {
   #agents = 0;
   #ready = 0;
@@ -155,7 +155,7 @@ class Fold {
   }
 }
 
-/** The slowest of its paths, at most `limit`: who has not answered first, then by when they did, the last first. */
+/** The `limit` slowest paths: agents without an answer first, then from the latest answer to the earliest. */
 export function slowestPaths(
   record: TierRecord,
   tiers: readonly SectorTier[],
@@ -204,7 +204,7 @@ function known<Name extends string>(name: Name, ms: number): { [name in Name]?: 
   return (Number.isNaN(ms) ? {} : { [name]: ms }) as { [name in Name]?: number };
 }
 
-/** Later than all that have a time. */
+/** Sorts as slower than any real time. */
 const FAILED_SLOWNESS = 1e300;
 
 function slownessOf({ mark, readyMs }: AgentTimes): number {
@@ -224,7 +224,7 @@ function slownessOf({ mark, readyMs }: AgentTimes): number {
   }
 }
 
-/** What its agents' rows and maps say, in the order of the agents. */
+/** Each agent's times from the share's rows and bitmaps, in index order. */
 function* timesOf(
   record: TierRecord,
   share: ShareRecord,
@@ -252,7 +252,7 @@ function* timesOf(
         actedMs: arrivalMs + column(at, ROW_ACT_ERROR),
       };
     } else {
-      // Without a T nothing is planned: its lead sends to an agent when it has its part.
+      // Without a T nothing is scheduled: a lead sends to its agents as soon as it has its part.
       const sentMs = share.plannedMs > 0 ? share.plannedMs : Number.NaN;
       const readyMs = createdMs + column(at, 0);
       yield { share, agent, mark, plannedMs: Number.NaN, sentMs, readyMs, actedMs: Number.NaN };
@@ -260,7 +260,7 @@ function* timesOf(
   }
 }
 
-/** As its sector has reported; before it has, as the byte of the registry says. */
+/** An agent's outcome from its sector's report, or from its registry mark until the sector has reported. */
 function markOf(record: TierRecord, share: ShareRecord, bit: number, agent: number): OperationMark {
   const has = (map: number): boolean =>
     (share.maps[map * share.map.length + (bit >>> 5)] & (1 << (bit & 31))) !== 0;
@@ -273,7 +273,7 @@ function markOf(record: TierRecord, share: ShareRecord, bit: number, agent: numb
   return markIn(record.marks[agent], record.operation) as OperationMark;
 }
 
-/** The `limit` largest of what is offered, the largest first; of equals the first offered. */
+/** Keeps the `limit` entries with the largest keys, in descending order; ties keep their insertion order. */
 class Slowest {
   readonly #limit: number;
   readonly #keys: number[] = [];

@@ -66,33 +66,33 @@ import {
   unroutable,
 } from "./skips.ts";
 
-/** Share of the sectors that must confirm before a wave goes on (spec 3.3). */
+/** Share of the sectors that must confirm before a wave proceeds. */
 const SECTOR_THRESHOLD = 0.98;
-/** How soon an operation for which the journal has no room is tried again, ms. */
+/** Delay before retrying an operation for which the journal had no space, ms. */
 const RETRY_MS = 1;
 /** Number of the operating mode that restricts nothing. */
 const FULL = 0;
-/** Required READY share of a parallel cascade (spec 3.3). */
+/** Default quorum of a parallel cascade. */
 const PARALLEL_QUORUM = 0.9;
 
-/** What the orchestrator needs of its mesh. */
+/** Dependencies of {@link Orchestrator}. */
 export interface OrchestratorPorts extends TurnPorts {
   readonly forecasts: Forecasts;
   readonly random: Random;
   /** Bits of these capabilities, low and high word. */
   readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
   readonly isRunning: () => boolean;
-  /** An operation has ended, with all that was heard of it. */
+  /** Called with everything gathered when an operation has ended. */
   readonly ended: (gather: Gather) => void;
-  /** These contradict their peers on a question with one right answer. */
+  /** Reports agents that contradict their peers on a question with one right answer. */
   readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
-  /** An operation has ended, with these attempts. */
+  /** Records a finished operation, made of these attempts, in the KPIs. */
   readonly score: (kind: OperationKind, attempts: readonly Ended[], othersSkipped: number) => void;
-  /** A broadcast has ended. */
+  /** Records a finished broadcast in the KPIs. */
   readonly scoreAnswers: ScoreAnswers;
 }
 
-/** Coordinates operations of many agents: when, who, in which order, and whether it was enough (spec part 3). */
+/** Runs multi-agent operations: chooses T, selects the agents, orders the phases and decides the quorum. */
 export class Orchestrator {
   readonly #ports: OrchestratorPorts;
   readonly #tag: string;
@@ -114,7 +114,7 @@ export class Orchestrator {
     return this.#ports.forecasts.forecast(question, arrivalMs, options.limit ?? 100, shut);
   }
 
-  /** Tells every agent of a selection, as soon as can be, and counts how it went. */
+  /** Sends to every selected agent as soon as possible, and counts the outcomes. */
   broadcast(message: unknown, options: BroadcastOptions = {}): Promise<BroadcastResult> {
     const { gathers, dispatcher, selector } = this.#ports;
     return new Promise((resolve, reject) => {
@@ -152,7 +152,7 @@ export class Orchestrator {
     });
   }
 
-  /** Without a T it lasts `usualMs`, unless the options say how long. */
+  /** `usualMs` is the default timeout of an operation without a T. */
   async scatterGather(
     operation: Operation,
     options: GatherOptions = {},
@@ -163,7 +163,7 @@ export class Orchestrator {
     return (await this.#runAlone(attempt)).outcome;
   }
 
-  /** The same for each of its phases. */
+  /** `usualMs` is the default timeout of each phase without a T. */
   async cascade(
     operation: Operation,
     options: CascadeOptions = {},
@@ -204,7 +204,7 @@ export class Orchestrator {
     return this.#cascadeOf("priority-first", ended, phases, people, unphased);
   }
 
-  /** Goes through the classes that come after `last`, which has `ended`; without one the operation is over. */
+  /** Runs the phases in `next`, which follow the finished phase `last`. Without `next`, concludes the operation. */
   async #goThroughClasses(
     attempt: Attempt,
     next: CutClasses | undefined,
@@ -261,17 +261,17 @@ export class Orchestrator {
     return { plan, settings, agents, shut, kind, isWave, strategy };
   }
 
-  /** Goes on with what the process before had begun, as far as there is time left; nobody waits for it any more. */
+  /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
   async goOn(journaled: UnfinishedOperation): Promise<void> {
     const attempt = { ...attemptOf(journaled, this.#now()), ready: journaled.ready };
-    // It may have ended between two classes.
+    // The process may have ended between two phases.
     const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
     await this.#goThroughClasses(attempt, attempt.next, journaled.operation, ended);
   }
 
   /**
-   * Goes on with what another process had begun when it was frozen, with the time that was left: T and all else is as
-   * much later as `shiftMs`. Nobody waits for the result but who looks at `mesh.live`, the KPIs and the log.
+   * Resumes an operation from a cut, with T and all other times shifted by `shiftMs`. No caller waits for the result;
+   * it appears in `mesh.live`, the KPIs and the log.
    */
   async carryOn(
     carried: CutGather,
@@ -288,7 +288,7 @@ export class Orchestrator {
     });
     const { operation, kind } = carried;
     const root = plan.root ?? operation;
-    // Where there is no room at once, it is not promised to outlive this process too.
+    // If the journal has no space right now, the operation runs without surviving another crash.
     const isPromised = kind !== "broadcast" && changes(attempt.plan);
     const isKept = isPromised && journal?.open(journaledOf(attempt, root, plan)) === true;
     const flags = plan.flags | (isKept ? OperationFlag.JOURNALED : 0);
@@ -299,7 +299,7 @@ export class Orchestrator {
     return ended.outcome;
   }
 
-  /** Runs what is a whole by itself: rejects when nobody could be READY in time. */
+  /** Runs an operation of a single attempt; rejects if no agent could be READY in time. */
   async #runAlone(attempt: Attempt): Promise<Ended> {
     const [ended] = conclude([await this.#run(attempt)]);
     return ended;
@@ -332,11 +332,11 @@ export class Orchestrator {
       const flags = plan.flags | OperationFlag.JOURNALED;
       ended = await this.#gather(attempt, operation, { ...plan, flags }, shares);
     } catch (error) {
-      // What the end of the mesh cuts off is gone on with at its next start.
+      // An operation that a stop cuts off stays in the journal, and resumes at the next start.
       if (!(error instanceof MeshStoppedError)) journal.forget(root);
       throw error;
     }
-    // One that others come after is over when the next one is written down.
+    // A phase that others follow is closed when the next one is journaled.
     await (attempt.next === undefined ? journal.close(root) : journal.flushed());
     return ended;
   }
@@ -363,7 +363,7 @@ export class Orchestrator {
         try {
           settings.onProgress?.(progressOf(gather));
         } catch (error) {
-          // The work goes on: agents are at it. Who asked is told in the end.
+          // Agents are already working, so continue; the caller gets the error at the end.
           fault ??= { error };
         }
       };
@@ -407,7 +407,7 @@ export class Orchestrator {
       const about = aboutOf(attempt, gatherPlan);
       gather = gathers.scatter(operation, gatherPlan, shares, { about, onReport: look, onEnd });
       settings.signal?.addEventListener("abort", abort, { once: true });
-      // A timer of the event loop, and not of the wheel: what it ends is itself only about this thread.
+      // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
       const fail = (): unknown => gathers.failGate(gather);
       if (attempt.isWave) callOffTier = limitSectorTier(dispatcher.plan, later, fail);
     });
@@ -432,7 +432,7 @@ export class Orchestrator {
     return end === "mesh-stopped" ? new MeshStoppedError() : undefined;
   }
 
-  /** Time from the start until now, if the quorum is READY and its moment has come. */
+  /** Time since the start, if the quorum is READY and T has come. */
   #quorumSince(gather: Gather, settings: GatherSettings, startedMs: number): number | undefined {
     const { ready, conflict } = gather.counts;
     const { addressed, plan } = gather;
@@ -468,7 +468,7 @@ export class Orchestrator {
       readyBy: plan.readyBy,
       priority: plan.priority,
       flags: flagsOf(plan, settings, attempt.isWave),
-      // Of the sectors that have agents in it, so many must confirm.
+      // A share of the sectors that have agents in the operation.
       threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
       requiresLow,
       requiresHigh,
@@ -489,7 +489,7 @@ export class Orchestrator {
       case "now":
         return 0;
       case "time":
-        // 0 is no T at all.
+        // 0 would mean that there is no T.
         if (plan.at.orLater !== true) return Math.max(1, plan.at.atMs);
         return Math.max(plan.at.atMs, this.#earliestMs(attempt, nowMs));
       case "earliest-quorum":
@@ -501,7 +501,7 @@ export class Orchestrator {
     return this.#ports.forecasts.earliestQuorumMs(questionOf(plan, settings, agents, nowMs));
   }
 
-  /** Why nobody was sent to. */
+  /** The error for an attempt that was sent to no agent. */
   #nobody(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
     const nowMs = this.#ports.dispatcher.ports.clock.nowMs();
     const { refusal } = attempt.turn ?? {};
@@ -515,7 +515,7 @@ export class Orchestrator {
       : new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
   }
 
-  /** Tries again for those that were neither READY nor in CONFLICT, under the id of the first attempt. */
+  /** Retries the agents that were neither READY nor in CONFLICT, under the id of the first attempt. */
   async #resume(
     attempt: Attempt,
     gather: Gather,
@@ -558,7 +558,7 @@ function skippedByOf({ plan }: Gather, bySectors: readonly Skip[]): SkipCounts {
   return addSkipCounts([plan.leftOut, countSkips(bySectors)]);
 }
 
-/** Why an attempt is sent to no sector: its time is over, unless the operating mode has refused it. */
+/** Why an attempt is sent to no sector: it has expired, or the operating mode refused it. */
 function vainReason(refusal: MeshError | undefined): "expired" | "refused" {
   return refusal === undefined || refusal.code === "MESH_NOBODY_IN_TIME" ? "expired" : "refused";
 }

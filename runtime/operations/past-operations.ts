@@ -6,15 +6,15 @@ import type { ConflictFacets } from "../conflicts/conflict-facets.ts";
 import type { Gather } from "./gather.ts";
 import type { GatherWatcher } from "./gathers.ts";
 
-/** Operations that are told when nobody says how many, and at most. */
+/** Default and maximum number of operations listed. */
 const DEFAULT_LIMIT = 50;
 export const MOST_OPERATIONS = 10_000;
-/** While so many entries wait for the store, the room that is left is that of conflicts. */
+/** With this many entries waiting for the store, the rest of the buffer is reserved for conflicts. */
 const MOST_WAITING = 10_000;
 
 /**
- * How operations went: in a store that several nodes share all that have ended, of all of them; of a mesh with a log of
- * its own those that it remembers.
+ * The history of operations. With a shared store it has all ended operations of all nodes; otherwise the recent ones in
+ * memory.
  */
 export class PastOperations implements GatherWatcher {
   readonly #live: Live;
@@ -30,7 +30,7 @@ export class PastOperations implements GatherWatcher {
   began(_gather: Gather): void {}
 
   ended({ plan }: Pick<Gather, "plan">): void {
-    // Whoever has begun it writes it down, once and whole.
+    // Only the node that began an operation records it, once and in full.
     if (!this.#isShared || plan.isPart === true) return;
     const facets = this.#conflicts();
     const last = this.#live.endedOperations().at(-1);
@@ -38,12 +38,12 @@ export class PastOperations implements GatherWatcher {
     facets.recordOperation(entryOf(last));
   }
 
-  /** Ids of those that another node has begun, of which only a part is known here. */
+  /** Ids of operations that another node began, of which only a part is known here. */
   get parts(): readonly string[] {
     return this.#live.endedOperations().flatMap(({ id, isPart }) => (isPart === true ? [id] : []));
   }
 
-  /** Newest first. InvalidOptionError when the limit is none. */
+  /** Newest first. InvalidOptionError for an invalid limit. */
   async list(limit: number = DEFAULT_LIMIT): Promise<readonly RecordedOperation[]> {
     if (!Number.isInteger(limit) || limit < 1 || limit > MOST_OPERATIONS)
       throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MOST_OPERATIONS}`);

@@ -10,20 +10,20 @@ import type { Attempt } from "./operation-attempt.ts";
 import { pickAgents, type Selector } from "./selection.ts";
 import type { Skip } from "./skips.ts";
 
-/** Required READY share by class where nobody has chosen one, in the order in which they have their turn (spec 3.3). */
+/** The phases in order, each with its class and default quorum. */
 const PHASES: readonly (readonly [ImpedanceClass, number])[] = [
   ["CLASS_D_GPU", 0.99],
   ["CLASS_C_PERSISTENT", 0.98],
   ["CLASS_B_SERVERLESS", 0.95],
   ["CLASS_A_EDGE", 0.9],
   ["CLASS_E_LOCAL", 0.85],
-  // Programs that have this label from the default class mix. People have no phase.
+  // Software agents that have this label from the default class mix. People have no phase.
   ["CLASS_F_HUMAN", 0.85],
 ];
 
 /**
- * An attempt of which others have had their turn at T: it has a T of its own, the earliest that it can have. Not before
- * theirs, though they may have ended sooner.
+ * Adapts an attempt that follows a phase which used T. It gets its own T: the earliest possible, but not before the
+ * original, even if the earlier phase ended sooner.
  */
 export function afterOthers(attempt: Attempt): Attempt {
   const { plan } = attempt;
@@ -32,9 +32,9 @@ export function afterOthers(attempt: Attempt): Attempt {
 }
 
 /**
- * Class after class, from a certain one on; one that misses its threshold, or cannot be READY in time, is noted, and
- * the next begins all the same. Each attempt says which are to come, for whoever goes on with it in another process.
- * `before` are the classes that have had their turn. Who calls it concludes what has ended.
+ * Runs the phases in order, starting at `from`; `before` are those already run. A phase that misses its threshold or
+ * cannot be READY in time is recorded, and the next one still runs. Each attempt carries the remaining phases, so that
+ * another process can resume them. The caller must `conclude` the result.
  */
 export async function cascadeByClass(
   whole: Attempt,
@@ -91,7 +91,7 @@ function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasse
   };
 }
 
-/** The same by a clock that is `byMs` ahead. */
+/** The remaining phases with their times shifted by `byMs`. */
 export function laterClasses(next: CutClasses, byMs: number): CutClasses {
   const { at, expiresMs } = next;
   return {
@@ -102,8 +102,8 @@ export function laterClasses(next: CutClasses, byMs: number): CutClasses {
 }
 
 /**
- * The whole of a cascade of which classes were still to come when the process ended that had begun it. `attempt` is of
- * the one that was at work.
+ * Rebuilds the overall attempt of a cascade whose process ended with phases remaining. `attempt` is the phase that was
+ * running.
  */
 export function wholeAfter(
   attempt: Attempt,
@@ -114,7 +114,7 @@ export function wholeAfter(
   const selected = select ?? undefined;
   return {
     ...rest,
-    // Each has the time that it was given, and not what was left to the one at work.
+    // Each phase gets its original time limit, not what was left of the running phase's.
     plan: { ...plan, at, hold, ttlMs: Number.POSITIVE_INFINITY },
     settings: { ...settings, select: selected, timeoutMs, quorum },
     agents: selector.able(selected, plan.requiresCapabilities),
@@ -123,14 +123,14 @@ export function wholeAfter(
   };
 }
 
-/** The people of a selection, who are in no phase. */
+/** The selected people, who are in no phase, as skips. */
 export function peopleOf({ agents, shut }: Attempt, registry: Registry): Skip[] {
   return [agents, shut]
     .flatMap((some) => [...pickAgents(some, (agent) => isPerson(registry, agent))])
     .map((agent) => ({ agent, reason: "person" }));
 }
 
-/** Asks the people of a selection, who have a deadline of their own. */
+/** Asks the selected people, with a separate deadline. */
 export function askPeople(
   whole: Attempt,
   timeoutMs: number | undefined,
@@ -139,7 +139,7 @@ export function askPeople(
 ): Promise<GatherResult> | undefined {
   if (timeoutMs === undefined) return undefined;
   const agents = pickAgents(whole.agents, (agent) => isPerson(registry, agent));
-  // Without anybody else there is no cascade, and no result that they could be heard by.
+  // With only people selected there is no cascade, and so no result to carry their answers.
   if (agents.length === 0 || agents.length === whole.agents.length) return undefined;
   const { settings, plan } = whole;
   const people = run({
@@ -150,7 +150,7 @@ export function askPeople(
     plan: { ...plan, at: { kind: "now" }, hold: false },
     settings: { ...settings, timeoutMs },
   }).then((ended) => conclude([ended])[0].outcome);
-  // Who does not look at it is not to be ended by it.
+  // An ignored `people` promise must not cause an unhandled rejection.
   people.catch(() => {});
   return people;
 }

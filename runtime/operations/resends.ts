@@ -5,28 +5,28 @@ import { digestOf, hexOf } from "../dispatch/shared-payloads.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
 import type { Gathers } from "./gathers.ts";
 
-/** Ended operations that are remembered because their payload did not arrive as it was sent. */
+/** Maximum number of operations with a corrupted payload that are kept for resending. */
 const MAX_REMEMBERED = 32;
 
-/** One operation whose payload did not arrive: to whom it has been sent again. */
+/** An operation whose payload was corrupted, and the agents that it has been resent to. */
 interface Damaged {
   readonly gather: Gather;
   readonly sent: Map<number, Promise<Resend>>;
 }
 
 /**
- * Payloads of operations that did not arrive as they were sent (HASH_MISMATCH): the copy in main's memory is left
- * alone, the payload is encoded anew, and when its hash is the one that was promised, those who had the damaged one get
- * the operation under the same id, once, with the time that is left.
+ * Resends operation payloads that arrived corrupted (HASH_MISMATCH). The payload is encoded again instead of being read
+ * from main's custody. If its hash matches the original one, the affected agents get the operation once more, under the
+ * same id and with the remaining time.
  *
  * The result that the caller already has still says CONFLICT. A person decides when it is too late, the payload has
- * changed since, or it is damaged twice.
+ * changed since, or it is corrupted twice.
  */
 export class Resends {
   readonly #dispatcher: Dispatcher;
   readonly #gathers: Gathers;
   readonly #damaged = new Map<number, Damaged>();
-  /** Numbers of attempts that are such: what arrives damaged twice is not sent a third time. */
+  /** Operation numbers of resends: a payload that is corrupted twice is not sent a third time. */
   readonly #attempts = new Set<number>();
 
   constructor(dispatcher: Dispatcher, gathers: Gathers) {
@@ -34,13 +34,13 @@ export class Resends {
     this.#gathers = gathers;
   }
 
-  /** An operation has ended: it is remembered if somebody may ask for its payload again. */
+  /** Keeps an ended operation if its payload may have to be resent. */
   ended(gather: Gather): void {
     if (gather.conflicts.some(({ detail }) => detail.type === "HASH_MISMATCH"))
       this.#remember(gather);
   }
 
-  /** Has the payload of an operation sent again to `agent`, and to all others that had a damaged one by then. */
+  /** Resends an operation's payload to `agent`, and to all other agents that have reported it corrupted so far. */
   again(operation: number, agent: number, promised: string): Promise<Resend> {
     if (this.#attempts.has(operation)) return Promise.resolve({ kind: "damaged-again" });
     const out = this.#gathers.gatherOf(operation);
@@ -96,11 +96,11 @@ export class Resends {
   }
 }
 
-/** The plan for who is to get it again: T as it was while it is to come, at once afterwards. */
+/** The plan for a resend: the original T if it is still ahead, otherwise immediately. */
 function anew({ plan }: Gather, nowMs: number): GatherPlan {
   return {
     ...plan,
-    // To them it is the first attempt: that they were in CONFLICT over the damaged one is not to stand.
+    // Not marked as a retry, or the agents' CONFLICT over the corrupted payload would count as their outcome.
     root: undefined,
     createdMs: nowMs,
     arrivalMs: plan.arrivalMs > nowMs ? plan.arrivalMs : 0,

@@ -8,12 +8,12 @@ import { punctualityOf } from "./gather-outcome.ts";
 /** Samples of the count of conflicts: one a minute, for the last hour. */
 const SAMPLE_MS = 60_000;
 const SAMPLES = 60;
-/** How near to T is near (spec 11.1). */
+/** An arrival within this time of T counts as accurate, ms. */
 const CLOSE_MS = 50;
 /** Operations with a T that the predictor of a sector needs before its accuracy says anything about the mesh. */
 const WARM_UP_OPERATIONS = 5;
 
-/** What agents have answered; the rest is TRANSIT. */
+/** Counts of the agents' answers; the rest is TRANSIT. */
 export interface Answered {
   readonly addressed: number;
   readonly ready: number;
@@ -22,7 +22,7 @@ export interface Answered {
   readonly skipped?: number;
 }
 
-/** Counts an operation without a T and a quorum that has just ended. */
+/** Records a finished operation that has neither a T nor a quorum. */
 export type ScoreAnswers = (
   kind: "broadcast" | "ask" | "delegate",
   answers: Answered,
@@ -30,7 +30,7 @@ export type ScoreAnswers = (
 ) => void;
 
 /**
- * Keeps the score of a mesh: what became of its operations, how available it was, how fast it recovered.
+ * Records a mesh's KPIs: operation outcomes, availability and recovery times.
  *
  * An arrival is a hit when the agent was READY by T or within the window, and accurate within 50 ms of T; for an agent
  * that holds, the time of acting counts. A cascade's latency lasts until its quorum was READY and T had come. The
@@ -53,8 +53,8 @@ export class Scorekeeper {
   }
 
   /**
-   * An operation of many agents has ended, after one attempt or several, each after the other. `othersSkipped` agents
-   * were selected and in none of them.
+   * Records a finished multi-agent operation, made of one or more consecutive attempts. `othersSkipped` agents were
+   * selected and are in none of them.
    */
   operation(kind: OperationKind, attempts: readonly Ended[], othersSkipped = 0): void {
     const sum = {
@@ -105,7 +105,7 @@ export class Scorekeeper {
     return isWarmUp;
   }
 
-  /** Agents were told or asked something, from outside, without a T and a quorum; it was over at `endedMs`. */
+  /** Records a broadcast, sample or delegation, which has neither a T nor a quorum. */
   answers(
     kind: "broadcast" | "ask" | "delegate",
     { addressed, ready, conflict, skipped = 0 }: Answered,
@@ -128,12 +128,12 @@ export class Scorekeeper {
     });
   }
 
-  /** A worker with the sectors on it, or what else was lost, is back after `ms`. */
+  /** Records that a worker with its sectors, or another `scope`, recovered after `ms`. */
   recovered(endedMs: number, ms: number, scope: RecoveryScope = "worker"): void {
     this.#book.addRecovery(endedMs, { scope, ms });
   }
 
-  /** How the mesh stands, about once a second. */
+  /** Samples availability and the conflict count; called about once a second. */
   tick(nowMs: number, activeShare: number, conflicts: number): void {
     this.#book.sampleAvailability(nowMs, activeShare);
     if (nowMs - this.#sampledMs < SAMPLE_MS) return;
@@ -142,7 +142,7 @@ export class Scorekeeper {
     if (this.#conflicts.length > SAMPLES) this.#conflicts.shift();
   }
 
-  /** Conflicts of the last hour, of `conflicts` in all. */
+  /** Conflicts in the last hour, given the total since the start. */
   conflictsLastHour(conflicts: number): number {
     return conflicts - this.#conflicts[0];
   }
@@ -166,7 +166,7 @@ export class Scorekeeper {
   }
 }
 
-/** How long the attempts of an operation waited for their T, ms. One that reached nobody did not wait. */
+/** How long the attempts of an operation waited for their T, ms. One that reached no agent did not wait. */
 function plannedWaitMs(attempts: readonly Ended[]): number {
   let waitMs = 0;
   for (const { gather, nobody } of attempts)

@@ -3,14 +3,14 @@ import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../mailbox/layout.
 import type { Later } from "../machine/later.ts";
 import type { MeshPlan } from "../plan/memory.ts";
 
-/** How long the sectors of a wave may take to confirm (spec 3.3), ms. */
+/** How long the sectors of a wave may take to confirm, ms. */
 const TIER_MS = 200;
-/** How often to look whether a worker that is being replaced is back, ms. */
+/** How often to check whether a replacement worker is up, ms. */
 const LOOK_MS = 10;
 
 /**
- * Has a wave fail when its sectors do not confirm in time. Those of a worker that is lost meanwhile, or just before,
- * have their time once its successor serves: nobody is to ask again because a thread died. Returns what calls it off.
+ * Fails a wave if its sectors do not confirm in time. If a worker is lost meanwhile or just before, the timeout
+ * restarts once its replacement is up, so that callers need not retry because a thread died. Returns a cancel function.
  */
 export function limitSectorTier(plan: MeshPlan, later: Later, fail: () => void): () => void {
   let seen = workersOf(plan);
@@ -27,7 +27,7 @@ export function limitSectorTier(plan: MeshPlan, later: Later, fail: () => void):
   return () => callOff();
 }
 
-/** How often workers have been begun in all, and whether none is being replaced. */
+/** The total number of worker starts, and whether no worker is being replaced. */
 function workersOf({ memory, threads }: MeshPlan): { epochs: number; isComplete: boolean } {
   let epochs = 0;
   let isComplete = true;

@@ -17,7 +17,7 @@ export interface AgentRange {
 
 const NOBODY = new Int32Array(0);
 
-/** Those that are meant, in their order. A typed array's own `filter` takes ten times as long: 5 ms of 30,000. */
+/** Filters agents, keeping their order. A typed array's `filter` takes ten times as long: 5 ms for 30,000. */
 export function pickAgents(agents: Int32Array, isMeant: (agent: number) => boolean): Int32Array {
   const picked = new Int32Array(agents.length);
   let count = 0;
@@ -25,7 +25,7 @@ export function pickAgents(agents: Int32Array, isMeant: (agent: number) => boole
   return picked.subarray(0, count);
 }
 
-/** Finds the agents that people mean. */
+/** Resolves selections to agents. */
 export class Selector {
   readonly #topology: Topology;
   readonly #registry: Registry;
@@ -47,13 +47,13 @@ export class Selector {
     this.#capabilities = capabilities;
   }
 
-  /** All that a selection names and that are there; see {@link selectAgents}. */
+  /** The agents that a selection names, without vacant places; see {@link selectAgents}. */
   named(selection: string | undefined): Iterable<number> {
     const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
     return this.#seated(named);
   }
 
-  /** Agents were added or removed: who everyone is has to be found out anew. */
+  /** Invalidates the cached list of all agents, after agents were added or removed. */
   forgetEveryone(): void {
     this.#everyone = undefined;
   }
@@ -102,7 +102,7 @@ export class Selector {
     return `: ${reasons.filter((reason) => reason !== "").join(", ")}`;
   }
 
-  /** Those of a selection that have all of these capabilities, whether or not they can be routed to. */
+  /** The selected agents that have all of these capabilities, whether or not they are routable. */
   able(selection: string | undefined, names: readonly string[]): Int32Array {
     const [low, high] = this.#bitsOf(names);
     const { capabilitiesLow, capabilitiesHigh } = this.#registry;
@@ -114,7 +114,7 @@ export class Selector {
     );
   }
 
-  /** Whether traffic, for all capabilities of these bits, may go to the agent. */
+  /** Whether the agent is routable for all capabilities in `bits`. */
   isRoutable(agent: number, bits: readonly number[]): boolean {
     if (!this.#routes.isRoutable(agent)) return false;
     for (const bit of bits) if (!this.#routes.isRoutable(agent, bit)) return false;
@@ -128,7 +128,7 @@ export class Selector {
     return named < 0 ? bits : [...bits, named];
   }
 
-  /** Not to be changed: everyone is made once, for the whole mesh is what is mostly meant. */
+  /** Do not mutate the result: the list of all agents, the most common selection, is cached. */
   #agentsOf(selection: string | undefined): Int32Array {
     if (selection !== undefined && selection !== "all") {
       const bit = this.#capabilities.bitOf(selection);
@@ -136,7 +136,7 @@ export class Selector {
       if (bit < 0 || isPlace(this.#topology, selection))
         return Int32Array.from(this.named(selection));
       this.#capable.refresh();
-      // Spawned children are of no sector's bitmap.
+      // Exclude spawned children, which are in no sector's bitmap.
       return pickAgents(this.#capable.having(bit), (agent) => agent < this.#topology.agents);
     }
     this.#everyone ??= Int32Array.from(this.named(undefined));

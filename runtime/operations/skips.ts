@@ -62,7 +62,7 @@ export function skippedBySectors(view: View, gather: Gather): Skip[] {
       const wouldNeedMs = arrivalMs > 0 ? refusedLeadMs(share, bit) : Number.NaN;
       if (Number.isNaN(wouldNeedMs)) {
         const reason = share.skipReason ?? endedReason(view, agent) ?? markedReason(view, agent);
-        // A sector sends lead times only with its last report, and of an operation with a T they are the usual cause.
+        // A sector sends lead times only with its final report, and with a T they are the usual cause.
         const isUnreported = reason === undefined && arrivalMs > 0 && share.rows === undefined;
         if (isUnreported) skips.push({ agent, reason: "insufficient_lead_time", availableMs });
         else skips.push({ agent, reason: reason ?? "unavailable" });

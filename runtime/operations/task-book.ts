@@ -1,13 +1,13 @@
 import type { DelegationResult } from "../api/operation-api.ts";
 import type { FinishedTasks } from "../api/task-api.ts";
 
-/** A delegation that is out. */
+/** An open delegation. */
 export interface Entry {
   /** Capabilities that it requires, by bit. */
   readonly needs: readonly number[];
   /** Settles when the delegation has ended; undefined when it has failed. */
   readonly ended: Promise<DelegationResult | undefined>;
-  /** Where it is; undefined between two tries. */
+  /** The current attempt; undefined between two tries. */
   at: Attempt | undefined;
 }
 
@@ -15,11 +15,11 @@ export interface Entry {
 export interface Attempt {
   readonly agent: number;
   readonly startedMs: number;
-  /** By when it was expected to be done with high probability, ms after it started. */
+  /** Its predicted p95 duration, ms. */
   readonly expectedMs: number;
   /** Number of the ask, by which the agent's worker knows it; 0 until it is sent. */
   ask: number;
-  /** Has the next best agent take it instead; −1 when there is none. */
+  /** Reassigns the task to the next best agent and returns that agent; −1 if there is none. */
   readonly move: () => number;
 }
 
@@ -28,16 +28,16 @@ interface Done {
   sumMs: number;
 }
 
-/** Capability bits and classes fit in a key together. */
+/** Multiplier that packs a capability bit and a class into one key. */
 const CLASSES = 16;
 
-/** The books of delegations: what is out, and what agents of each class have finished of each capability's work. */
+/** Tracks open delegations, and totals of finished tasks by class and capability. */
 export class TaskBook {
   readonly #out = new Set<Entry>();
   /** By capability and class; at most 64 times 6. */
   readonly #done = new Map<number, Done>();
 
-  /** All that are out, the oldest first. */
+  /** Open delegations, oldest first. */
   get out(): Iterable<Entry> {
     return this.#out;
   }
@@ -71,7 +71,7 @@ export class TaskBook {
     }
   }
 
-  /** All of it, for other nodes. */
+  /** All totals, for reporting to other nodes. */
   get done(): readonly FinishedTasks[] {
     return Array.from(this.#done, ([key, { finished, sumMs }]) => {
       return { bit: Math.floor(key / CLASSES), agentClass: key % CLASSES, finished, sumMs };

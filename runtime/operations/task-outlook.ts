@@ -7,17 +7,17 @@ import type { ThreadView } from "../plan/memory.ts";
 import type { Forecasts } from "./forecasts.ts";
 import type { Selector } from "./selection.ts";
 
-/** What the outlook is told of. */
+/** Dependencies of {@link TaskOutlook}. */
 export interface OutlookPorts {
   readonly view: ThreadView;
   readonly selector: Selector;
   readonly forecasts: Forecasts;
   readonly capabilities: CapabilityTable;
-  /** Tasks on their way to an agent, which its row does not show yet. */
+  /** Tasks in transit to an agent, which its registry row does not show yet. */
   readonly outAt: (agent: number) => number;
 }
 
-/** What a group of agents has to do, and who of it would be the first to have done one task more. */
+/** The load of a group of agents, and the agent that would finish one more task first. */
 class Group {
   agents = 0;
   available = 0;
@@ -32,7 +32,7 @@ class Group {
     this.queuedMs += queuedMs;
   }
 
-  /** One that a task may be given to, and when it would have done it. */
+  /** Adds an available agent, with the predicted time at which it would finish the task. */
   offer(agent: number, doneMs: number): void {
     this.available++;
     if (this.first >= 0 && !(doneMs < this.firstMs)) return;
@@ -41,7 +41,7 @@ class Group {
   }
 }
 
-/** What tasks would meet that are delegated now: one look at all rows, whatever the number of capabilities. */
+/** Forecasts tasks that are delegated now, for all capabilities in one pass over the registry. */
 export class TaskOutlook {
   readonly #ports: OutlookPorts;
 

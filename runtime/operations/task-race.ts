@@ -1,13 +1,13 @@
-/** Two agents at one task: whose answer counts. */
+/** Decides which answer counts when a task is hedged across two agents. */
 import type { Answer } from "../../actors/result.ts";
 
-/** Who answered, and what. */
+/** An answer and the agent that gave it. */
 export interface Won<V> {
   readonly agent: number;
   readonly answer: Answer<V>;
 }
 
-/** An agent cannot do it: that says nothing of another one who is at it, or may be asked. */
+/** One agent lacks the capability. A hedged or later attempt at another agent may still succeed. */
 export class LacksCapability extends Error {
   readonly won: Won<never>;
 
@@ -17,7 +17,7 @@ export class LacksCapability extends Error {
   }
 }
 
-/** Nothing was heard of an agent in time: that says nothing of another one who is at it. */
+/** One agent did not answer in time. The other attempt may still succeed. */
 class Unheard<V> extends Error {
   readonly won: Won<V>;
 
@@ -34,9 +34,7 @@ export async function heard<V>(attempt: Promise<Won<V>>): Promise<Won<V>> {
   return won;
 }
 
-/**
- * The first answer that is one; when there is none, why: TRANSIT, or that one of them cannot do it, before any failure.
- */
+/** The first READY or CONFLICT answer. Without one: TRANSIT, else a capability mismatch, else the first failure. */
 export function firstOf<V>(first: Promise<Won<V>>, rival: Promise<Won<V>>): Promise<Won<V>> {
   return Promise.any([heard(first), heard(rival)]).catch(({ errors }: AggregateError) => {
     const unheard = errors.find((error) => error instanceof Unheard);
