@@ -2,23 +2,23 @@ import type { Topology } from "../../coordination/topology.ts";
 import type { Cut, CutGather, CutOperation } from "../api/cut.ts";
 import { SectorShare } from "../operations/gather.ts";
 
-/** An operation to go on with, and how far its sectors are. */
+/** An operation to resume, with the progress of its sectors. */
 export interface CarriedOperation {
   readonly gather: CutGather;
   readonly shares: ReadonlyMap<number, SectorShare>;
 }
 
-/** What a mesh that starts from a cut does about the operations in it. */
+/** The operations that a mesh resumes when it starts from a cut. */
 export interface CarriedOperations {
   readonly operations: readonly CarriedOperation[];
-  /** Parts whose sectors get them anew: each is accepted once more. */
+  /** The number of sector parts that are resent; each is accepted once more. */
   readonly parts: number;
 }
 
 /**
- * The operations of a cut as the orchestrator goes on with them: a sector that was at its part gets it again with all
- * that it had done, one that had not been sent to gets it for the first time, and one that has told its last is left
- * alone. So is one that had its part and ended it, and whose report was lost on the way: its agents must not act twice.
+ * Prepares a cut's operations for the orchestrator to resume. A sector that was working on its part gets it again, with
+ * its progress. A sector that had not been sent its part gets it for the first time. A sector that has sent its final
+ * report is left alone. So is one that finished but whose report was lost, because its agents must not act twice.
  */
 export function carriedOperations(cut: Cut, topology: Topology): CarriedOperations {
   const parts = new Map(cut.operations.map((part) => [keyOf(part.operation, part.sector), part]));

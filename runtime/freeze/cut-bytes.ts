@@ -11,24 +11,28 @@ import {
 } from "../api/cut.ts";
 
 /*
- * A frozen mesh as bytes, little-endian
+ * The file format of a frozen mesh, little-endian. By byte offset:
  *
- *   byte 0        8         12         16      24      32       64          128
- *        ├ magic ─┼ version ┼ sections ┼ bytes ┼ spare ┼ digest ┼ signature ┼ table … ┼ sections … ┤
- *          8        u32       u32        f64     8       32       64
+ * - 0: magic (8 bytes)
+ * - 8: version (u32)
+ * - 12: number of sections (u32)
+ * - 16: file length (f64)
+ * - 24: spare (8 bytes)
+ * - 32: digest (32 bytes)
+ * - 64: signature (64 bytes)
+ * - 128: the table, then the sections, in table order and without gaps
  *
- * An entry of the table: name (16 bytes of ASCII, zeros behind), where the section begins and how long it is (f64
- * each), its SHA-256 (32 bytes). `digest` is the SHA-256 of the 32 bytes before it and of the table: through the
- * digests in that it stands for every byte of the file, and is what `signature` (Ed25519) will sign. It is zero, as
- * `spare` is, while nobody signs. Sections follow each other without gaps, in the order of the table.
+ * A table entry has the section's name (16 ASCII bytes, zero-padded), offset and length (f64 each), and SHA-256 (32
+ * bytes). `digest` is the SHA-256 of the first 32 bytes and the table, so it covers every section too. `signature` is
+ * reserved for an Ed25519 signature of `digest`. It is zero for now, as is `spare`.
  */
 const MAGIC = Buffer.from("MESHCUT\n");
-/** Whether a file that begins so is a frozen mesh. */
+/** Whether a file that starts with these bytes is a frozen mesh. */
 export function isCut(beginning: Uint8Array): boolean {
   return MAGIC.equals(beginning.subarray(0, MAGIC.length));
 }
 
-/** Of this layout; what the sections hold has `Cut.version`. */
+/** Version of this file layout. The sections' contents are versioned by `Cut.version`. */
 export const CUT_FILE_VERSION = 2;
 const DIGEST_AT = 32;
 const SIGNATURE_AT = 64;
@@ -47,24 +51,24 @@ const SECTIONS = [
 ] as const;
 type SectionName = (typeof SECTIONS)[number];
 
-/** Largest file that is written or read, bytes: what is read at once. */
+/** Maximum file size, bytes: the most that can be read in one call. */
 export const MAX_CUT_BYTES: number = 2 ** 31 - 1;
 const TABLE_BYTES = SECTIONS.length * ENTRY_BYTES;
 
-/** Agent and length before a snapshot. */
+/** A snapshot's header: agent and length. */
 const SNAPSHOT_BYTES = 8;
-/** Fixed bytes of a belonging. */
+/** Header size of a belonging (a timer, child, watch or send record). */
 const BELONGING_BYTES = 36;
-/** Fixed bytes of one message; its payload follows. */
+/** Header size of a message; its payload follows. */
 const MESSAGE_BYTES = 44;
-/** Marks of a message. */
+/** Message flags. */
 const REDELIVERED = 1;
 const NAMED = 2;
 const DURABLE = 4;
 const KINDS: readonly CutMessageKind[] = ["tell", "ask", "signal"];
 const PayloadForm = { NOTHING: 0, NUMBER: 1, BYTES: 2 } as const;
 
-/** What section `about` holds, as JSON: all that is not a list of thousands. */
+/** The JSON in section `about`: everything except the large lists. */
 type About = Omit<
   Cut,
   | "snapshots"
@@ -89,13 +93,13 @@ type About = Omit<
   };
 };
 
-/** A dead letter as JSON: its payload is base64, of the bytes or of the number's eight. */
+/** A dead letter as JSON. The payload is base64, of its bytes or of the number's eight bytes. */
 type WrittenLetter = Omit<CutDeadLetter, "payload"> & {
   readonly bytes?: string;
   readonly number?: string;
 };
 
-/** The bytes of a cut, in pieces that follow each other. */
+/** Encodes a cut as consecutive chunks. */
 export function encodeCut(cut: Cut): readonly Uint8Array[] {
   const sections = SECTIONS.map((name) => encodeSection(name, cut));
   const table = Buffer.alloc(TABLE_BYTES);
@@ -119,8 +123,8 @@ export function encodeCut(cut: Cut): readonly Uint8Array[] {
 }
 
 /**
- * Reads a cut; CutError names the section that is not what was written, or says what else is wrong. Every size is
- * checked against the bytes that are there before anything is made of it, and the cut is whole (`checkCut`).
+ * Decodes a cut. Throws CutError, which names the damaged section or the other fault. Every size is checked against the
+ * available bytes before it is used, and the result is validated by `checkCut`.
  */
 export function decodeCut(bytes: Buffer): Cut {
   const sections = readTable(bytes);
@@ -247,16 +251,15 @@ function marksOf({ redelivered, firstName, origin }: CutMessage): number {
   return marks | (origin === undefined ? 0 : DURABLE);
 }
 
-/** Bytes that follow the payload of a message with these marks. */
+/** Bytes that follow the payload of a message with these flags. */
 function bytesBehind(marks: number): number {
   return ((marks & NAMED) === 0 ? 0 : FIRST_NAME_BYTES) + ((marks & DURABLE) === 0 ? 0 : 8);
 }
 
 /*
- * A message: kind, priority, payload form, redelivered (a byte each), target, sender (i32), deaths (u32), sequence,
- * created, time left (f64; Infinity for ever), length of the payload (u32), and the payload; a number is 8 bytes. Of a
- * message that has a first name (2 is added to whether it is redelivered) that follows, and of a durable one (4 is
- * added) its origin (f64).
+ * A message: kind, priority, payload form and flags (a byte each); target and sender (i32); deaths (u32); sequence,
+ * creation time and time left (f64; Infinity for no deadline); payload length (u32); and the payload, where a number
+ * takes 8 bytes. With the NAMED flag its `firstName` follows, and with DURABLE its origin (f64).
  */
 function encodeMessage(message: CutMessage, section: Buffer, at: number): number {
   const { payload } = message;
@@ -283,8 +286,8 @@ function encodeMessage(message: CutMessage, section: Buffer, at: number): number
 }
 
 /*
- * A belonging: kind (u32), whose it is, with whom (u32), module (u32), time left and period (f64), length of what
- * follows (u32), and that: a timer's message, the name of a child's behavior.
+ * A belonging: kind, owner, counterpart and module (u32 each); time left and period (f64); data length (u32); and the
+ * data, which is a timer's message or the name of a child's behavior.
  */
 function encodeBelongings(belongings: Cut["belongings"]): Buffer {
   const rows = belongings.map(rowOf);
@@ -316,7 +319,7 @@ function formOf(payload: CutMessage["payload"]): number {
   return "number" in payload ? PayloadForm.NUMBER : PayloadForm.BYTES;
 }
 
-/** The sections by name, each proved to be what was written. */
+/** The sections by name, each verified against its digest. */
 function readTable(bytes: Buffer): Readonly<Record<SectionName, Buffer>> {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
     throw new CutError("header", "this is no frozen mesh");
@@ -418,7 +421,7 @@ function readAbout(section: Buffer): About {
   throw new CutError("about", "lacks what every cut has");
 }
 
-/** A section as pieces of given lengths, which must come to just its own. */
+/** Splits a section into pieces of the given lengths, which must add up to its size. */
 function split<T>(
   part: SectionName,
   section: Buffer,
@@ -429,7 +432,7 @@ function split<T>(
   const pieces = items.map((item) => {
     const from = at;
     at += bytesOf(item);
-    // A copy of its own, on whatever alignment its columns need.
+    // Copy, so that the piece is aligned for any column type.
     return new Uint8Array(section.subarray(from, at));
   });
   if (at === section.length) return pieces;

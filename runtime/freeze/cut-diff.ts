@@ -8,11 +8,11 @@ import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
 import type { Cut, CutCounts, CutMessage } from "../api/cut.ts";
 
-/** What is different in the second of two cuts. Lists are in the order of indices and hold at most `limit` of each. */
+/** The differences from one cut to another. Lists are in index order and have at most `limit` items each. */
 export interface CutDiff {
   readonly takenMs: readonly [number, number];
   readonly agents: {
-    /** How many there are of each kind below. */
+    /** The number of changes of each kind. */
     readonly counts: Readonly<Record<AgentChange["change"], number>>;
     readonly changes: readonly AgentChange[];
   };
@@ -23,25 +23,25 @@ export interface CutDiff {
     readonly new: number;
     readonly changes: readonly MessageChange[];
   };
-  /** Timers, spawned children, death watches, and what open turns have sent: how many more the second has. */
+  /** Timers, spawned children, death watches and send records of open turns: how many more the second cut has. */
   readonly belongings: Readonly<Record<Belonging["kind"], number>>;
-  /** By column of the registry: agents of which it differs. */
+  /** By registry column: the number of agents for which it differs. */
   readonly estimates: Readonly<Record<string, number>>;
   readonly routes: { readonly gone: readonly string[]; readonly new: readonly string[] };
-  /** Second less first. */
+  /** The second cut's counts minus the first's. */
   readonly counts: Readonly<Record<keyof CutCounts, number>>;
 }
 
-/** One agent of which something is different. */
+/** An agent that differs between the cuts. */
 export interface AgentChange {
   readonly address: string;
-  /** Saved state only in the second, only in the first, another one; or the same and another operational state. */
+  /** Its snapshot was added, lost or changed. `moved` means the same snapshot but another operational state. */
   readonly change: "added" | "lost" | "changed" | "moved";
   readonly from?: string;
   readonly to?: string;
 }
 
-/** One message that only one of them has. */
+/** A message that only one of the cuts has. */
 export interface MessageChange {
   readonly change: "gone" | "new";
   readonly target: string;
@@ -49,7 +49,7 @@ export interface MessageChange {
   readonly sequence: number;
 }
 
-/** Compares two cuts of meshes of one topology; RangeError when they are not. */
+/** Compares two cuts. Throws RangeError when their topologies differ. */
 export function diffCuts(first: Cut, second: Cut, limit: number = 100): CutDiff {
   const topology = createTopology(first.topology);
   const other = createTopology(second.topology);
@@ -76,7 +76,7 @@ function diffAgents(topology: Topology, first: Cut, second: Cut, limit: number):
   const counts = { added: 0, lost: 0, changed: 0, moved: 0 };
   const changes: AgentChange[] = [];
   for (let agent = 0; agent < topology.rows; agent++) {
-    // Roles have no state; behind them come spawned children.
+    // Skip the roles, which have no state; spawned children come after them.
     if (agent === topology.agents) agent = topology.spawnBase;
     if (agent >= topology.rows) break;
     const states = [first, second].map((cut) => stateOf(cut, agent));
@@ -101,7 +101,7 @@ function changeOf(
   return after === undefined ? "lost" : "changed";
 }
 
-/** By agent what its snapshot says, whatever shapes it is encoded with. */
+/** Each agent's snapshot in a comparable form, independent of the cut's shape table. */
 function snapshotsOf(cut: Cut): (agent: number) => string | undefined {
   const codec = codecOf(cut.shapes);
   const byAgent = new Map(cut.snapshots.map(({ agent, bytes }) => [agent, bytes]));
@@ -172,7 +172,7 @@ function diffEstimates(topology: Topology, first: Cut, second: Cut): Record<stri
   for (const [name, type] of REGISTRY_LAYOUT) {
     const column = first.registry.columns[name];
     const other = second.registry.columns[name];
-    // Those two are told of by agent, and by the clock.
+    // State changes are reported per agent, and heartbeat times always differ.
     if (column === undefined || other === undefined || TOLD.has(name)) continue;
     const bytes = bytesPerRow([[name, type]]);
     let agents = 0;

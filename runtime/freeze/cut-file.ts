@@ -5,20 +5,20 @@ import { type Cut, CutError } from "../api/cut.ts";
 import { makeFolder } from "../machine/made-folder.ts";
 import { decodeCut, encodeCut, isCut, MAX_CUT_BYTES } from "./cut-bytes.ts";
 
-/** Windows has no such pipes, and no such flag. */
+/** Windows has neither such pipes nor O_NONBLOCK. */
 const { O_RDONLY, O_NONBLOCK = 0 } = constants;
-/** Pieces of a cut are small: they are put together to writes of about this size, bytes. */
+/** A cut's small chunks are combined into writes of about this size, bytes. */
 const WRITE_BYTES = 1024 * 1024;
 const PART = /\.(\d+)\.part$/;
 
-/** Where frozen meshes of a data folder lie: one file for each, named after the moment. */
+/** The path of a frozen file in a data directory, named after the time of the freeze. */
 export function frozenFile(dataDir: string, takenMs: number): string {
-  // Colons are not for file names everywhere.
+  // Not every file system allows colons in names.
   const name = new Date(takenMs).toISOString().replaceAll(":", "-");
   return join(dataDir, "frozen", `${name}.mesh`);
 }
 
-/** Throws CutError where something else is than a frozen mesh: that would be lost. */
+/** Throws CutError if the path holds anything other than a frozen mesh, since writing would destroy it. */
 export async function mustBeFree(path: string): Promise<void> {
   const found = await stat(path).catch(() => undefined);
   if (found === undefined || (found.isFile() && found.size === 0)) return;
@@ -38,8 +38,8 @@ async function beginningOf(path: string): Promise<Uint8Array> {
 }
 
 /**
- * Writes a cut so that whenever this process ends, the path names either what it named before or the whole cut:
- * beside it, to the disk, and then into its place. Returns its length in bytes.
+ * Writes a cut atomically (temporary file, sync, rename), so that after a crash the path has either its old contents or
+ * the whole cut. Returns the length in bytes.
  */
 export async function writeCut(path: string, cut: Cut): Promise<number> {
   await mustBeFree(path);
@@ -47,7 +47,7 @@ export async function writeCut(path: string, cut: Cut): Promise<number> {
   await makeFolder(folder);
   await sweep(folder);
   const part = `${path}.${process.pid}.part`;
-  // States are nobody else's business.
+  // Owner only, because agent states are private.
   const file = await open(part, "w", 0o600);
   let bytes = 0;
   try {
@@ -64,7 +64,7 @@ export async function writeCut(path: string, cut: Cut): Promise<number> {
     await unlink(part).catch(() => {});
     throw error;
   }
-  // The name is only as lasting as its folder.
+  // The rename is durable only once the directory is synced.
   const parent = await open(folder, "r");
   try {
     await parent.sync();
@@ -74,9 +74,9 @@ export async function writeCut(path: string, cut: Cut): Promise<number> {
   return bytes;
 }
 
-/** Reads a frozen mesh; CutError when the file is not one, or not as it was written. */
+/** Reads a frozen mesh. Rejects with CutError when the file is not one, or is damaged. */
 export async function readCut(path: string): Promise<Cut> {
-  // Opening a pipe would wait for whoever writes to it.
+  // Without O_NONBLOCK, opening a pipe would wait for a writer.
   const file = await open(path, O_RDONLY | O_NONBLOCK).catch((error: NodeJS.ErrnoException) => {
     throw error.code === "ENOENT"
       ? new CutError(path, "expected a frozen mesh, found no file")
@@ -84,7 +84,7 @@ export async function readCut(path: string): Promise<Cut> {
   });
   try {
     const found = await file.stat();
-    // What tells no size, as devices do, would be read without end.
+    // A device, or another file that reports no size, could be read forever.
     if (!found.isFile() || found.size === 0)
       throw new CutError(path, "expected a frozen mesh, found another thing");
     const { size } = found;
@@ -96,7 +96,7 @@ export async function readCut(path: string): Promise<Cut> {
   }
 }
 
-/** Removes what processes that are gone did not get to finish. */
+/** Removes temporary files left by dead processes. */
 async function sweep(folder: string): Promise<void> {
   for (const name of await readdir(folder)) {
     const pid = PART.exec(name)?.[1];

@@ -7,19 +7,19 @@ import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
 import { type Cut, type CutCounts, type CutMessage, checkCut } from "../api/cut.ts";
 
-/** Room for the payload that is read, bytes; it grows with a longer one. */
+/** Initial size of the buffer for decoding payloads, bytes; it grows as needed. */
 const SCRATCH_BYTES = 4_096;
 
-/** The cut of one node, and the sectors that it ran: of others it knows nothing. */
+/** One node's cut and the sectors that the node ran. The cut has nothing valid about other sectors. */
 export interface CutPart {
   readonly cut: Cut;
   readonly sectors: readonly number[];
 }
 
 /**
- * Puts the cuts of nodes that stood still together to the one of their mesh, from which one process can start. Payloads
- * are written with their keys, for each node numbers shapes in its own way. Spawned children, whose places each node
- * counts for itself, and operations that are out are not in it.
+ * Merges the cuts of frozen nodes into one cut of the whole mesh, from which a single process can start. Payloads are
+ * re-encoded with their keys, because each node numbers shapes differently. Spawned children, whose slots are per node,
+ * and operations in flight are left out.
  */
 export function joinCuts(parts: readonly CutPart[]): Cut {
   const [{ cut: first }] = parts;
@@ -46,7 +46,7 @@ export function joinCuts(parts: readonly CutPart[]): Cut {
   return cut;
 }
 
-/** What a node's agents have, readable by anybody. */
+/** The data of a node's agents, encoded without that node's shape table. */
 function partOf(
   { cut }: CutPart,
   { spawnBase }: Topology,
@@ -63,7 +63,7 @@ function partOf(
       try {
         return readableMessage(letter, readable, spawnBase);
       } catch {
-        // It may be dead because it cannot be decoded.
+        // It may be a dead letter because it cannot be decoded.
         return letter;
       }
     }),
@@ -92,7 +92,7 @@ function isOfChild(belonging: Belonging, spawnBase: number): boolean {
   return (belonging.kind === "watch" ? belonging.watcher : belonging.agent) >= spawnBase;
 }
 
-/** Encodes payloads anew, with their keys instead of the numbers of these shapes. */
+/** Returns a function that re-encodes payloads with their keys instead of these shapes' numbers. */
 function translator(shapes: readonly Shape[]): (bytes: Uint8Array) => Uint8Array {
   const numbered = new PayloadCodec({ read: () => [...shapes], replace: () => false });
   const plain = PayloadCodec.forwarding();
@@ -107,7 +107,7 @@ function translator(shapes: readonly Shape[]): (bytes: Uint8Array) => Uint8Array
   };
 }
 
-/** The rows of each sector as the node had them that ran it; those of no sector as the first has them. */
+/** Takes each sector's rows from the node that ran it, and all other rows from the first node. */
 function joinRows(parts: readonly CutPart[], topology: Topology): Cut["registry"] {
   const { rows, columns } = parts[0].cut.registry;
   const joined = Object.fromEntries(
@@ -137,7 +137,7 @@ function rangesOf(
   ];
 }
 
-/** What each node knows of the agents that it ran, by runs of sectors. */
+/** Each node's arrival estimates for its own agents, by ranges of consecutive sectors. */
 function joinArrivals(
   parts: readonly CutPart[],
   { agentsPerSector }: Topology,
@@ -152,7 +152,7 @@ function joinArrivals(
   );
 }
 
-/** What is in force at any node. Each numbers its threats for itself: those of others get its place behind theirs. */
+/** The safeguards of all nodes. Threat ids are per node, so all but the first node's get its position as a suffix. */
 function joinGuards(parts: readonly CutPart[]): Pick<Cut, "guards"> {
   const all = parts.flatMap(({ cut: { guards } }, place) => {
     const idOf = (id: string): string => (place === 0 ? id : `${id}-${place + 1}`);
@@ -180,7 +180,7 @@ function joinCounts(parts: readonly CutPart[], inFlight: number): CutCounts {
   const [handled, expired, deadLettered] = [sum("handled"), sum("expired"), sum("deadLettered")];
   const accepted = handled + expired + deadLettered + inFlight;
   return {
-    // What went from node to node was sent twice, and nothing is on its way any more.
+    // Messages between nodes were counted as sent twice, and none is in transit now.
     sent: accepted,
     accepted,
     handled,

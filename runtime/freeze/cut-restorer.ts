@@ -33,8 +33,8 @@ const KINDS: Readonly<Record<CutMessageKind, number>> = {
 };
 
 /**
- * What a node takes into its memory of a cut that all nodes begin from: what agents have. Children, whose places each
- * node counts for itself, are not among it, nor counts, which would be added up; operations are gone on with by one.
+ * The part of a shared cut that a node loads: its agents' data. It leaves out children, whose slots are per node;
+ * counts, which would be summed across nodes; and operations, which a single node resumes.
  */
 export function cutForNode(cut: Cut): Cut {
   const { spawnBase } = createTopology(cut.topology);
@@ -52,18 +52,21 @@ export function cutForNode(cut: Cut): Cut {
   };
 }
 
-/** A timer, or what the open turn of a message had sent: those of operations are not gone on with. */
+/** A timer, or a send record of a message's open turn. Send records of operations are not resumed. */
 function isOfMessages(one: Belonging): one is Extract<Belonging, { kind: "timer" | "sent" }> {
   return one.kind === "timer" || (one.kind === "sent" && one.createdMs !== 0);
 }
 
 /**
- * Puts a cut into the fresh memory of a mesh whose workers have not begun, as if they had predecessors that left it
- * there: each takes over its part (`succession.ts`) whatever its number. The plan knows the cut's children by then.
- * States come back by `restore`, messages are delivered in their order and with the time that they had left, agents get
- * their timers and children. With operations the orchestrator goes on (`carried-operations.ts`); parts that it knows no
- * more are counted as dead letters. CutError when the cut is not whole, InvalidOptionError when it does not fit this
- * mesh. `isShared`: other nodes begin from it, too.
+ * Loads a cut into the fresh shared memory of a mesh whose workers have not started, as if predecessors had left it
+ * there. Each worker then recovers its part (`succession.ts`), however many workers there are. The plan must already
+ * list the cut's children.
+ *
+ * States come back through `restore`, messages are delivered in order with the time that they had left, and agents get
+ * their timers and children. The orchestrator resumes operations (`carried-operations.ts`); parts that it no longer
+ * knows count as dead letters. `isShared` means that other nodes start from the same cut.
+ *
+ * Throws CutError when the cut is invalid, and InvalidOptionError when it does not fit this mesh.
  */
 export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared = false): void {
   const cut = isShared ? cutForNode(whole) : whole;
@@ -103,7 +106,7 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
   restoreCounts(plan, cut, carriedOperations(cut, view.topology).parts);
 }
 
-/** On whose thread a belonging is wanted. */
+/** The agent on whose thread a belonging must be restored. */
 function ownerOf(belonging: Belonging): number {
   switch (belonging.kind) {
     case "timer":
@@ -118,7 +121,7 @@ function ownerOf(belonging: Belonging): number {
   }
 }
 
-/** Nobody else writes the table yet. */
+/** No other thread writes the table yet. */
 function always(): boolean {
   return true;
 }
@@ -174,7 +177,7 @@ function restoreArrivals(plan: MeshPlan, cut: Cut): void {
     const { from, to } = openPredictor(plan, view, thread);
     const target = plan.memory.arrivals[thread];
     const same = shares.find((share) => share.from === from && share.to === to);
-    // Only of the default predictor is the memory known well enough to be shared out anew.
+    // Only the default predictor's memory layout is known well enough to redistribute among workers.
     if (kind === "arrival") moveArrivals(shares, target, from, to);
     else if (same?.bytes.length === target.byteLength) new Uint8Array(target).set(same.bytes);
   }
@@ -208,7 +211,7 @@ function restoreMessage(
   shared: number,
 ): void {
   const { payload, priority, target, firstName } = message;
-  // Without a journal nothing is promised.
+  // Without a journal no message is durable.
   const origin = plan.journal === undefined ? undefined : message.origin;
   const bytes = payload !== undefined && "bytes" in payload ? payload.bytes : undefined;
   const length = bytes?.length ?? 0;
@@ -227,7 +230,7 @@ function restoreMessage(
     flags,
     target,
     source: message.sender < 0 ? outside : message.sender,
-    // Whoever asked is gone: 0 is no ask's id, so that no answer finds another one's asker.
+    // The asker is gone. No ask has the id 0, so an answer cannot reach the wrong asker.
     operation: origin ?? 0,
     sequence: message.sequence,
     createdMs: message.createdMs,
@@ -247,8 +250,8 @@ function restoreMessage(
 }
 
 /**
- * The first worker continues the counts of all. What is in flight is not among them: whoever takes it over counts
- * it as accepted; so do the sectors that get `carried` parts anew.
+ * The first worker carries on the counts of all threads. Messages in flight are left out, because the worker that
+ * recovers them counts them as accepted. So do the sectors that are resent the `carried` parts.
  */
 function restoreCounts(plan: MeshPlan, { counts, operations }: Cut, carried: number): void {
   const doubles = controlDoublesOf(plan.memory.control, 1);

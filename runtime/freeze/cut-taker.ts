@@ -54,7 +54,7 @@ import { Part } from "../dispatch/part.ts";
 import { isLastWord } from "../dispatch/staged-sends.ts";
 import { type MeshPlan, type ThreadView, viewMemory } from "../plan/memory.ts";
 
-/** Columns that say what is going on just now, and what behaviors or options say: not in a cut. */
+/** Registry columns left out of a cut: transient values, and those derived from behaviors or options. */
 const PASSING: ReadonlySet<string> = new Set([
   "currentSinceMs",
   "abandonedSinceMs",
@@ -68,7 +68,7 @@ const PASSING: ReadonlySet<string> = new Set([
   "capabilitiesHigh",
 ]);
 
-/** What stands in main's heap alone. */
+/** The part of a cut that exists only in main's heap. */
 export interface MainsShare {
   readonly routes: readonly AvoidedRoute[];
   readonly gathers: readonly CutGather[];
@@ -77,8 +77,8 @@ export interface MainsShare {
 }
 
 /**
- * Reads the cut of a mesh out of its shared memory, as main. Nothing is asked of the other threads, but they must
- * stand still: all at a boundary between cycles, with nothing on the lanes between them.
+ * Reads a mesh's cut from shared memory, on main. It sends no requests, but the other threads must be paused between
+ * cycles, with nothing on the lanes between them.
  */
 export function takeCut(
   plan: MeshPlan,
@@ -93,7 +93,7 @@ export function takeCut(
   const into = { snapshots, messages, operations, belongings };
   for (let thread = 1; thread < plan.threads; thread++)
     readThread(plan, view, thread, takenMs, into);
-  // Sent, and not yet accepted for want of custody: whoever starts from the cut has room for it.
+  // What follows was sent but not accepted, for lack of custody. The mesh that starts from the cut has space for it.
   const accepted = messages.length + operations.length;
   for (let thread = 1; thread < plan.threads; thread++)
     readLanes(plan, view, thread, takenMs, into);
@@ -156,7 +156,7 @@ function readThread(
     if (belonging.kind === "child") children.add(belonging.child);
   }
   for (const [agent, slot] of found.checkpoints) {
-    // A child that cannot be made again elsewhere has no use for its state.
+    // A child that cannot be recreated needs no state.
     if (agent >= topology.spawnBase && !children.has(agent)) continue;
     const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
     const bytes = custody.bytes.slice(from, from + custody.words[slot + SLOT_AUX]);
@@ -192,7 +192,7 @@ function readLanes(
   }
 }
 
-/** What turns that have ended have sent, and what waits for room behind all that is on the lanes. */
+/** Messages from finished turns that wait for capacity. They come after everything on the lanes. */
 function readOutgoing(
   plan: MeshPlan,
   { topology }: ThreadView,
@@ -204,13 +204,13 @@ function readOutgoing(
   const custody = new Custody(plan.memory.custody[thread]);
   for (const slot of custody.survey(committed).outgoing) {
     const at = slot + SLOT_FRAME;
-    // Who waits for these is not in the cut.
+    // The callers that wait for these are not in the cut.
     if (isLastWord(frameKind(custody.words[at + FRAME_TYPE]))) continue;
     messages.push(readMessage(custody, at, topology.orchestrator, takenMs));
   }
 }
 
-/** The words of a custody or of a ring. */
+/** Views of a custody or a ring. */
 type Memory = Pick<Custody, "words" | "doubles" | "bytes">;
 
 function readMessage(memory: Memory, at: number, outside: number, takenMs: number): CutMessage {
@@ -265,7 +265,7 @@ function readOperation(view: ThreadView, slot: number, committed: number): CutOp
   return { operation, sector, arrivalMs, deadlineMs, addressed, done, progress };
 }
 
-/** A part that its sector's thread has not begun. */
+/** An operation's part that its sector's thread has not started. */
 function readFrame({ words, doubles }: Memory, word: number, topology: Topology): CutOperation {
   const double = (field: number): number => doubles[(word >>> 1) + field];
   let addressed = 0;
@@ -309,7 +309,7 @@ function readArrivals(plan: MeshPlan, view: ThreadView): ArrivalShare[] {
 function readTotals(plan: MeshPlan, inCustody: number, onLanes: number): CutCounts {
   const counts = new Float64Array(COUNT_COUNT);
   const sums = new Float64Array(COUNT_COUNT);
-  // What main holds for agents of other nodes is in their cuts.
+  // Messages that main holds for remote agents are in those nodes' cuts.
   readCounts(controlDoublesOf(plan.memory.control, 0), counts);
   const elsewhere = counts[Count.IN_FLIGHT];
   for (let thread = 0; thread < plan.threads; thread++) {

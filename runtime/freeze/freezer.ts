@@ -35,9 +35,9 @@ import { frozenFile, mustBeFree, writeCut } from "./cut-file.ts";
 import { type MainsShare, takeCut } from "./cut-taker.ts";
 import { PausedParts, thawedTogether } from "./paused-parts.ts";
 
-/** How long a freeze waits for the workers, and a thaw, ms. */
+/** How long a freeze or a thaw waits for the workers, ms. */
 const PATIENCE_MS = 10_000;
-/** Cycles of a thread that stands still until all that others had sent it before is surely in its custody. */
+/** Cycles that a paused thread needs before everything sent to it earlier is certain to be in its custody. */
 const QUIET_CYCLES = 2;
 const ALL = "all";
 
@@ -46,15 +46,15 @@ interface Thread {
   readonly control: Int32Array;
 }
 
-/** What freezing needs of its mesh. */
+/** The parts of the mesh that freezing uses. */
 export interface FreezerPorts {
   readonly dispatcher: Dispatcher;
   readonly interventions: Interventions;
-  /** Folder of what outlives the process; undefined when nothing does. */
+  /** Directory for persistent data; undefined when nothing is persisted. */
   readonly dataDir: string | undefined;
   readonly later: Later;
   readonly mainsShare: () => MainsShare;
-  /** Throws while the mesh as a whole is to stay frozen. */
+  /** Throws while the whole mesh must stay frozen. */
   readonly mayThaw: () => void;
   readonly state: () => MeshStatus["state"];
   readonly become: (state: "frozen" | "running") => void;
@@ -62,19 +62,19 @@ export interface FreezerPorts {
 }
 
 /**
- * Stops a mesh as a whole between two messages and lets it go again (design: failure, freeze). Main gives the order
- * by one word of each thread, and they say that they stand by another; then main reads the cut out of their memory.
+ * Pauses the whole mesh between two messages, and resumes it. Main signals each thread through one control word, and
+ * the thread confirms through another. Main then reads the cut from their shared memory.
  */
 export class Freezer {
   readonly #ports: FreezerPorts;
   readonly parts: PausedParts;
   #number = 0;
   #frozen: Frozen | undefined;
-  /** The whole mesh is being frozen or thawed: what comes next waits for nothing, it is refused. */
+  /** True while the whole mesh is being frozen or thawed. Another request is then refused rather than queued. */
   #busy = false;
-  /** The mesh stands for a cut on the way, and goes on by itself unless somebody freezes it meanwhile. */
+  /** Set while the mesh is paused for a live cut. It resumes automatically unless a freeze arrives meanwhile. */
   #passing: { isKept: boolean } | undefined;
-  /** The workers are told to go on: what they hold is no cut any more. */
+  /** True once the workers have been told to resume, after which their memory is no longer a cut. */
   #isGoing = false;
 
   constructor(ports: FreezerPorts) {
@@ -89,17 +89,17 @@ export class Freezer {
     return this.#frozen === undefined ? parts.list() : [this.#frozen, ...parts.list()];
   }
 
-  /** Whether the whole mesh stands still. */
+  /** Whether the whole mesh is paused, by a freeze or for a live cut. */
   get standsStill(): boolean {
     return this.#frozen !== undefined;
   }
 
-  /** Whether somebody wants the whole mesh to stand still: not while it does for a cut on the way. */
+  /** Whether the whole mesh was frozen on request. False during a pause for a live cut. */
   get isFrozen(): boolean {
     return this.#frozen !== undefined && this.#passing?.isKept !== false;
   }
 
-  /** Throws MESH_FROZEN while the whole mesh stands still. */
+  /** Throws MESH_FROZEN while the whole mesh is paused. */
   mustGo(what: string): void {
     const { sinceMs } = this.#frozen ?? {};
     if (sinceMs === undefined) return;
@@ -111,7 +111,7 @@ export class Freezer {
     const timeoutMs = options.timeoutMs ?? PATIENCE_MS;
     if (!(timeoutMs >= 0)) throw new InvalidOptionError("timeoutMs", timeoutMs, "ms from 0 up");
     if (typeof options.file === "string") await mustBeFree(options.file);
-    // A mesh that stands for a cut need not go in between.
+    // A mesh that is paused for a live cut can be frozen whole without resuming first.
     while (this.#passing !== undefined && (scope !== ALL || this.#isGoing)) await this.#look();
     this.#mustBeFree("freeze");
     if (this.isFrozen) this.mustGo("freeze");
@@ -122,8 +122,8 @@ export class Freezer {
   }
 
   /**
-   * Stands still as one of several nodes. What others had sent still comes into its agents' custody, so that the state
-   * is read later, by {@link settledCut}.
+   * Pauses this node as one of several. Messages from other nodes still enter its agents' custody, so the state is read
+   * later, by {@link settledCut}.
    */
   async stand(): Promise<FreezeResult> {
     this.#mustBeFree("freeze");
@@ -144,7 +144,7 @@ export class Freezer {
     const whole = this.#frozen;
     if (whole !== undefined)
       return this.#alone(() => {
-        // Not waited for: they look when the mesh goes again.
+        // Not awaited: the workers see the change when the mesh resumes.
         void parts.thawAll(0);
         return this.#thawAll(whole);
       });
@@ -154,18 +154,18 @@ export class Freezer {
     return this.#gone(thawedTogether(await parts.thawAll(PATIENCE_MS), agents));
   }
 
-  /** Tells of parts that go on. */
+  /** Emits the event for thawed parts. */
   #gone(result: ThawResult): ThawResult {
     this.#ports.listeners.emit("thawed", result);
     return result;
   }
 
-  /** Throws while the mesh as a whole is to stay frozen. */
+  /** Throws while the whole mesh must stay frozen. */
   mayThaw(): void {
     this.#ports.mayThaw();
   }
 
-  /** The cut of a mesh that stands still; MESH_NOT_FROZEN of one that does not. */
+  /** The cut of a paused mesh. Throws MESH_NOT_FROZEN if the mesh is running. */
   cut(): Cut {
     const frozen = this.#frozen;
     if (frozen === undefined)
@@ -176,19 +176,19 @@ export class Freezer {
     return this.#take(frozen.sinceMs);
   }
 
-  /** The cut of a mesh that stands still, once all that main had for its agents is in their custody. */
+  /** The cut of a paused mesh, once everything that main held for the agents is in their custody. */
   async settledCut(): Promise<Cut> {
     this.#ports.dispatcher.commit();
     await this.#untilQuiet(this.#number, this.#now() + PATIENCE_MS);
     return this.cut();
   }
 
-  /** Timers and children that are in no cut of this mesh. */
+  /** The number of timers and children that a cut cannot include. */
   get unkept(): number {
     return this.#threads().reduce((sum, { control }) => sum + control[CONTROL_UNKEPT], 0);
   }
 
-  /** The cut of a mesh whether it stands still or not; see `Mesh.liveCut`. */
+  /** Takes a cut whether or not the mesh is frozen; see `Mesh.liveCut`. */
   async liveCut(): Promise<LiveCut> {
     while (this.#busy || this.#passing !== undefined) await this.#look();
     this.#mustRun("cut");
@@ -199,7 +199,7 @@ export class Freezer {
     try {
       await this.#standStill(PATIENCE_MS);
       if (!passing.isKept) this.#stands();
-      // Late workers are named by it.
+      // `cut()` throws an error that names any late workers.
       const cut = this.cut();
       return { cut, stoodMs: await this.#passOn() };
     } catch (error) {
@@ -210,14 +210,14 @@ export class Freezer {
     }
   }
 
-  /** Lets a mesh go on that stood for a cut, and says how long it did, ms: 0 when it stands on. */
+  /** Resumes the mesh after a live cut. Returns how long it was paused, ms, or 0 if it stays frozen. */
   async #passOn(): Promise<number> {
     if (this.#frozen === undefined || this.#passing?.isKept === true) return 0;
     try {
       this.#mustRun("thaw");
       this.#ports.mayThaw();
     } catch {
-      // It ends, or it is held for a threat.
+      // The mesh is stopping, or a threat keeps it frozen.
       return 0;
     }
     return (await this.#thawAll(this.#frozen)).stoodMs;
@@ -271,7 +271,7 @@ export class Freezer {
     try {
       preserved = await this.#preserve(options.file, sinceMs);
     } catch (cause) {
-      // Frozen all the same: whoever pulls the brake wants it pulled. They are told what is missing.
+      // Stay frozen, because a freeze is an emergency brake. The error says what is missing.
       this.#stands();
       const reason = (cause as Error).message;
       throw new MeshError(
@@ -284,7 +284,7 @@ export class Freezer {
     return { ...frozen, barrierMs, suspended: this.#countSuspended(), preserved };
   }
 
-  /** Has all workers stand still, if they do not already, and waits until nothing is on its way between them. */
+  /** Pauses all workers, unless they are paused already, and waits until nothing is in transit between them. */
   async #standStill(timeoutMs: number): Promise<{ barrierMs: number; isQuiet: boolean }> {
     const startMs = this.#now();
     if (this.#frozen === undefined) this.#order(startMs);
@@ -299,7 +299,7 @@ export class Freezer {
   #order(sinceMs: number): void {
     const { dispatcher } = this.#ports;
     const number = ++this.#number;
-    // What main has sent must be on its way before the others stand, or it would be in nobody's custody.
+    // Publish main's sends before the workers pause, or they would be in no thread's custody.
     dispatcher.outbox.hold();
     dispatcher.commit();
     for (const { control } of this.#threads()) {
@@ -342,7 +342,7 @@ export class Freezer {
   #take(sinceMs: number): Cut {
     const { dispatcher } = this.#ports;
     const { plan, view } = dispatcher;
-    // What sectors had reported by then: of a part that is over, the report is all there is.
+    // Read the sectors' pending reports, which are the only record of a finished part.
     while (!view.lanes.empty && dispatcher.drainLanes() > 0);
     const cut = takeCut(plan, view, this.#ports.mainsShare(), sinceMs);
     checkCut(cut);
@@ -356,7 +356,7 @@ export class Freezer {
     this.#isGoing = true;
     for (const { thread, control } of this.#threads()) {
       controlDoublesOf(dispatcher.plan.memory.control, thread)[CONTROL_STOOD_F64] = stoodMs;
-      // A mesh that is stopping meanwhile must not be told to go on.
+      // A stop command given meanwhile must not be overwritten.
       Atomics.compareExchange(control, CONTROL_COMMAND, Command.FREEZE, Command.RUN);
       ringDoorbell(control);
     }
@@ -373,7 +373,7 @@ export class Freezer {
     return result;
   }
 
-  /** Waits until all workers are so; false when they are not in time. */
+  /** Waits until `isSo` is true of every worker; false on timeout. */
   async #until(
     timeoutMs: number,
     isSo: (control: Int32Array, place: number) => boolean,
@@ -387,18 +387,18 @@ export class Freezer {
     }
   }
 
-  /** Until it is time to look again. */
+  /** Waits one polling interval. */
   #look(): Promise<void> {
     return new Promise((resolve) => void this.#ports.later(1, resolve));
   }
 
-  /** All stand still. What they had sent each other until then is taken in, wherever there is room for it. */
+  /** With all workers paused, waits until each has taken in what the others sent, as far as capacity allows. */
   #untilQuiet(number: number, endMs: number): Promise<boolean> {
     const marks = this.#threads().map(({ control }) => control[CONTROL_CYCLES]);
     const timeoutMs = Math.max(PATIENCE_MS / 10, endMs - this.#now());
     return this.#until(timeoutMs, (control, place) => {
       const cycles = (control[CONTROL_CYCLES] - marks[place]) | 0;
-      // A sleeping thread looks at nothing; each ring is one more cycle.
+      // A sleeping thread runs no cycles; each doorbell causes one.
       if (cycles < QUIET_CYCLES) ringDoorbell(control);
       return cycles >= QUIET_CYCLES && Math.abs(control[CONTROL_QUIET]) === number;
     });
@@ -429,7 +429,7 @@ export class Freezer {
     return threads.filter(({ control }) => control[CONTROL_STATE] !== ThreadState.STOPPED);
   }
 
-  /** Also those whose worker is being replaced, or who restart: they stand still when they are back. */
+  /** Includes agents that are restarting or whose worker is being replaced: they come back paused. */
   #countAgents(): number {
     const { registry, topology } = this.#ports.dispatcher.view;
     let agents = 0;
@@ -450,7 +450,7 @@ export class Freezer {
   }
 }
 
-/** To go on as a whole is to go on everywhere: MESH_FROZEN while some part is frozen by itself. */
+/** Throws MESH_FROZEN while a part is frozen separately, because resuming the whole mesh would resume it too. */
 export function mustBeWhole(frozen: readonly Frozen[]): void {
   const part = frozen.find(({ scope }) => scope !== ALL);
   if (part === undefined) return;
@@ -460,7 +460,7 @@ export function mustBeWhole(frozen: readonly Frozen[]): void {
   );
 }
 
-/** Who is late, in words. */
+/** Describes the late workers for an error message. */
 export function sentenceOf(late: readonly LateWorker[]): string {
   return late
     .map(({ worker, address, sinceMs }) => {

@@ -13,12 +13,12 @@ interface Part extends Frozen {
   readonly ranges: readonly AgentRange[];
 }
 
-/** Sectors, clusters and agents that are frozen at once; a mesh has better ways to stand still altogether. */
+/** Maximum sectors, clusters and agents frozen separately at one time. For more, freeze the whole mesh. */
 const MAX_PARTS = 1000;
 
 /**
- * Parts of a mesh that are frozen while the rest goes on: a bit of each agent's mark in shared memory, at which its
- * thread looks before each turn. Their messages wait in their mailboxes, and operations go around them.
+ * Parts of a mesh that are frozen while the rest runs. Each agent has a bit in shared memory that its thread checks
+ * before every turn. Messages wait in the mailboxes, and operations are routed around the frozen agents.
  */
 export class PausedParts {
   readonly #view: ThreadView;
@@ -36,19 +36,19 @@ export class PausedParts {
     return [...this.#parts.values()].map(({ ranges: _, ...frozen }) => frozen);
   }
 
-  /** Agents of all parts together, which may lie within each other. */
+  /** The number of distinct agents in all parts, which may overlap. */
   get agents(): number {
     const { state } = this.#view.registry;
     return this.#pausedRows().filter((isPaused, row) => isPaused === 1 && !isOver(state[row]))
       .length;
   }
 
-  /** What other nodes go on with when they have the sectors next. */
+  /** The frozen parts, for the nodes that take over the sectors. */
   paused(): readonly PausedPart[] {
     return this.list().map(({ scope, sinceMs, agents }) => ({ subject: scope, sinceMs, agents }));
   }
 
-  /** Goes on with what another node had frozen, whose agents are about to begin here: none gets a turn. */
+  /** Keeps frozen the parts that another node had frozen. Call it before their agents start here. */
   inherit(parts: readonly PausedPart[]): void {
     const { routes, topology } = this.#view;
     for (const { subject: scope, sinceMs, agents } of parts) {
@@ -60,14 +60,14 @@ export class PausedParts {
     }
   }
 
-  /** A sector is another node's from now on. What is frozen of it gets no turns while it leaves. */
+  /** Forgets the parts of a sector that is moving to another node. Their marks stay, so they get no turns meanwhile. */
   pass(sector: number): void {
     const { topology } = this.#view;
     for (const scope of this.#parts.keys())
       if (sectorOf(topology, indexOfAddress(topology, scope)) === sector) this.#parts.delete(scope);
   }
 
-  /** Resolves when no turn of these agents runs but those that await something. */
+  /** Freezes a part. Resolves when its agents have no open turns except those that await something. */
   async pause(
     scope: string,
     sinceMs: number,
@@ -93,18 +93,18 @@ export class PausedParts {
       else suspended += (reply as { suspended: number }).suspended;
     });
     await Promise.all(asked);
-    // It may have been thawed meanwhile, or be another node's.
+    // It may have been thawed meanwhile, or moved to another node.
     if (late.length > 0 && this.#parts.get(scope) === part)
       this.#parts.set(scope, { ...part, late });
     const { ranges: _, ...frozen } = { ...part, late };
     return { frozen, suspended };
   }
 
-  /** `whole`: the mesh stands still altogether, and goes on doing so. */
+  /** Thaws a part. `whole` means that the whole mesh is frozen and stays frozen. */
   async thaw(scope: string, timeoutMs: number, whole = false): Promise<ThawResult> {
     const part = this.#parts.get(scope);
     if (part === undefined) {
-      // Who is nobody here can have been frozen by nobody.
+      // Throws a clearer error for an unknown address.
       selectRange(this.#view.topology, scope);
       const names = [...this.#parts.keys()].join(", ");
       const what = names === "" ? "no part of the mesh is" : `what is: ${names}`;
@@ -117,27 +117,27 @@ export class PausedParts {
     const asked = part.ranges.map(({ from, to }) =>
       this.#interventions.request(from, { verb: "resume", from, to }, Math.max(1, timeoutMs)),
     );
-    // Of a mesh that stands still as a whole nobody needs to be told: they look when it goes again.
+    // No need to wait while the whole mesh is frozen: the workers see the change when it resumes.
     if (timeoutMs > 0) await Promise.all(asked);
-    // Whoever is in another part as well does not go on yet.
+    // Agents that are also in another frozen part do not resume yet.
     const agents = whole ? 0 : this.#count(part.ranges, this.#pausedRows());
     const { sinceMs } = part;
     return { scope, agents, stoodMs: startMs - sinceMs, thawMs: this.#now() - startMs };
   }
 
-  /** All at once; see {@link thaw}. */
+  /** Thaws all parts; see {@link thaw}. */
   thawAll(timeoutMs: number): Promise<readonly ThawResult[]> {
     return Promise.all([...this.#parts.keys()].map((scope) => this.thaw(scope, timeoutMs)));
   }
 
-  /** Writes the bits of all parts: they may lie within each other. */
+  /** Rewrites the bits of all parts, because parts may overlap. */
   #mark(routes: RouteMarks): void {
     const { placement, topology } = this.#view;
     const { rows, agents } = topology;
     const paused = this.#pausedRows();
     routes.noteAvoiding();
     for (let row = 0; row < rows; row++) {
-      // What is frozen of another node's agents, that one tells.
+      // The marks of remote agents come from their own node.
       if (row < agents && placement[row] === 0) continue;
       if (paused[row] === 1) Atomics.or(routes.marks, row, RouteMark.FROZEN);
       else if ((routes.marks[row] & RouteMark.FROZEN) !== 0)
@@ -145,7 +145,7 @@ export class PausedParts {
     }
   }
 
-  /** By row, 1 where some part has it. */
+  /** By row: 1 if any frozen part includes it. */
   #pausedRows(): Uint8Array {
     const paused = new Uint8Array(this.#view.topology.rows);
     for (const { ranges } of this.#parts.values())
@@ -153,7 +153,7 @@ export class PausedParts {
     return paused;
   }
 
-  /** Also those whose worker is being replaced, or who restart: they begin frozen. Without those of rows that are 1. */
+  /** Includes agents that are restarting or being recovered, which start frozen. Skips rows that are 1 in `without`. */
   #count(ranges: readonly AgentRange[], without?: Uint8Array): number {
     const { state } = this.#view.registry;
     let agents = 0;
@@ -164,7 +164,7 @@ export class PausedParts {
   }
 }
 
-/** Several parts that go on at once, with so many agents in all. */
+/** Combines the results of parts that were thawed together; `agents` is their total. */
 export function thawedTogether(parts: readonly ThawResult[], agents: number): ThawResult {
   const stoodMs = Math.max(...parts.map((part) => part.stoodMs));
   const thawMs = Math.max(...parts.map((part) => part.thawMs));

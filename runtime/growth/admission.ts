@@ -7,25 +7,25 @@ import { GradualEntry } from "./gradual-entry.ts";
 import type { Population } from "./population.ts";
 import { Steadiness } from "./steadiness.ts";
 
-/** Heartbeats without anybody becoming stable, in those that one needs, after which the others are not waited for. */
+/** Stop waiting after this many times the required heartbeats pass with no further agent becoming stable. */
 const PATIENCE = 10;
-/** How long an agent has to take a turn of its own, ms; and how many are asked at once. */
+/** Time that an agent has to answer a probe, ms, and the number of concurrent probes. */
 const PROBE_MS = 5_000;
 const AT_ONCE = 256;
 
-/** What letting agents in needs. */
+/** The dependencies of onboarding. */
 export interface AdmissionPorts {
   readonly dispatcher: Dispatcher;
   readonly population: Population;
   readonly requests: ShardRequests;
-  /** Counts of conflicts that the new ones have reported since they began. */
+  /** By new agent: the conflicts that it has reported since it started. */
   readonly conflictsOf: ReadonlyMap<number, number>;
   readonly tell: (progress: ScaleProgress) => void;
-  /** Waits; rejects when the mesh stops. While the mesh is frozen it waits on, and so does the time. */
+  /** Waits; rejects when the mesh stops. Time for which the mesh is frozen does not count. */
   readonly wait: (ms: number) => Promise<void>;
 }
 
-/** What came of it. */
+/** The result of onboarding. */
 export interface Admitted {
   readonly admitted: readonly number[];
   readonly heldBack: ReadonlyMap<number, string>;
@@ -33,8 +33,8 @@ export interface Admitted {
 }
 
 /**
- * Lets new agents into the routing pool: each once it is stable, a few first, and watching whether they conflict. Who
- * is not stable yet keeps nobody else waiting.
+ * Admits new agents to the routing pool as each becomes stable, starting with a few and watching for conflicts. An
+ * agent that is not stable yet does not delay the others.
  */
 export class Admission {
   readonly #ports: AdmissionPorts;
@@ -47,8 +47,8 @@ export class Admission {
   }
 
   /**
-   * Waits at most `timeoutMs` for agents to become stable, and for the last that do not even beat not much longer than
-   * it took the others.
+   * Waits at most `timeoutMs` for the agents to become stable. Stragglers, such as agents with no heartbeat, get a
+   * limited multiple of the time that the others took.
    */
   async admit(agents: readonly number[], beats: number, timeoutMs: number): Promise<Admitted> {
     const { dispatcher, conflictsOf, population, wait } = this.#ports;
@@ -87,7 +87,7 @@ export class Admission {
     };
   }
 
-  /** Whom traffic goes to already. */
+  /** The agents that already receive traffic. */
   #peers(): ClassPeers {
     const { population, dispatcher } = this.#ports;
     const { registry, topology } = dispatcher.view;
@@ -97,7 +97,7 @@ export class Admission {
     return new ClassPeers(registry, peers);
   }
 
-  /** Those that take a turn: a heartbeat says only that their thread lives. */
+  /** The agents that answer a probe. A heartbeat shows only that their thread is alive. */
   async #answering(agents: readonly number[]): Promise<readonly number[]> {
     const well: number[] = [];
     for (let first = 0; first < agents.length; first += AT_ONCE) {

@@ -1,19 +1,19 @@
 import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
 import { FLAG_DEGRADED, FLAG_UNSTABLE, type Registry } from "../../coordination/registry.ts";
 
-/** An agent is like its class while it is no more than so many times worse than this share of its peers. */
+/** An agent fits its class while it is at most `CLEARLY` times worse than the `PEERS` quantile of its peers. */
 const PEERS = 0.99;
 const CLEARLY = 1.5;
 
-/** The most that is like a class; 0 where it has nobody. */
+/** The highest values that are normal for a class; 0 for a class with no agents. */
 interface Usual {
   readonly score: number;
   readonly drift: number;
 }
 
 /**
- * What is usual among the agents that are there already, by class. A device behind a bad line is slow and unsteady; a
- * new one that is so too is as good as they are, and only who is clearly worse has a fault.
+ * The normal range of the existing agents, by class. Devices on a poor link are slow and erratic, so a new one that is
+ * equally slow is acceptable. Only an agent that is clearly worse than its peers is faulty.
  */
 export class ClassPeers {
   readonly #registry: Registry;
@@ -29,7 +29,7 @@ export class ClassPeers {
     });
   }
 
-  /** What is wrong with an agent as of its last heartbeat; undefined when it is like its class. */
+  /** The agent's fault as of its last heartbeat; undefined when it is normal for its class. */
   faultOf(agent: number): string | undefined {
     const { class: classes, score, drift, flags } = this.#registry;
     const usual = this.#usual[classes[agent]];

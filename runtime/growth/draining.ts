@@ -4,7 +4,7 @@ import type { ScaleProgress } from "../api/scale-api.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { Population } from "./population.ts";
 
-/** How often agents are looked at, ms, and on how many looks on end they must be idle. */
+/** Polling interval, ms, and the number of consecutive polls for which an agent must be idle. */
 const LOOK_MS = 20;
 const LOOKS = 3;
 
@@ -17,7 +17,7 @@ export interface DrainingPorts {
   readonly tell: (progress: ScaleProgress) => void;
 }
 
-/** Leads traffic around agents and waits until they have done what they had. */
+/** Routes traffic around agents and waits until they have finished their messages. */
 export class Draining {
   readonly #ports: DrainingPorts;
 
@@ -25,7 +25,7 @@ export class Draining {
     this.#ports = ports;
   }
 
-  /** Who has nothing any more, and who still has something after `drainMs`. All of them are routed around. */
+  /** Returns the agents that drained, and those still busy after `drainMs`. All of them stay routed around. */
   async drain(
     agents: readonly number[],
     drainMs: number,
@@ -37,7 +37,7 @@ export class Draining {
     const looks = new Map(agents.map((agent) => [agent, 0]));
     let quiet: readonly number[] = [];
     for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
-      // An operation that began before may still be on its way to any of them.
+      // An operation that started earlier may still be in transit to any of them.
       const isClear = oldestOperationMs() > markedMs;
       for (const [agent, idle] of looks)
         looks.set(agent, isClear && this.#isIdle(agent) ? idle + 1 : 0);

@@ -1,26 +1,26 @@
 import type { Population } from "./population.ts";
 
-/** Shares of the new agents that may be in the routing pool, each a heartbeat after the one before was reached. */
+/** Cumulative shares of the new agents in the routing pool. Each step begins a heartbeat after the last is reached. */
 const STEPS: readonly number[] = [0.1, 0.25, 0.5, 1];
-/** So large a share of those let in may report conflicts before no more are. */
+/** Admission halts when more than this share of the admitted agents report conflicts. */
 const MOST_CONFLICTED = 0.05;
 
-/** What letting agents in step by step needs. */
+/** The dependencies of gradual admission. */
 export interface EntryPorts {
   readonly population: Population;
   readonly agentsPerCluster: number;
-  /** Of the steps, ms. */
+  /** Interval between steps, ms. */
   readonly periodMs: number;
-  /** New agents, those that are not stable yet among them. */
+  /** The number of new agents, including those that are not stable yet. */
   readonly expected: number;
   readonly hasConflicted: (agent: number) => boolean;
 }
 
-/** The door to the routing pool: a few agents first, and no more when they report conflicts. */
+/** A canary ramp into the routing pool: admits a few agents first, and halts if they report conflicts. */
 export class GradualEntry {
   readonly #ports: EntryPorts;
   readonly #waiting: number[] = [];
-  /** Whoever had their turn, and those of them who are in. */
+  /** The agents considered so far, and those of them that are admitted. */
   readonly #tried: number[] = [];
   readonly #admitted = new Set<number>();
   readonly #refused = new Map<number, string>();
@@ -36,38 +36,38 @@ export class GradualEntry {
     return this.#admitted;
   }
 
-  /** Those who are not in, and why. */
+  /** The refused agents, with the reason. */
   get refused(): ReadonlyMap<number, string> {
     return this.#refused;
   }
 
-  /** Why no more are let in; undefined while they are. */
+  /** The reason why admission has halted; undefined while it continues. */
   get halted(): string | undefined {
     return this.#halted;
   }
 
-  /** These may come in. */
+  /** Queues agents for admission. */
   queue(agents: readonly number[]): void {
     for (const agent of agents) this.#waiting.push(agent);
   }
 
-  /** Whether nobody waits, and those who came last have been watched for a heartbeat. */
+  /** True when admission has halted, or the queue is empty and the last group has been watched for a heartbeat. */
   isQuiet(nowMs: number): boolean {
     return this.#halted !== undefined || (this.#waiting.length === 0 && nowMs >= this.#nextMs);
   }
 
-  /** Lets the next ones in when it is time; whether it did. `nowMs` counts from any moment. */
+  /** Admits the next group if it is due, and returns whether it did. `nowMs` may have any origin. */
   step(nowMs: number): boolean {
     if (this.#halted !== undefined || nowMs < this.#nextMs) return false;
     this.#sendBack();
     if (this.#halted !== undefined || this.#waiting.length === 0) return false;
     const { population, agentsPerCluster, periodMs, expected, hasConflicted } = this.#ports;
     const most = Math.ceil(STEPS[this.#step] * expected);
-    // One of each cluster before the second of any: a step is then small everywhere.
+    // Take one agent from every cluster before a second from any, so that a step is small everywhere.
     this.#waiting.sort((a, b) => (a % agentsPerCluster) - (b % agentsPerCluster) || a - b);
     const next = this.#waiting.splice(0, most - this.#tried.length);
     this.#tried.push(...next);
-    // One that has reported a conflict before anything was led to it is not led anything.
+    // An agent that reported a conflict before it had any traffic gets none.
     const good = next.filter((agent) => !hasConflicted(agent));
     population.keepOutside(good, false);
     for (const agent of good) this.#admitted.add(agent);

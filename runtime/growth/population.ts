@@ -7,33 +7,33 @@ import type { PopulationFile } from "../journal/population-file.ts";
 import type { Later } from "../machine/later.ts";
 import type { ThreadView } from "../plan/memory.ts";
 
-/** What a population needs. */
+/** The dependencies of `Population`. */
 export interface PopulationPorts {
   readonly view: ThreadView;
   readonly routes: RouteTable;
-  /** Where it is kept; undefined when nothing outlives the process. */
+  /** Where the population is stored; undefined when nothing is persisted. */
   readonly file: PopulationFile | undefined;
-  /** True when the mesh starts from a cut, whose registry says who is there; else the file does. */
+  /** True when the mesh starts from a cut, whose registry then defines the population instead of the file. */
   readonly isOfCut: boolean;
-  /** Who is there has changed. */
+  /** Called when the population has changed. */
   readonly changed: () => void;
   readonly later: Later;
   readonly isRunning: () => boolean;
 }
 
-/** After this time a node writes down who is there by now at the others, ms. */
+/** Delay before a node saves population changes that other nodes reported, ms. */
 const KEEP_MS = 200;
 
 /**
- * Which places have agents, and which of these are in the routing pool. That a place is vacant stands in the registry,
- * where every thread, a worker's successor and a cut find it; that traffic goes around an agent, in the routes, where a
- * vacant place needs no mark: who chooses whom to send to takes only those who are there.
+ * Tracks which slots have agents, and which of those are in the routing pool. Vacancy is stored in the registry, where
+ * every thread, a worker's successor and a cut can see it. Exclusion from the pool is a route mark. A vacant slot needs
+ * no mark, because selection considers only agents that exist.
  */
 export class Population {
   readonly #ports: PopulationPorts;
-  /** Who was added since the start, the last first. */
+  /** The agents added since the start, newest first. */
   #latest: number[] = [];
-  /** That is to be written down in a moment. */
+  /** True while a save is scheduled. */
   #isToKeep = false;
 
   constructor(ports: PopulationPorts) {
@@ -45,7 +45,7 @@ export class Population {
       registry.state.fill(VACANT_SEAT, 0, topology.agents);
       for (const { from, to } of runs) registry.state.fill(NOT_STARTED, from, to);
     }
-    // The next start has to know that there is a reserve, or no longer one.
+    // The next start must know that there is a reserve, or that there no longer is one.
     if (runs === undefined && (topology.growth > 0 || file?.size !== undefined)) this.#keep();
   }
 
@@ -53,7 +53,7 @@ export class Population {
     return this.#ports.view.registry.state[agent] === VACANT_SEAT;
   }
 
-  /** Whether an agent is there to which no traffic is led, because it is about to join or to leave. */
+  /** Whether an agent exists but gets no traffic, because it is joining or leaving. */
   isOutside(agent: number): boolean {
     const mark = this.#ports.view.routes.marks[agent];
     return (mark & RouteMark.OUTSIDE) !== 0 && !this.isVacant(agent);
@@ -67,18 +67,18 @@ export class Population {
     return this.#count((agent) => this.isVacant(agent));
   }
 
-  /** Who was added since the start, the last first. */
+  /** The agents added since the start, newest first. */
   get latest(): readonly number[] {
     return this.#latest.filter((agent) => !this.isVacant(agent));
   }
 
-  /** These were added last, the last of them last. */
+  /** Records these agents, given oldest first, as the most recently added. */
   remember(agents: readonly number[]): void {
     const added = new Set(agents);
     this.#latest = [...[...agents].reverse(), ...this.#latest.filter((agent) => !added.has(agent))];
   }
 
-  /** Those of a range that are there and outside of the routing pool, rising. */
+  /** The agents of a range that are outside the routing pool, in ascending order. */
   outsiders(from = 0, to: number = this.#ports.view.topology.agents): readonly number[] {
     const found: number[] = [];
     for (let agent = from; agent < to; agent++) if (this.isOutside(agent)) found.push(agent);
@@ -90,9 +90,9 @@ export class Population {
   }
 
   /**
-   * From now on there are agents in these places, for whom no traffic is meant yet. On disk before anything starts:
-   * whoever has been told something must be there again after a crash. Their workers start them, by order or, should
-   * they die before, as successors.
+   * Fills these slots with agents that get no traffic yet. This is saved before any of them starts, because an agent
+   * that has been sent a message must exist after a crash. Their workers start them on command; if a worker dies first,
+   * its successor does.
    */
   open(agents: readonly number[]): void {
     const { registry } = this.#ports.view;
@@ -105,7 +105,7 @@ export class Population {
     this.#ports.changed();
   }
 
-  /** Their workers have left these places vacant. */
+  /** Records that the workers have vacated these slots. */
   closed(agents: readonly number[]): void {
     const gone = new Set(agents);
     this.#latest = this.#latest.filter((agent) => !gone.has(agent));
@@ -115,8 +115,7 @@ export class Population {
   }
 
   /**
-   * Another node has told who is there in places of its own, and it is not who was there before; it tells of one sector
-   * after the other.
+   * Called when another node reports a change in its population. Reports come sector by sector, so the save is delayed.
    */
   learned(): void {
     const { changed, later, isRunning } = this.#ports;
@@ -129,18 +128,18 @@ export class Population {
     });
   }
 
-  /** Whether those are in a sector who are there when a mesh begins. */
+  /** Whether a sector has exactly its initial agents. */
   isAsAtStart(sector: number): boolean {
     const { topology, registry } = this.#ports.view;
     const from = sector * topology.agentsPerSector;
-    // Asked once a second, of each sector of a node.
+    // Called once a second for each of a node's sectors.
     for (let agent = from; agent < from + topology.agentsPerSector; agent++)
       if (isSeatedAtStart(topology, agent) === (registry.state[agent] === VACANT_SEAT))
         return false;
     return true;
   }
 
-  /** Which places of a sector have agents: see `SeatedPart`. */
+  /** The occupied slots of a sector, as a bitmap: see `SeatedPart`. */
   seatsOf(sector: number): string {
     const places = this.#placesOf(sector);
     const bits = Buffer.alloc(Math.ceil(places.length / 8));
@@ -149,7 +148,7 @@ export class Population {
     return bits.toString("base64url");
   }
 
-  /** A sector is about to begin here, in whose places there are these agents: see `SeatedPart`. */
+  /** Sets the occupied slots of a sector that is about to start here: see `SeatedPart`. */
   seat(sector: number, seats: string): void {
     const { state } = this.#ports.view.registry;
     const bits = Buffer.from(seats, "base64url");
@@ -158,7 +157,7 @@ export class Population {
     this.learned();
   }
 
-  /** Leads traffic around these, or to them again. */
+  /** Routes traffic around these agents (`on`), or to them again. */
   keepOutside(agents: readonly number[], on: boolean): void {
     for (const agent of agents) this.#mark(agent, on);
   }
@@ -178,7 +177,7 @@ export class Population {
     return count;
   }
 
-  /** Writes down who is there: a node that comes back must not bring agents with it that have been removed. */
+  /** Saves the population, so that a restarted node does not bring back removed agents. */
   #keep(): void {
     const { view, file } = this.#ports;
     if (file === undefined) return;

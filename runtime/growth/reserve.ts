@@ -1,29 +1,29 @@
-/** How many places for growth a mesh has whose starter has not said it. */
+/** The size of the growth reserve when the user has not chosen one. */
 import { createTopology, MAX_AGENTS, type TopologySize } from "../../coordination/topology.ts";
 import { sizeOfJournal } from "../journal/journal-size.ts";
 import { readIdentities } from "../trust/identity-file.ts";
 import { hasKeys, keyPaths, readKeys } from "../trust/key-files.ts";
 
-/** A mesh of 30,000 agents can grow by 1,000 (spec 10.2). */
+/** One reserve slot per this many agents: a mesh of 30,000 can grow by at least 1,000. */
 const AGENTS_A_PLACE = 30;
 
-/** With how many agents a mesh starts. */
+/** The size at which a mesh starts. */
 export type StartingSize = Pick<TopologySize, "sectors" | "clustersPerSector" | "agentsPerCluster">;
 
 /** How a mesh is started. */
 export interface Start {
-  /** What the data folder has of states is set aside. */
+  /** True if the data directory's stored states are set aside. */
   readonly isFresh: boolean;
-  /** With other nodes, which must have the same size. */
+  /** True if it joins other nodes, which must have the same size. */
   readonly isNode: boolean;
 }
 
 /**
- * `topology.growth` for a data folder: what the mesh has that it is of, for states and keys are counted by places; of a
- * new mesh a thirtieth of its agents. Of what a node has only its keys are those of all: without them it has none.
+ * The default `topology.growth` for a data directory. An existing directory keeps its reserve, because states and keys
+ * are indexed by slot. A new mesh gets a thirtieth of its agents. A node takes its reserve from the keys, the only data
+ * that all nodes share, and has none without keys.
  *
- * The reserve is rounded up to whole clusters in every sector. Keys that were made for a mesh without a reserve leave
- * it none.
+ * The reserve is rounded up to whole clusters in every sector. Keys made for a mesh without a reserve leave it none.
  */
 export function reserveFor(size: StartingSize, dataDir: string, start: Start): number {
   const keyed = keyedReserve(size, dataDir);
@@ -32,13 +32,13 @@ export function reserveFor(size: StartingSize, dataDir: string, start: Start): n
   return kept ?? keyed ?? usualReserve(size);
 }
 
-/** What a mesh of this size has in reserve that the data folder is of; undefined when it is of none. */
+/** The reserve recorded in the data directory; undefined unless the directory is for a mesh of this size. */
 export function keptReserve(size: StartingSize, dataDir: string): number | undefined {
   const kept = sizeOfJournal(dataDir);
   return kept !== undefined && isAlike(kept, size) ? kept.growth : undefined;
 }
 
-/** None where the largest mesh would have no room for it. */
+/** The default reserve, or 0 if it would exceed the maximum mesh size. */
 function usualReserve(size: StartingSize): number {
   const { sectors, clustersPerSector, agentsPerCluster } = size;
   const agents = sectors * clustersPerSector * agentsPerCluster;
@@ -47,7 +47,7 @@ function usualReserve(size: StartingSize): number {
   return places > MAX_AGENTS ? 0 : Math.ceil(agents / AGENTS_A_PLACE);
 }
 
-/** With which of the usual reserve and none the places are those that there are keys for. */
+/** The reserve, either the default or 0, whose slots match the stored keys. */
 function keyedReserve(size: StartingSize, dataDir: string): number | undefined {
   if (!hasKeys(dataDir)) return undefined;
   const { identities } = keyPaths(dataDir);
@@ -57,7 +57,7 @@ function keyedReserve(size: StartingSize, dataDir: string): number | undefined {
       isAlike(shape, createTopology({ ...size, growth })),
     );
   } catch {
-    // What is wrong with them says whoever needs them.
+    // The code that uses the keys reports what is wrong with them.
     return undefined;
   }
 }

@@ -26,34 +26,34 @@ import { Admission } from "./admission.ts";
 import { Draining } from "./draining.ts";
 import type { Population } from "./population.ts";
 
-/** Longest lists of a result, and how many agents it shows as examples. */
+/** Limits on the lists in a result or status, and the number of example agents. */
 const MAX_LISTED = 1_000;
 const MAX_OUTSIDERS = 100;
 const EXAMPLES = 10;
-/** So large a share of the new agents may be held back, and the mesh has grown as it was asked to. */
+/** Largest share of new agents that can be held back in a successful scale-up. */
 const MOST_HELD_BACK = 0.05;
-/** Orders that are out at once, each to the worker of one cluster. */
+/** Maximum concurrent commands; each covers agents of one cluster. */
 const ORDERS_AT_ONCE = 32;
-/** How often agents whose workers did not answer are looked at, ms, and for how long they may take. */
+/** Polling interval and timeout for agents whose workers did not answer, ms. */
 const LOOK_MS = 20;
 const START_MS = 60_000;
 
-/** What scaling needs of its mesh. */
+/** The parts of the mesh that scaling uses. */
 export interface ScalingPorts {
   readonly dispatcher: Dispatcher;
   readonly population: Population;
   readonly requests: ShardRequests;
   readonly later: Later;
-  /** Throws while the mesh stands still. */
+  /** Throws while the mesh is frozen. */
   readonly mustGo: (what: string) => void;
   readonly isFrozen: () => boolean;
   readonly isRunning: () => boolean;
   readonly inFlight: () => number;
-  /** When the oldest operation that is still out began, ms of the mesh clock; Infinity when none is. */
+  /** Start time of the oldest operation in flight, ms on the mesh clock; Infinity when there is none. */
   readonly oldestOperationMs: () => number;
 }
 
-/** Agents that somebody has chosen already: of several nodes one plans for all. */
+/** Agents that the caller has already chosen. With several nodes, one plans for all. */
 export interface Chosen {
   readonly chosen?: readonly number[];
 }
@@ -62,7 +62,7 @@ export interface Chosen {
 export class Scaling implements Scale {
   readonly #ports: ScalingPorts;
   #under: ScaleProgress | undefined;
-  /** By agent: conflicts that those who are on their way in have reported. */
+  /** By joining agent: the conflicts that it has reported. */
   readonly #conflictsOf = new Map<number, number>();
   #watched: ReadonlySet<number> = new Set();
 
@@ -87,13 +87,13 @@ export class Scaling implements Scale {
     };
   }
 
-  /** An agent has reported a conflict. */
+  /** Records a conflict that an agent reported. */
   conflicted(agent: number): void {
     if (this.#watched.has(agent))
       this.#conflictsOf.set(agent, (this.#conflictsOf.get(agent) ?? 0) + 1);
   }
 
-  /** The places that {@link add} would fill; throws when there are not so many. */
+  /** The slots that {@link add} would fill. Throws MESH_NO_ROOM when too few are free. */
   joiners(count: number, within: string | undefined): readonly ClusterPlaces[] {
     checkCount(count);
     const plan = planGrowth(this.#places, count, this.#rangeOf(within));
@@ -102,7 +102,7 @@ export class Scaling implements Scale {
     return plan;
   }
 
-  /** The agents that {@link remove} would take away; throws when nobody would be left. */
+  /** The agents that {@link remove} would remove. Throws MESH_NO_ROOM when there are too few, or none would be left. */
   leavers(count: number, within: string | undefined): readonly ClusterPlaces[] {
     const { population } = this.#ports;
     checkCount(count);
@@ -112,12 +112,12 @@ export class Scaling implements Scale {
     return plan;
   }
 
-  /** These were added, by this node or another: they go first when the mesh shrinks. */
+  /** Records agents that any node added. They are removed first when the mesh shrinks. */
   remember(agents: readonly number[]): void {
     this.#ports.population.remember(agents);
   }
 
-  /** Those that were held back. */
+  /** The agents that are held back from the routing pool. */
   outsiders(within: string | undefined): readonly number[] {
     const { from, to } = this.#rangeOf(within);
     return this.#ports.population.outsiders(from, to);
@@ -187,7 +187,7 @@ export class Scaling implements Scale {
     });
   }
 
-  /** One change of size at a time, on a mesh that goes. */
+  /** Runs one resize at a time, and only while the mesh is not frozen. */
   async #alone<T>(
     action: ScaleProgress["action"],
     { onProgress }: ScaleOptions,
@@ -243,7 +243,7 @@ export class Scaling implements Scale {
     };
   }
 
-  /** Has their workers start these. A worker that dies meanwhile has a successor, which starts them by itself. */
+  /** Has the workers start these agents. If a worker dies meanwhile, its successor starts them automatically. */
   async #start(agents: readonly number[], tell: (progress: ScaleProgress) => void): Promise<void> {
     const { state } = this.#ports.dispatcher.view.registry;
     const isDone = (agent: number): boolean => state[agent] !== NOT_STARTED;
@@ -253,7 +253,7 @@ export class Scaling implements Scale {
     );
   }
 
-  /** Has their workers stop these for good; those that are gone. */
+  /** Has the workers stop these agents permanently. Returns those that were removed. */
   async #stop(
     agents: readonly number[],
     tell: (progress: ScaleProgress) => void,
@@ -267,7 +267,7 @@ export class Scaling implements Scale {
     return agents.filter(isDone);
   }
 
-  /** Orders, again as long as something is not done: the worker that was asked may have died before it was. */
+  /** Sends the command and repeats it until it is done, because a worker may die before carrying it out. */
   async #order(
     verb: "join" | "leave",
     agents: readonly number[],
@@ -293,7 +293,7 @@ export class Scaling implements Scale {
     }
   }
 
-  /** While the mesh is frozen nothing beats and nothing ends: that time does not count. */
+  /** Waits. Frozen time does not count, because agents then send no heartbeats and finish no work. */
   async #wait(ms: number): Promise<void> {
     const { later, isFrozen } = this.#ports;
     do {
@@ -382,7 +382,7 @@ type Planned = Pick<
   "dryRun" | "asked" | "clusters" | "examples" | "inFlight" | "vacant" | "elapsedMs"
 >;
 
-/** A change as it was planned; what it tells of places and time is of the moment when it is asked. */
+/** A planned resize. Vacant slots and elapsed time are read when the functions are called. */
 interface Beginning {
   readonly planned: () => Planned;
   readonly grown: (action: "add" | "admit") => GrowResult;
@@ -409,7 +409,7 @@ function whole(field: string, value: number, least: number, most: number): numbe
   throw new InvalidOptionError(field, value, `a whole number from ${least} to ${most}`);
 }
 
-/** A run, cut where a cluster ends: an order is for one lead's agents. */
+/** Splits a range at cluster boundaries, because a command covers the agents of one lead. */
 function cut(
   { from, to }: { readonly from: number; readonly to: number },
   agentsPerCluster: number,

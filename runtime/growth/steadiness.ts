@@ -3,15 +3,15 @@ import { isBeating } from "../../coordination/heartbeat.ts";
 import type { Registry } from "../../coordination/registry.ts";
 import type { ClassPeers } from "./class-peers.ts";
 
-/** A score may move by this share from one heartbeat to the next, or by these points, and be as good as the same. */
+/** A score counts as unchanged if it moves by at most this share, or this many points, between heartbeats. */
 const STEADY_SHARE = 0.1;
 const STEADY_POINTS = 5;
-/** After so many times the heartbeats that it takes an agent is judged as it is: some never stand still. */
+/** After this multiple of the required heartbeats an agent is judged as it is, since some scores never settle. */
 const MOST_BEATS = 3;
 
-/** Heartbeats that were seen of an agent, and how it was at the last of them. */
+/** An agent's observed heartbeats, and its score at the last one. */
 interface Seen {
-  /** Since it is there; and those of them in which it was steady, on end. */
+  /** Heartbeats since it came up, and consecutive steady ones. */
   all: number;
   beats: number;
   lastMs: number;
@@ -19,9 +19,9 @@ interface Seen {
 }
 
 /**
- * Whether new agents have become stable (spec 10.2: wait for heartbeats, verify that profiles stabilize): so many
- * heartbeats on end in which the score hardly moves and it is like its class; or, when it goes on moving, three times
- * as many and like its class at the last. Whoever is away in between begins again.
+ * Decides whether new agents are stable. An agent needs `beats` consecutive heartbeats in which its score barely moves
+ * and is normal for its class. If the score keeps moving, it needs three times as many, and must be normal at the last.
+ * An agent that goes down in between starts over.
  */
 export class Steadiness {
   readonly #registry: Registry;
@@ -31,7 +31,7 @@ export class Steadiness {
   readonly #steady: number[] = [];
   readonly #over = new Map<number, string>();
 
-  /** `agents` are rows of the registry; `beats` is from 1. */
+  /** `agents` are registry rows; `beats` is at least 1. */
   constructor(registry: Registry, peers: ClassPeers, agents: readonly number[], beats: number) {
     this.#registry = registry;
     this.#peers = peers;
@@ -45,17 +45,17 @@ export class Steadiness {
       });
   }
 
-  /** Who is steady, in the order in which they became so. */
+  /** The stable agents, in the order in which they became stable. */
   get steady(): readonly number[] {
     return this.#steady;
   }
 
-  /** Who will not become so any more, and why. */
+  /** The agents that will not become stable, with the reason. */
   get over(): ReadonlyMap<number, string> {
     return this.#over;
   }
 
-  /** Who is neither, and what they want for. */
+  /** The undecided agents, with what each still lacks. */
   get undecided(): ReadonlyMap<number, string> {
     const { state } = this.#registry;
     return new Map(
@@ -67,7 +67,7 @@ export class Steadiness {
     );
   }
 
-  /** Looks at everybody who is undecided; to be called more often than they beat. */
+  /** Checks all undecided agents. Call it more often than they send heartbeats. */
   look(): void {
     const { state, lastHeartbeatMs } = this.#registry;
     for (const [agent, seen] of this.#seen) {
@@ -90,7 +90,7 @@ export class Steadiness {
     const isFirst = seen.beats === 0;
     const isLevel = isFirst || moved <= Math.max(STEADY_POINTS, seen.score * STEADY_SHARE);
     const fault = this.#peers.faultOf(agent);
-    // The beat from which it moved is the first of the next level.
+    // A heartbeat at which the score moved is the first of a new streak.
     seen.beats = fault === undefined ? (isLevel ? seen.beats + 1 : 1) : 0;
     seen.all++;
     seen.lastMs = lastHeartbeatMs[agent];

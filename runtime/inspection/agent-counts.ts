@@ -19,7 +19,7 @@ export function countAgents(view: ThreadView, from: number, to: number): AgentCo
   let quarantined = 0;
   for (let row = from; row < to; row++) {
     const state = states[row];
-    // Nearly all are, and of a mesh of several nodes each counts those of all.
+    // The fast path: nearly all agents are active, and each node counts the agents of all nodes.
     if (state === ACTIVE) {
       active++;
       if ((flags[row] & FLAG_DEGRADED) !== 0) degraded++;
@@ -50,7 +50,7 @@ export function countFinished(view: ThreadView): number {
   return finished;
 }
 
-/** Whether an agent that is not active is one. Who joins and is not up yet is none: nobody misses it. */
+/** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */
 export function isMember({ registry, routes }: ThreadView, row: number): boolean {
   if (registry.state[row] === VACANT_SEAT) return false;
   return (routes.marks[row] & RouteMark.OUTSIDE) === 0;

@@ -3,22 +3,22 @@ import type { TracedMessage } from "../../mailbox/message-trace.ts";
 import type { ThreadView } from "../plan/memory.ts";
 import { findMessage, isOutside } from "../plan/message-id.ts";
 
-/** Messages of one chain that are followed. */
+/** Maximum messages followed in one chain. */
 const MAX_STEPS = 1000;
 
-/** The chain of messages that led to one, as far as it is still known. */
+/** The chain of messages that caused a message, as far as it is still recorded. */
 export interface CausalWalk {
   /** The message itself first, its origin last. */
   readonly path: readonly TracedMessage[];
-  /** Whether the last one was brought about by nothing, rather than by what was forgotten. */
+  /** True if the last message had no cause; false if the record of its cause is gone. */
   readonly reachedOrigin: boolean;
-  /** Index of who sent the last one; −1 when that was outside the mesh. */
+  /** Index of the last message's sender; −1 when it came from outside the mesh. */
   readonly origin: number;
-  /** Its address, or `outside`. */
+  /** That sender's address, or `outside`. */
   readonly originName: string;
 }
 
-/** Follows causation ids from the message of this id to where it began. */
+/** Follows causation ids from a message back to its origin. */
 export function walkCauses(view: ThreadView, messageId: string): CausalWalk {
   const path: TracedMessage[] = [];
   let message = findMessage(view, messageId);

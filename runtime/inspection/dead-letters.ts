@@ -19,11 +19,11 @@ import { childStampAt } from "../dispatch/child-stamp.ts";
 import { DEAD_LETTER_REASONS, STORED_LETTER } from "../dispatch/dead-letter-code.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
-/** Letters that are not durable, kept for listing and replay; older ones are only counted. */
+/** Non-durable letters kept for listing and replay; older ones are only counted. */
 const KEPT = 10_000;
-/** Ids that are remembered of letters that were sent again. */
+/** The number of replayed letter ids that are remembered. */
 const REPLAYED = 100;
-/** Length of a window of the summary, ms. */
+/** Length of a summary window, ms. */
 const WINDOW_MS = 60_000;
 
 type Counts = Record<DeadLetterReason, number>;
@@ -32,25 +32,25 @@ function noCounts(): Counts {
   return Object.fromEntries(DEAD_LETTER_REASONS.map((reason) => [reason, 0])) as Counts;
 }
 
-/** What dead letters need of their mesh. */
+/** The parts of the mesh that the dead-letter store uses. */
 export interface DeadLetterHost {
   readonly topology: Topology;
   nowMs(): number;
-  /** Sends the message again; true when it was accepted. That also takes a stored letter's `record` off the disk. */
+  /** Resends the message; true if it was accepted, which also deletes a stored letter's `record` from disk. */
   resend(letter: DeadLetter, record?: CutDeadLetter, childRef?: number): Promise<boolean>;
   /** The message of a stored letter; throws when it cannot be decoded. */
   decode(record: CutDeadLetter): unknown;
-  /** Writes a letter to the journal, and deletes one from there. */
+  /** `store` writes a letter to the journal, and `erase` deletes one. */
   store(record: CutDeadLetter): void;
   erase(record: CutDeadLetter): void;
-  /** So many stored letters were deleted at their limit; at most once a window. */
+  /** Reports stored letters deleted at the limit; called at most once per window. */
   onEvicted(count: number): void;
   onLetter(letter: DeadLetter): void;
-  /** One line a window that had any. */
+  /** Called once for each window that had dead letters. */
   onWindow(counts: Readonly<Partial<Counts>>, windowMs: number): void;
 }
 
-/** The messages that nobody will handle, with the reason: the durable ones and the last others whole, all counted. */
+/** Stores undeliverable messages with the reason. It keeps the durable ones and the latest others, and counts all. */
 export class DeadLetterOffice implements DeadLetters {
   readonly #host: DeadLetterHost;
   #letters: DeadLetter[] = [];
@@ -58,18 +58,18 @@ export class DeadLetterOffice implements DeadLetters {
     this.#host.erase(record);
     this.#evicted++;
   });
-  /** Stored letters deleted at the limit since that was last reported, and when it was, ms. */
+  /** Stored letters deleted at the limit since the last report, and the time of that report, ms. */
   #evicted = 0;
   #evictedReportMs = Number.NEGATIVE_INFINITY;
-  /** Ids of the letters that are being sent again just now. */
+  /** Ids of the letters that are being replayed. */
   readonly #replaying = new Set<number>();
-  /** The ref of the child that a letter was for: its address may be another child's by now. */
+  /** The ref of each letter's target child, whose address may since have been reused. */
   readonly #childRefs = new WeakMap<DeadLetter, number>();
   #total: Counts = noCounts();
   #window: Counts = noCounts();
   #windowSinceMs: number;
   #nextId = 1;
-  /** Ids of the last that were sent again. */
+  /** Ids of the most recently replayed letters. */
   replayed: readonly number[] = [];
 
   constructor(host: DeadLetterHost) {
@@ -77,7 +77,7 @@ export class DeadLetterOffice implements DeadLetters {
     this.#windowSinceMs = host.nowMs();
   }
 
-  /** Takes a DEAD_LETTER frame; see `Outbox` for its fields. */
+  /** Handles a DEAD_LETTER frame; see `Outbox` for its fields. */
   receive(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void {
     const at = word >>> 1;
     const code = doubles[at + 2] % 16;
@@ -118,7 +118,7 @@ export class DeadLetterOffice implements DeadLetters {
       try {
         message = this.#host.decode(record);
       } catch {
-        // It may be dead because it cannot be decoded. Its bytes stay.
+        // It may be a dead letter because it cannot be decoded. Its bytes are kept.
       }
       const isOrphan = record.target >= this.#host.topology.spawnBase;
       this.#stored.add({ letter: this.#letterOf(record, message, true), record, isOrphan });
@@ -158,7 +158,7 @@ export class DeadLetterOffice implements DeadLetters {
       : stored.concat(this.#letters).sort((a, b) => a.id - b.id);
   }
 
-  /** Closes the window when its time is over; called by main's timer. */
+  /** Closes the summary window when it is due; called by main's timer. */
   tick(): void {
     const nowMs = this.#host.nowMs();
     if (this.#evicted > 0 && nowMs - this.#evictedReportMs >= WINDOW_MS) {
@@ -193,7 +193,7 @@ export class DeadLetterOffice implements DeadLetters {
     return this.#nextId - 1;
   }
 
-  /** Those with an id above `id`, oldest first, at most `most`. */
+  /** Up to `most` letters with an id above `id`, oldest first. */
   after(id: number, most: number): readonly DeadLetter[] {
     if (id >= this.lastId) return [];
     const all = this.#all();
@@ -229,7 +229,7 @@ export class DeadLetterOffice implements DeadLetters {
     return true;
   }
 
-  /** Sending nothing in place of a message that cannot be decoded would lose its bytes. */
+  /** An undecodable message would be resent as `undefined`, which would lose its bytes. */
   #canResend({ letter, record, isOrphan }: StoredLetter): boolean {
     return !isOrphan && (letter.message !== undefined || record.payload === undefined);
   }

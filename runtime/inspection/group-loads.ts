@@ -8,7 +8,7 @@ import type { GroupLevel, GroupLoad } from "../api/live-api.ts";
 import type { ThreadView } from "../plan/memory.ts";
 import { countAgents } from "./agent-counts.ts";
 
-/** Adds the registry's columns up by clusters or sectors, when somebody asks. */
+/** Sums the registry's columns by cluster or sector, on demand. */
 export class GroupLoads {
   readonly #view: ThreadView;
   readonly #clock: Clock;
@@ -29,7 +29,7 @@ export class GroupLoads {
     const sums = Array.from(handled, (_, group) => this.#add(group, size, handled));
     const perS = this.#rates[level].look(handled, this.#clock.nowMs());
     return sums.map((sum, group) => {
-      // What the agents of other nodes have handled is not told.
+      // Other nodes do not report their agents' handled counts.
       const isCounted = placement[group * size] !== 0 && !Number.isNaN(perS[group]);
       return {
         address: level === "cluster" ? clusterAddress(topology, group) : sectorAddress(group),

@@ -3,15 +3,15 @@ import type { Incident } from "../api/incident-api.ts";
 
 /** Incidents kept for `inspect`. */
 const KEPT = 5000;
-/** Lines a second that are logged one by one; the rest are counted in one line. */
+/** Incidents logged individually per second; the rest are counted in one line. */
 const LINES_A_SECOND = 200;
 
-/** What failed and what its supervisor decided: logged, listed, and told to listeners. */
+/** Failures and their supervisors' decisions. Each is logged, listed and emitted to listeners. */
 export class Incidents {
   readonly #log: Log;
   readonly #tell: (incident: Incident) => void;
   #incidents: Incident[] = [];
-  /** How many there have been. */
+  /** The total number of incidents so far. */
   count = 0;
   #secondMs = 0;
   #lines = 0;
@@ -34,7 +34,7 @@ export class Incidents {
     return this.#incidents.slice(-KEPT).reverse();
   }
 
-  /** Those that came after the first `count`, oldest first, at most `most`; and how many have come with them. */
+  /** Up to `most` incidents after the first `count`, oldest first, and the `count` to pass next time. */
   since(count: number, most: number): { readonly incidents: Incident[]; readonly count: number } {
     const gone = this.count - this.#incidents.length;
     const from = Math.max(0, count - gone);
@@ -42,7 +42,7 @@ export class Incidents {
     return { incidents, count: gone + from + incidents.length };
   }
 
-  /** Those of one address and, for a sector or cluster, of what is below it; newest first. */
+  /** The incidents of an address and of everything below it, newest first. */
   of(address: string, limit = 20): readonly Incident[] {
     const found: Incident[] = [];
     for (let i = this.#incidents.length - 1; i >= 0 && found.length < limit; i--) {
@@ -52,7 +52,7 @@ export class Incidents {
     return found;
   }
 
-  /** A thousand agents that crash at once are one story, not a thousand blocking writes. */
+  /** Rate-limited, so that a thousand simultaneous crashes do not cause a thousand blocking writes. */
   #write(incident: Incident): void {
     const second = Math.floor(incident.atMs / 1000);
     if (second !== this.#secondMs) {

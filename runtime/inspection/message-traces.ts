@@ -7,23 +7,23 @@ import type { ThreadView } from "../plan/memory.ts";
 import { findMessage, isOutside, messageIdOf } from "../plan/message-id.ts";
 import { walkCauses } from "./causal-walk.ts";
 
-/** Effects of a message that are listed. */
+/** Maximum effects listed for a message. */
 const MOST_EFFECTS = 20;
 const OUTSIDE = "outside";
 
-/** A trace as one node has it. */
+/** One node's part of a trace. */
 export interface NodeTrace extends Trace {
-  /** The first of its messages came from another node: the place of that one, and what it knows the message by. */
+  /** Set if the first message came from another node: that node's index, and its id for the message. */
   readonly before?: { readonly place: number; readonly messageId: string };
 }
 
-/** Follows messages to where they began, and to what they led to. */
+/** Traces messages back to their origin and forward to their effects. */
 export class MessageTraces implements Traces {
   readonly #view: ThreadView;
   readonly operation: Traces["operation"];
   readonly history: Traces["history"];
 
-  /** `of` operations follows those, which are remembered elsewhere. */
+  /** `of` supplies the operation traces, which are recorded elsewhere. */
   constructor(view: ThreadView, of: Pick<Traces, "operation" | "history">) {
     this.#view = view;
     this.operation = of.operation;
@@ -53,7 +53,7 @@ export class MessageTraces implements Traces {
     };
   }
 
-  /** What a message led to here that another node, the one at `place`, had sent, and knows by this id. */
+  /** The local effects of a message sent by the node at index `place`, which knows it as `messageId`. */
   async effectsOf(messageId: string, place: number): Promise<readonly Hop[]> {
     const { topology, traces } = this.#view;
     const [sender, sequence] = messageId.split("#");

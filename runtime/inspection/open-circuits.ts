@@ -1,13 +1,13 @@
 import type { Circuits } from "../api/circuit-api.ts";
 import type { MeshStatus } from "../api/mesh-api.ts";
 
-/** A status with the counts of those circuits that are not CLOSED, where there are any. */
+/** Adds to a status the counts of circuit breakers that are not CLOSED, if there are any. */
 export function withOpenCircuits(status: MeshStatus, circuits: Circuits): MeshStatus {
   const open = circuits.list();
   if (open.length === 0) return status;
   const openCircuits = { cluster: 0, sector: 0, global: 0 };
   for (const { level } of open) openCircuits[level]++;
-  // There is one, of which every node tells.
+  // There is only one mesh-wide breaker, but every node reports it.
   openCircuits.global = Math.min(1, openCircuits.global);
   return { ...status, openCircuits };
 }

@@ -37,7 +37,7 @@ export interface WorkerRestarts {
   restartsOf(thread: number): number;
 }
 
-/** Everything about a mesh that can be read from shared memory, whether or not its threads answer. */
+/** Reads a mesh's status from shared memory, so it works even when the threads do not answer. */
 export class StatusReader {
   readonly #plan: MeshPlan;
   readonly #view: ThreadView;
@@ -45,7 +45,7 @@ export class StatusReader {
   readonly #clock: Clock;
   readonly #startedMs: number;
   readonly #lasting: LastingScores;
-  /** Name of the node that runs a sector; only where there are nodes. */
+  /** The name of the node that runs a sector; set only with several nodes. */
   nodeOf: ((sector: number) => string | undefined) | undefined;
   readonly #counts = new Float64Array(COUNT_COUNT);
   readonly #sums = new Float64Array(COUNT_COUNT);
@@ -62,7 +62,7 @@ export class StatusReader {
     this.#members = new Int32Array(plan.threads);
   }
 
-  /** Follows the scores; called about once a second while the mesh runs. */
+  /** Samples the impedance scores; called about once a second while the mesh runs. */
   look(): void {
     this.#lasting.look(this.#view.registry.score);
   }
@@ -105,13 +105,13 @@ export class StatusReader {
     };
   }
 
-  /** Messages in custody or on their way, mesh-wide, as of the last commits. */
+  /** Messages in custody or in transit, mesh-wide, as of the last commits. */
   inFlight(): number {
     const sums = this.#sum();
     return sums[Count.IN_FLIGHT] + Math.max(0, sums[Count.SENT] - sums[Count.ACCEPTED]);
   }
 
-  /** Messages delivered again on `thread` since the start. */
+  /** Messages redelivered on `thread` since the start. */
   redelivered(thread: number): number {
     readCounts(controlDoublesOf(this.#plan.memory.control, thread), this.#counts);
     return this.#counts[Count.REDELIVERED];
@@ -138,7 +138,7 @@ export class StatusReader {
       sum.degraded += counts.degraded;
       sum.offline += counts.offline;
       sum.quarantined += counts.quarantined;
-      // A sector lives whole on one thread.
+      // A sector is never split across threads.
       members[placement[from]] += counts.total;
     }
     return sum;
@@ -180,7 +180,7 @@ export class StatusReader {
     return `node ${this.nodeOf(sector) ?? "unknown"}`;
   }
 
-  /** Everything of an inspection but the agent's own state. */
+  /** An inspection without the agent's own state. */
   inspect(
     index: number,
     capabilities: CapabilityTable,
@@ -209,7 +209,7 @@ export class StatusReader {
     };
   }
 
-  /** The turn that an agent has begun, if it has. */
+  /** The agent's open turn, if any. */
   running(index: number): Inspection["current"] | undefined {
     const { registry, topology, placement } = this.#view;
     const thread = placement[index];

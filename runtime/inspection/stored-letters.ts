@@ -1,7 +1,7 @@
 import type { CutDeadLetter } from "../api/cut.ts";
 import type { DeadLetter } from "../api/mesh-api.ts";
 
-/** Durable dead letters that are stored, and the bytes of their payloads. Beyond either the oldest is deleted. */
+/** Limits on stored dead letters and on their payload bytes. Beyond either, the oldest is deleted. */
 export const MAX_STORED_LETTERS = 100_000;
 export const MAX_STORED_BYTES: number = 64 * 1024 * 1024;
 
@@ -21,7 +21,7 @@ export class StoredLetters {
   readonly #byId = new Map<number, StoredLetter>();
   #bytes = 0;
 
-  /** `onEvict` hears of each letter that has to go to make room. */
+  /** `onEvict` is called for each letter deleted to make space. */
   constructor(
     onEvict: (record: CutDeadLetter) => void,
     maxLetters: number = MAX_STORED_LETTERS,

@@ -7,16 +7,16 @@ const { hrtime } = process;
 const { now: wallNow } = Date;
 const MS_PER_S = 1e3;
 const MS_PER_NS = 1e-6;
-/** Readings of both clocks; the pair that lies closest together counts. */
+/** The number of paired readings of both clocks; the closest pair is used. */
 const PAIRS = 16;
 
-/** What `hrtime` lacks to ms since the epoch: both clocks tick alike, and differ in where they begin. */
+/** The offset from `hrtime` to ms since the epoch. The two clocks tick at the same rate but have different origins. */
 const originMs = findOrigin();
 
 /**
- * The clock of a process: ms since the epoch with fractions, monotonic, and the same on all its threads
- * within about 1 µs, as `performance.timeOrigin` plus `now()` is. It is read once a turn, and `hrtime` is
- * read in half the time of those two.
+ * The process clock: fractional ms since the epoch, monotonic, and equal on all threads to within about 1 µs, like
+ * `performance.timeOrigin + performance.now()`. It is read once per turn, so it uses `hrtime`, which takes half the
+ * time.
  */
 export const systemClock: Clock = {
   nowMs() {
@@ -30,18 +30,18 @@ function findOrigin(): number {
   for (let i = 0; i < PAIRS; i++) {
     const time = hrtime();
     const nowMs = performance.timeOrigin + performance.now();
-    // Whatever passes between the two readings only adds.
+    // A delay between the two readings can only increase the value, so take the minimum.
     origin = Math.min(origin, nowMs - time[0] * MS_PER_S - time[1] * MS_PER_NS);
   }
   return origin;
 }
 
-/** The time that people's clocks show: it is set, goes back, and goes on while the machine sleeps. */
+/** Wall-clock time. It can be set, can go backwards, and keeps running while the machine sleeps. */
 export const wallClock: Clock = { nowMs: () => wallNow() };
 
 /**
- * Ms since 1970 that never go back, and go on by whichever of two clocks has gone further since it was last read: for
- * ends that neither a clock that is set back nor a machine that sleeps may put off.
+ * A monotonic clock, in ms since 1970, that advances by whichever of two clocks moved further since the last reading.
+ * It is for expiry times that must not be postponed by setting the clock back or suspending the machine.
  */
 export function onwardClock(steady: Clock = systemClock, shown: Clock = wallClock): Clock {
   let [steadyMs, shownMs] = [steady.nowMs(), shown.nowMs()];

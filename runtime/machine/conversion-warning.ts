@@ -1,6 +1,6 @@
 const warned = new WeakSet<object>();
 
-/** Reports a lossy conversion as a process warning, once for each mesh, which its `plan` identifies. For the main thread. */
+/** Reports a lossy conversion as a process warning, once per mesh (identified by `plan`). Call it on main. */
 export function warnOfConversion(plan: object, text: string): void {
   if (warned.has(plan)) return;
   warned.add(plan);

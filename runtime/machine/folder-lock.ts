@@ -16,21 +16,21 @@ import { isHolderAlive, type LockHolder, ownLockText, parseLock } from "./lock-h
 
 /** Real paths of the locks that this thread holds. */
 const held = new Set<string>();
-/** Times to look again at a lock whose holder died just then. */
+/** Retries for a lock whose holder has just died. */
 const ATTEMPTS = 10;
 /** How long the creator of a lock file has to write its process id into it, and the polling interval, ms. */
 const EMPTY_MS = 2_000;
 const LOOK_MS = 5;
 
-/** What a mesh keeps for itself while it runs. */
+/** A lock on a directory, held while a mesh runs. */
 export interface FolderLock {
   release(): void;
 }
 
 /**
- * Creates a lock file as the sign that this process, and no other, uses the directory that it is in. The directory is
- * created when it is missing. A lock that is empty, garbled or left by a dead process is taken over. Throws
- * MESH_DATA_IN_USE when its holder is alive, and MESH_DATA_UNWRITABLE when the file cannot be written.
+ * Locks a directory for this process by creating a lock file in it. The directory is created when it is missing. A lock
+ * that is empty, garbled or left by a dead process is taken over. Throws MESH_DATA_IN_USE when its holder is alive, and
+ * MESH_DATA_UNWRITABLE when the file cannot be written.
  */
 export function lockFolder(path: string): FolderLock {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -47,7 +47,7 @@ export function lockFolder(path: string): FolderLock {
   throw inUse(path, 0);
 }
 
-/** The file stays open while the lock is held: that tells its holder from another process with the same id. */
+/** The file stays open while the lock is held, which distinguishes its holder from a process with the same id. */
 function hold(path: string, file: number): FolderLock {
   let isHeld = true;
   held.add(path);
@@ -66,7 +66,7 @@ function hold(path: string, file: number): FolderLock {
   };
 }
 
-/** Removes what a dead process left, and not what another has put there meanwhile. */
+/** Removes a dead process's lock, but not a new one that another process has created meanwhile. */
 function takeAway(path: string, dead: LockHolder | undefined): void {
   const aside = `${path}.${process.pid}`;
   try {
@@ -103,7 +103,7 @@ function tryCreate(path: string): number | undefined {
   }
 }
 
-/** An empty lock is being taken just now, or was left by a crash or a full disk. */
+/** Waits for an empty lock to be written. It is either being taken right now, or was left by a crash or full disk. */
 function awaitHolder(path: string): LockHolder | undefined {
   const never = new Int32Array(new SharedArrayBuffer(4));
   for (let waitedMs = 0; ; waitedMs += LOOK_MS) {

@@ -1,7 +1,7 @@
-/** What JSON leaves as it is, and a terminal would obey: control characters, and what turns the direction of text. */
+/** Characters that JSON leaves unescaped but a terminal would act on: controls and bidirectional overrides. */
 const STEERING = /[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
 
-/** JSON text that is safe where it is read with `cat` or `curl`, and the same to whoever parses it. */
+/** Escapes JSON text so that it is safe to print with `cat` or `curl`. It parses to the same value. */
 export function harmlessJson(text: string): string {
   return text.replaceAll(
     STEERING,

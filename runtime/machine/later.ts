@@ -1,15 +1,15 @@
 import { nextTick } from "node:process";
 
-/** Does something after a while; returns what calls it off. A port, so that the simulator can hold the time. */
+/** Schedules `act` and returns a function that cancels it. A port, so that the simulator can control time. */
 export type Later = (delayMs: number, act: () => void) => () => void;
 
-/** By the timers of this thread's event loop. */
+/** Schedules with this thread's event loop timers. */
 export const systemLater: Later = (delayMs, act) => {
   const timer = setTimeout(act, delayMs);
   return () => clearTimeout(timer);
 };
 
-/** Lets the event loop of this thread have a turn. */
+/** Yields to this thread's event loop. */
 export function turnOfEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
@@ -20,7 +20,7 @@ export function afterMicrotasks(then: () => void): void {
   queueMicrotask(() => nextTick(then));
 }
 
-/** Lets all promises go on that can, without a turn of the event loop. */
+/** Lets pending promise callbacks run, without yielding to the event loop. */
 export function microtasksDone(): Promise<void> {
   return new Promise(nextTick);
 }

@@ -1,4 +1,4 @@
-/** Loading users' modules so that their errors say where they happened. */
+/** Helpers that add the source location to errors from loading users' modules. */
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -13,15 +13,15 @@ const SOURCE_LINE = /^((?:file:|\/|[A-Z]:\\).*:\d+)\n/;
 const FRAME = /^\s+at (?:async )?(?:.*?\()?((?:file:|\/|[A-Z]:\\).*:\d+:\d+)\)?$/gm;
 const NOT_FOUND = /^Cannot find (?:module|package) '(.+?)' imported from (.+)/;
 
-/** This package's directory. This file is a source below it, or part of a chunk in its `dist`. */
+/** This package's root directory. This file is either a source below it or part of a chunk in its `dist`. */
 const ROOT = fileURLToPath(import.meta.url).replace(
   /^(.*[\\/])(?:dist[\\/].*\.js|runtime[\\/].*\.ts)$/,
   "$1",
 );
-/** The built code, and the sources that its maps lead to. */
+/** The built code, and the sources that its source maps point to. */
 const OWN = /^(?:dist|actors|coordination|mailbox|remote|runtime|supervisors|trust)[\\/]/;
 
-/** Has stacks of the modules that are loaded from now on follow their source maps, unless Node was told not to. */
+/** Enables source maps for modules loaded from now on, unless Node was started with them disabled. */
 export function enableSourceMaps(): void {
   const flags = [...process.execArgv, process.env.NODE_OPTIONS ?? ""];
   if (!flags.some((flag) => flag.includes("--no-enable-source-maps")))
@@ -53,8 +53,8 @@ export function loadErrorText(error: unknown): string {
 }
 
 /**
- * Node knows where an ES module's syntax is wrong, but adds that to the stack only when the error leaves a script or
- * ends the process.
+ * Node knows the location of a syntax error in an ES module, but adds it to the stack only when the error leaves a
+ * script or ends the process.
  */
 function addSourceLine(error: SyntaxError): void {
   const stack = stackOf(error);
@@ -65,7 +65,7 @@ function addSourceLine(error: SyntaxError): void {
   }
 }
 
-/** The line that imports what was not found: Node names only the file. */
+/** Finds the line of a failed import, because Node names only the file. */
 function importOf(message: string): string | undefined {
   const [, missing, importer] = NOT_FOUND.exec(message) ?? [];
   if (missing === undefined) return undefined;

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, type Stats, statSync } from "node:fs";
 
-/** `ps` gives start times in whole seconds, and some file systems round modification times down to two, ms. */
+/** Tolerance, ms: `ps` reports start times in seconds, and some file systems round modification times down to 2 s. */
 const CLOCK_SLACK_MS = 2_000;
 
 /** A lock file as it was read. Its text is `pid startTicks bootId`; only Linux has the last two. */
@@ -34,7 +34,7 @@ export function isHolderAlive(holder: LockHolder): boolean {
     process.kill(pid, 0);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EPERM") return false;
-    // The id is another user's now, so that process did not write a file of ours.
+    // The id now belongs to another user, whose process cannot have written a file that we own.
     if (file.uid === process.geteuid?.()) return false;
   }
   if (!existsSync("/proc/self/stat"))
@@ -43,7 +43,7 @@ export function isHolderAlive(holder: LockHolder): boolean {
   // In a container each start has the same id, and another thread of this process may be the holder.
   if (pid === process.pid || holder.startTicks === "") return hasOpen(pid, file);
   const status = statusOf(pid);
-  // Hidden from this user: it must be taken for the holder.
+  // The process is hidden from this user, so assume that it is the holder.
   if (status === undefined) return true;
   return status.startTicks === holder.startTicks && status.state !== "Z";
 }

@@ -4,7 +4,7 @@ import { isDiskFull } from "./disk-full.ts";
 
 const STDERR = 2;
 const NEWLINE = 10;
-/** How long to wait for a pipe that is full, ms: its reader is slow, and the line is not lost. */
+/** Retry delay for a full pipe, ms. Its reader is only slow, so the line is not dropped. */
 const PIPE_WAIT_MS = 10;
 
 /** A file that is appended to, or stderr. Writes are synchronous. */
@@ -14,7 +14,7 @@ export class LogDestination {
   /** Only the start of the last line was written. */
   #isTorn = false;
 
-  /** Throws when the file cannot be opened, unless its disk is full: then each write tries again. */
+  /** Throws when the file cannot be opened, unless the disk is full, in which case each write retries. */
   constructor(path: string | undefined) {
     this.#path = path;
     try {

@@ -1,4 +1,4 @@
-/** The log of a thread: NDJSON for machines, and lines that people read where a person sees them at once. */
+/** A thread's log: NDJSON, or human-readable lines when it is written to a terminal. */
 import { createRequire } from "node:module";
 import { isatty } from "node:tty";
 import { describeError, type ErrorDetails, formatError } from "../../actors/error-details.ts";
@@ -12,11 +12,11 @@ export interface LogOptions {
   readonly level: "debug" | "info" | "warn" | "error" | "silent";
   /** A file; stderr when absent. */
   readonly file: string | undefined;
-  /** Whether the messages that agents receive are logged, with what is in them. */
+  /** Whether the messages that agents receive are logged, including their contents. */
   readonly bodies?: boolean;
   /** `main`, `worker-1`, … */
   readonly thread: string;
-  /** Counts the lines that could not be written, of all threads: see {@link droppedLinesCounter}. */
+  /** Counts the lines of all threads that could not be written: see {@link droppedLinesCounter}. */
   readonly dropped?: Int32Array;
   /** Keeps the newest lines of all threads, for `mesh.logs()`: see {@link RecentLog}. */
   readonly recent?: SharedArrayBuffer;
@@ -33,15 +33,15 @@ export function droppedLinesCounter(): Int32Array {
 
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Loaded when a thread first logs: many are silent, and each would take a fifth longer to start. */
+/** Loads pino lazily: many threads never log, and loading it adds a fifth to their start time. */
 function loadPino(): typeof import("pino") {
   return createRequire(import.meta.url)("pino");
 }
 
 /**
- * A log by pino. Written synchronously to its file descriptor: a worker's asynchronous output would pass
- * through main's event loop and be lost with the worker, just when it matters. A line that cannot be written is
- * dropped and counted, and the next line that can is followed by a warning with the count.
+ * Creates a pino log that writes synchronously to its file descriptor. A worker's asynchronous output would pass
+ * through main's event loop and be lost when the worker dies. A line that cannot be written is dropped and counted, and
+ * the next successful line is followed by a warning with the count.
  */
 export function createLog({ level, file, thread, dropped, recent }: LogOptions): Log {
   if (level === "silent") return SILENT;
@@ -113,7 +113,7 @@ export function readableLine(line: string): string {
   return `${shown(`${at} ${name} ${thread}: ${msg}${more}`)}\n${trace}`;
 }
 
-/** Takes the field `exception` out, and returns it as lines: indented, so that none passes for an entry of the log. */
+/** Removes the `exception` field and returns it as lines, indented so that none can pass for a log entry. */
 function traceOf(fields: { exception?: unknown }): string {
   try {
     const details = fields.exception as ErrorDetails | undefined;
@@ -134,7 +134,7 @@ interface Line {
   readonly msg?: string;
 }
 
-/** Agents word what is logged of them: they must neither move the operator's cursor nor write lines of their own. */
+/** Escapes control characters, so that text from agents cannot move the cursor or forge log lines. */
 function shown(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for
   return text.replaceAll(/[\u0000-\u001f\u007f-\u009f]/g, (letter) => {

@@ -2,8 +2,8 @@ import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 
 /**
- * Makes a folder with those above it that are missing. Node's own way to do that never returns where the system makes
- * no folder and says that there is none, as below /proc.
+ * Creates a directory and any missing parents. Node's recursive `mkdir` never returns where the system refuses with
+ * ENOENT although the parent exists, as under /proc.
  */
 export async function makeFolder(path: string, mode = 0o777): Promise<void> {
   const make = async (): Promise<void> => {

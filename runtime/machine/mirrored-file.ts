@@ -2,13 +2,13 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, symlink, writeFile } from "node:fs/promises";
 import { dirname, join, parse, relative, sep } from "node:path";
 
-/** What a module may need of a folder that lets nobody list it. */
+/** The entries that a module may need from a directory that cannot be listed. */
 const OF_A_CLOSED_FOLDER = ["node_modules", "package.json"];
 
 /**
- * Writes `text` below `root`, a new folder, so that it finds around it what the module `file` finds: the folders down
- * to that file are made again there, and what lies in them is linked. Node follows links before it loads, so what the
- * module imports is not loaded twice. The path of what was written.
+ * Writes `text` under the new directory `root` so that it resolves the same imports as the module `file`. The
+ * directories down to that file are recreated there, and their other entries are symlinked. Node resolves symlinks
+ * before loading, so the module's imports are not loaded twice. Returns the path of the written file.
  */
 export async function mirrorFile(root: string, file: string, text: string): Promise<string> {
   let original = parse(file).root;
@@ -29,7 +29,7 @@ export async function mirrorFile(root: string, file: string, text: string): Prom
   return mirror;
 }
 
-/** A module without a package is not one of the package that `root` happens to lie in. */
+/** Adds an empty package.json, so that a module without a package does not join one that happens to contain `root`. */
 async function endPackages(root: string): Promise<void> {
   if (!isInPackage(dirname(root))) return;
   await writeFile(join(root, "package.json"), "{}", { flag: "wx" }).catch(

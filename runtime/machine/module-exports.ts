@@ -1,9 +1,9 @@
-/** Exports by which an agent module is told from a behavior. */
+/** The exports that distinguish an agent module from a behavior. */
 const MODULE_EXPORTS = ["default", "createAgent"];
 
 /**
- * The exports of an imported agent module. Of CommonJS, such as the output of `tsc`, Node gives `module.exports` as
- * the default export, and by name only what it can find in the source text.
+ * The exports of an imported agent module. For CommonJS, such as the output of `tsc`, Node makes `module.exports` the
+ * default export and provides only the named exports that it can find in the source text.
  */
 export function exportsOf(namespace: { readonly default?: unknown }): object {
   const inner = namespace.default;

@@ -5,23 +5,23 @@ type Collect = (options: { readonly type: "minor" }) => void;
 
 let collect: Collect | undefined;
 
-/** Collects what is young of this thread's heap, now: a few milliseconds at most. */
+/** Runs a minor garbage collection on this thread now. It takes a few milliseconds at most. */
 export function emptyNursery(): void {
   collect ??= collector();
   collect({ type: "minor" });
 }
 
-/** Less than half of the 16 MiB by which V8 lets a small heap grow: a collection frees in the background; bytes. */
+/** Bytes. Under half of the 16 MiB by which V8 lets a small heap grow, because a collection frees in the background. */
 const MOST_LITTER = 6 * 1024 * 1024;
 
 /**
- * Counts buffers that are used once and thrown away, and collects them while they are young. A thread that makes little
- * other garbage would not do so by itself, and V8 would mark its whole heap for them, twice a second.
+ * Counts discarded buffers and triggers a minor collection for them. A thread that makes little other garbage would not
+ * run one on its own, and V8 would instead mark the whole heap twice a second.
  */
 export class Litter {
   #bytes = 0;
 
-  /** So many more bytes are, or are about to be, of no use. */
+  /** Records bytes that are, or are about to become, garbage. */
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes < MOST_LITTER) return;
@@ -30,9 +30,9 @@ export class Litter {
   }
 }
 
-/** V8 gives it to contexts that are made while it is told to, and to no other. */
+/** Obtains `gc`, which V8 exposes only to contexts created while `--expose-gc` is set. */
 function collector(): Collect {
-  // Whoever has started the process with it keeps it.
+  // If the process was started with the flag, leave it set.
   if (globalThis.gc !== undefined) return globalThis.gc as unknown as Collect;
   setFlagsFromString("--expose-gc");
   try {

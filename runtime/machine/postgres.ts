@@ -1,10 +1,10 @@
 import { createRequire } from "node:module";
 import { MeshError } from "../../actors/errors.ts";
 
-/** What PostgreSQL takes as a value of a place; a list is one of its arrays. */
+/** A query parameter; a list becomes a PostgreSQL array. */
 export type PgValue = string | number | null | readonly (string | number | null)[];
 
-/** A row by its columns; `bigint` comes as text. */
+/** A row by column name; `bigint` values are strings. */
 export type PgRow = Readonly<Record<string, unknown>>;
 
 /** One connection. */
@@ -15,25 +15,25 @@ export interface PgClient {
   on(event: "error" | "end", listener: (error?: Error) => void): unknown;
 }
 
-/** Connections that are made when they are needed, so many at most. */
+/** A bounded pool of connections, opened on demand. */
 export interface PgPool {
   query(text: string, values?: readonly PgValue[]): Promise<{ readonly rows: readonly PgRow[] }>;
   end(): Promise<void>;
   on(event: "error", listener: (error: Error) => void): unknown;
 }
 
-/** How a connection is made. Times in ms. */
+/** Connection settings. Times are in ms. */
 export interface PgConfig {
-  /** With the password in it. */
+  /** Includes the password. */
   readonly connectionString: string;
-  /** What the server shows of this session. */
+  /** The session name that the server shows. */
   readonly application_name: string;
   readonly connectionTimeoutMillis: number;
-  /** A query that takes longer is given up; its connection is not fit for another. */
+  /** A query that takes longer is abandoned, and its connection must not be reused. */
   readonly query_timeout: number;
   readonly keepAlive: boolean;
   readonly keepAliveInitialDelayMillis: number;
-  /** Of a pool: how many at most. */
+  /** For a pool: the maximum number of connections. */
   readonly max?: number;
 }
 
@@ -42,7 +42,7 @@ interface PgPackage {
   readonly Pool: new (config: PgConfig) => PgPool;
 }
 
-/** The client library, the package `pg`. MESH_NO_POSTGRES when it is not installed. */
+/** Loads the `pg` package. Throws MESH_NO_POSTGRES when it is not installed. */
 export function loadPostgres(): PgPackage {
   const load = createRequire(import.meta.url);
   try {

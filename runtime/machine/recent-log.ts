@@ -12,7 +12,7 @@ export const RECENT_LINES = 1_024;
 const SLOT_BYTES = 4_096;
 /** The next ticket, then a stamp and a length for each slot. */
 const HEADER_WORDS = 1 + 2 * RECENT_LINES;
-/** Lengths to which the texts of a long line are cut, until it fits. */
+/** Successive limits to which the strings of a long line are truncated until it fits. */
 const TEXT_LIMITS = [1_500, 400, 80];
 
 /** Memory for a {@link RecentLog}: 4 MiB, which become resident as lines are written. */
@@ -30,7 +30,7 @@ export class RecentLog {
     this.#slots = Buffer.from(memory, 4 * HEADER_WORDS);
   }
 
-  /** Keeps a line of pino's JSON, in place of the oldest. */
+  /** Stores a line of pino's JSON, overwriting the oldest. */
   add(line: string): void {
     const text = fits(line) ? line : shortened(line);
     const ticket = Atomics.add(this.#header, 0, 1);
@@ -82,7 +82,7 @@ function entryOf(line: string): LogEntry | undefined {
     const { level, time, thread, msg = "", ...fields } = JSON.parse(line);
     return { timeMs: time, level: levelOf(level), thread, message: String(msg), fields };
   } catch {
-    // A writer that was a whole round late has written into this slot.
+    // A writer that was a whole lap behind has written into this slot.
     return undefined;
   }
 }

@@ -12,8 +12,8 @@ import {
 import { dirname } from "node:path";
 
 /**
- * Puts bytes in a file's place, for its owner alone, so that whenever this process or its machine ends, the path names
- * the old ones or the new. Returns when they are on disk.
+ * Replaces a file atomically, with owner-only permissions. After a crash of the process or machine, the path has either
+ * the old or the new contents. Returns when the bytes are on disk.
  */
 export function replaceFile(path: string, bytes: Uint8Array): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -27,14 +27,14 @@ export function replaceFile(path: string, bytes: Uint8Array): void {
   syncFolder(dirname(path));
 }
 
-/** Makes a file where there is none, for its owner alone. Of several who do so at once one succeeds, for all. */
+/** Creates an owner-only file unless it exists. If several processes race, one wins and all see its contents. */
 export function makeFile(path: string, bytes: Uint8Array): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const part = writePart(path, bytes);
   try {
     linkSync(part, path);
   } catch (error) {
-    // Not every disk has links.
+    // Not every file system supports hard links.
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") renameSync(part, path);
   } finally {
     rmSync(part, { force: true });
@@ -54,7 +54,7 @@ function writePart(path: string, bytes: Uint8Array): string {
   return part;
 }
 
-/** Makes the names of new files last. */
+/** Syncs a directory, which makes the names of new files durable. */
 export function syncFolder(path: string): void {
   const folder = openSync(path, "r");
   try {
@@ -64,7 +64,7 @@ export function syncFolder(path: string): void {
   }
 }
 
-/** Writes all of them to an open file, and closes it. */
+/** Writes all the bytes to an open file, syncs it and closes it. */
 export function writeSynced(file: number, bytes: Uint8Array): void {
   try {
     for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at);

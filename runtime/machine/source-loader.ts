@@ -7,8 +7,8 @@ export function sourceLoader(): string[] {
 let loading: Promise<void> | undefined;
 
 /**
- * Lets this thread load modules in TypeScript: by Node itself where it strips types, else by the package tsx, which
- * then has to be there.
+ * Lets this thread load TypeScript modules: through Node's type stripping if available, otherwise through the tsx
+ * package, which must then be installed.
  */
 export function loadTypeScript(): Promise<void> {
   const { typescript } = process.features as { readonly typescript?: unknown };
@@ -18,7 +18,7 @@ export function loadTypeScript(): Promise<void> {
 }
 
 async function registerTsx(): Promise<void> {
-  // Both, for what a file without a package is. Its types are not needed, and who has no TypeScript needs no tsx.
+  // Both, because a file outside a package may be either. The names are not literal imports, so tsx stays optional.
   for (const api of ["tsx/cjs/api", "tsx/esm/api"]) {
     const { register } = (await import(api).catch(() => {
       throw new Error("it is TypeScript, for which this Node needs a package: npm install tsx");

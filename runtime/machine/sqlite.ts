@@ -1,17 +1,17 @@
 import { createRequire } from "node:module";
 import { MeshError } from "../../actors/errors.ts";
 
-/** A prepared statement; parameters go by their place. */
+/** A prepared statement with positional parameters. */
 export interface SqliteStatement {
   run(...parameters: readonly SqliteValue[]): unknown;
   get(...parameters: readonly SqliteValue[]): Record<string, SqliteValue> | undefined;
   all(...parameters: readonly SqliteValue[]): Record<string, SqliteValue>[];
 }
 
-/** What a column holds, as far as the mesh uses them. */
+/** The column types that the mesh uses. */
 export type SqliteValue = string | number | null;
 
-/** An open database: what `node:sqlite` and `libsql` have in common, done at once on the calling thread. */
+/** An open database: the synchronous API that `node:sqlite` and `libsql` have in common. */
 export interface SqliteDatabase {
   exec(sql: string): void;
   prepare(sql: string): SqliteStatement;
@@ -19,8 +19,8 @@ export interface SqliteDatabase {
 }
 
 /**
- * Opens a database file, made when missing unless it is to be read only. By the Node's own SQLite where it has one
- * (22.13 and later), else by the package `libsql`. MESH_NO_SQLITE when there is neither.
+ * Opens a database file, creating it unless `readOnly` is set. Uses Node's built-in SQLite (22.13 and later), or else
+ * the `libsql` package. Throws MESH_NO_SQLITE when neither is available.
  */
 export function openSqlite(
   path: string,
@@ -37,7 +37,7 @@ interface OwnSqlite {
 }
 type PackagedSqlite = new (path: string, options: { readonly: boolean }) => SqliteDatabase;
 
-/** First Node whose SQLite needs no flag. */
+/** The first Node version whose SQLite needs no flag. */
 const OWN_FROM: readonly [number, number] = [22, 13];
 
 function ownSqlite(): OwnSqlite | undefined {

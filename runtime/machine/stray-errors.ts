@@ -7,15 +7,17 @@ import { MeshError } from "../../actors/errors.ts";
 import { systemClock } from "./clock.ts";
 import { framesOf, isOwnFrame } from "./load-error.ts";
 
-/** Hears of a stray error; `skipped` of them were not reported since the last report. */
+/** Receives a stray error; `skipped` counts those suppressed since the last report. */
 export type StrayListener = (thrown: unknown, skipped: number) => void;
 
-/** Within this time the same error is reported once, and at most so many different ones are, ms. */
+/** The rate-limit window, ms. Within it each error is reported once, up to {@link STRAYS_A_WINDOW} distinct errors. */
 export const STRAY_WINDOW_MS = 10_000;
 /** See {@link STRAY_WINDOW_MS}. */
 export const STRAYS_A_WINDOW = 50;
 
-/** A frame of a method of `ctx`: its error is about an agent's call, also where a timer was given the bare method. */
+/**
+ * Matches a stack frame of a `ctx` method. Such an error is the agent's, even if a timer called the method directly.
+ */
 const CONTEXT_CALL =
   /\n\s+at (?:\w+\.)?(?:tell|ask|spawn|stop|(?:un)?watch|stash|unstashAll|become|once|every|sleep) /;
 

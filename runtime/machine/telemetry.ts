@@ -1,24 +1,24 @@
 /**
- * OpenTelemetry, over its API alone. Where no SDK has been registered in a thread, nothing of it is loaded there: the
- * API keeps what is registered under a symbol of the global object, and that is all that is looked at, once.
+ * OpenTelemetry support through its API only. In a thread with no registered SDK nothing is loaded: the API stores
+ * registrations under a global symbol, and that symbol is checked once.
  */
 import type { Attributes, Context, Span, SpanKind, TimeInput } from "@opentelemetry/api";
 
 export type { Attributes, Context, Span } from "@opentelemetry/api";
 
-/** Where every version 1 of the API keeps what an SDK has registered. */
+/** The symbol under which every 1.x version of the API stores an SDK's registrations. */
 const REGISTERED = Symbol.for("opentelemetry.js.api.1");
 const NAME = "mesh-30k";
 
-/** Bytes of a context on its way: 16 of the trace, 8 of the span, 1 of flags, as in W3C's traceparent. */
+/** Size of a serialized context: 16 bytes of trace id, 8 of span id and 1 of flags, as in W3C's traceparent. */
 export const CONTEXT_BYTES = 25;
 const TRACE_ID_BYTES = 16;
 const SPAN_ID_END = 24;
 
-/** What a span is to whom it is told: see OpenTelemetry's SpanKind. */
+/** A span's role; see OpenTelemetry's SpanKind. */
 export type SpanRole = "internal" | "server" | "client" | "producer" | "consumer";
 
-/** A span as it begins. */
+/** The options for starting a span. */
 export interface SpanStart {
   readonly name: string;
   readonly role?: SpanRole;
@@ -29,7 +29,7 @@ export interface SpanStart {
 
 type Api = typeof import("@opentelemetry/api");
 
-/** The telemetry of this thread; undefined when nobody has registered an SDK in it. */
+/** This thread's telemetry; undefined when no SDK is registered in it. */
 export async function openTelemetry(): Promise<Telemetry | undefined> {
   const registered = (globalThis as { [REGISTERED]?: { readonly trace?: unknown } })[REGISTERED];
   if (registered?.trace === undefined) return undefined;
@@ -44,13 +44,13 @@ export class Telemetry {
     this.#api = api;
   }
 
-  /** The context that is active, with its span; undefined when none is, or it is not recorded. */
+  /** The active context; undefined when it has no recording span. */
   active(): Context | undefined {
     const context = this.#api.context.active();
     return this.#api.trace.getSpan(context)?.isRecording() === true ? context : undefined;
   }
 
-  /** The same as bytes that travel; also of a span that is recorded elsewhere. */
+  /** The active context, serialized. Also works for a sampled span that is recorded elsewhere. */
   activeBytes(): Uint8Array | undefined {
     const { trace, context, TraceFlags } = this.#api;
     const span = trace.getSpan(context.active())?.spanContext();
@@ -63,7 +63,7 @@ export class Telemetry {
     return bytes;
   }
 
-  /** The context that came as these bytes. */
+  /** Deserializes a context. */
   contextOf(bytes: Uint8Array): Context {
     const { trace, ROOT_CONTEXT } = this.#api;
     const hex = Buffer.from(bytes).toString("hex");
@@ -91,38 +91,38 @@ export class Telemetry {
     return this.#api.trace.setSpan(parent ?? this.#api.context.active(), span);
   }
 
-  /** Calls `task` in a context, which what it awaits keeps. */
+  /** Calls `task` in a context, which is kept across its awaits. */
   within<T>(context: Context, task: () => T): T {
     return this.#api.context.with(context, task);
   }
 
-  /** Calls `task` in no context: what goes on by itself is part of nothing. */
+  /** Calls `task` in the root context, so that background work joins no trace. */
   outside<T>(task: () => T): T {
     return this.#api.context.with(this.#api.ROOT_CONTEXT, task);
   }
 
-  /** `task` as it would be called here and now, wherever it is called. */
+  /** Binds `task` to the active context. */
   bound<T>(task: () => T): () => T {
     return this.#api.context.bind(this.#api.context.active(), task);
   }
 
-  /** Notes what went wrong. */
+  /** Records an error on a span and marks the span as failed. */
   fail(span: Span, error: unknown): void {
     if (error instanceof Error) span.recordException(error);
     this.failed(span, String((error as Error)?.message ?? error));
   }
 
-  /** Notes in a sentence that what was wanted did not come about. */
+  /** Marks a span as failed, with a message. */
   failed(span: Span, message: string): void {
     span.setStatus({ code: this.#api.SpanStatusCode.ERROR, message });
   }
 
-  /** Ends a span at a moment that may be past. */
+  /** Ends a span, optionally at a past time. */
   end(span: Span, endMs?: number): void {
     span.end(endMs === undefined ? undefined : timeOf(endMs));
   }
 
-  /** Notes a moment of a span. */
+  /** Adds an event to a span, unless `atMs` is undefined. */
   event(span: Span, name: string, atMs: number | undefined): void {
     if (atMs !== undefined) span.addEvent(name, timeOf(atMs));
   }

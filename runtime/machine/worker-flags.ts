@@ -10,8 +10,8 @@ const SWITCH =
   /^--(no-)?(enable-source-maps|preserve-symlinks|warnings|deprecation|trace-(warnings|deprecation)|strip-types|require-module|experimental-(strip-types|transform-types|require-module|detect-module|import-meta-resolve|vm-modules|wasm-modules|sqlite|websocket|eventsource))$/;
 
 /**
- * The flags of `execArgv` that decide how modules load and how errors read. Not all flags: a worker refuses those of V8
- * and of the process, and cannot load a file under `--input-type`.
+ * The flags of `execArgv` that affect module loading and error output. Others are left out: a worker rejects V8 and
+ * process flags, and cannot load a file under `--input-type`.
  */
 export function inheritedFlags(execArgv: readonly string[]): string[] {
   return pick(execArgv, WITH_VALUE, SWITCH);

@@ -1,8 +1,8 @@
 import { Session, url } from "node:inspector";
 
-/** How long a thread may take to show its stack, ms. */
+/** Time that a thread has to report its stack, ms. */
 const STACK_MS = 1500;
-/** Calls shown, innermost first. */
+/** Maximum stack frames shown. */
 const MAX_CALLS = 20;
 
 interface Frame {
@@ -26,9 +26,10 @@ interface Told {
 }
 
 /**
- * Where the JavaScript of a worker thread is at this moment, also when it never returns to its event loop: its
- * inspector interrupts it for some milliseconds. `at f (file:///…:12:3)`, innermost first; undefined when it is not
- * running JavaScript, or is gone. One at a time: threads are attached to as a whole.
+ * Samples a worker thread's JavaScript stack, even if the thread never returns to its event loop: the inspector
+ * interrupts it for some milliseconds. Frames read `at f (file:///…:12:3)`, innermost first. Resolves to undefined when
+ * the thread is not running JavaScript or has exited. Calls run one at a time, because a session attaches to all
+ * threads.
  */
 export function stackOfThread(threadId: number): Promise<readonly string[] | undefined> {
   return inSession((session) => paused(session, threadId));
@@ -64,7 +65,7 @@ function inSession<T>(use: (session: Session) => Promise<T>): Promise<T> {
   return next;
 }
 
-/** A thread that is paused says so to every session that enables its debugger, and stays paused when that one leaves. */
+/** A paused thread reports that to every session that enables its debugger, and stays paused when the session ends. */
 function isPaused(session: Session, threadId: number): Promise<boolean> {
   return new Promise((resolve) => {
     let saidPaused = false;
@@ -105,7 +106,7 @@ function paused(session: Session, threadId: number): Promise<readonly string[] |
       session.post("NodeWorker.disable", () => resolve(stack));
     };
     session.on("NodeWorker.attachedToWorker", ({ params }) => {
-      // `workerId` counts the attached; the thread's own number stands in the title.
+      // `workerId` numbers the attached workers; the real thread id is in the title.
       if (params.workerInfo.title !== `[worker ${threadId}]`) return;
       sessionId = params.sessionId;
       tell("Debugger.enable");

@@ -26,18 +26,18 @@ import { OperatorGuard } from "./operator-guard.ts";
 import { type Found, ThreatBook } from "./threat-book.ts";
 import type { UsualActsFile } from "./usual-acts.ts";
 
-/** Threats by their subject's place in the tree. */
+/** The threat kind for each level of the supervision tree. */
 const KIND_OF = {
   agent: "rogue_agent",
   cluster: "cluster_compromise",
   sector: "sector_compromise",
 } as const;
-/** Sends that are refused in fewer looks in a row are backpressure on a burst, and no flood. */
+/** Shedding that lasts fewer consecutive ticks is backpressure on a burst, not a flood. */
 const SHEDDING_LOOKS = 3;
-/** Characters of a reason. */
+/** Maximum length of a reason, characters. */
 const MOST_REASON = 500;
 
-/** What the desk needs of its mesh. */
+/** The parts of the mesh that threat response uses. */
 export interface ThreatDeskPorts {
   readonly dispatcher: Dispatcher;
   readonly circuits: MeshCircuits;
@@ -46,25 +46,25 @@ export interface ThreatDeskPorts {
   readonly later: Later;
   readonly onIncident: (incident: Incident) => void;
   readonly onThreat: (threat: Threat) => void;
-  /** Freezes the whole mesh and preserves its state. */
+  /** Freezes the whole mesh and saves its state. */
   readonly freeze: () => Promise<unknown>;
   readonly standsStill: () => boolean;
   readonly isRunning: () => boolean;
   readonly usual?: UsualActsFile | undefined;
-  /** Ends a worker; a successor takes over. */
+  /** Terminates a worker; a successor takes over. */
   readonly replace: (thread: number, reason: string) => void;
 }
 
-/** Messages so far, over all threads. */
+/** Cumulative message counts over all threads. */
 export interface Traffic {
   readonly sent: number;
-  /** Refused by their senders' flood gates, never sent. */
+  /** Refused by load shedding at the sender, and never sent. */
   readonly shed: number;
   /** Sent, and dropped at full mailboxes. */
   readonly dropped: number;
 }
 
-/** The six threats of spec 9.2 on main: what is found comes in, what is done about it goes out, and all is told. */
+/** Detects, responds to and reports the six kinds of threat ({@link ThreatKind}), on main. */
 export class ThreatDesk implements Threats {
   readonly #ports: ThreatDeskPorts;
   readonly #book: ThreatBook;
@@ -72,12 +72,12 @@ export class ThreatDesk implements Threats {
   readonly #anomalies: AnomalyTree;
   readonly #impedance: ImpedanceWatch;
   readonly #rate = new RateWatch();
-  /** What is isolated because of a threat, by its id. */
+  /** The part isolated for each threat, by threat id. */
   readonly #places = new Map<string, Escalation>();
   #last: Traffic = { sent: 0, shed: 0, dropped: 0 };
-  /** Looks in a row that found more sends refused. */
+  /** Consecutive ticks in which sends were shed. */
   #sheddingLooks = 0;
-  /** Messages so far that were dropped, or refused for longer than a burst lasts. */
+  /** Cumulative messages dropped, or shed for longer than a burst lasts. */
   #refused = 0;
 
   constructor(ports: ThreatDeskPorts) {
@@ -111,13 +111,13 @@ export class ThreatDesk implements Threats {
     };
   }
 
-  /** What nobody has lifted, for a cut. Floods end by themselves, and are not of this mesh when it is another's. */
+  /** The open threats, for a cut. Floods are left out: they end on their own and do not apply to another process. */
   carried(): Pick<CutGuards, "threats" | "suspended"> {
     const threats = this.#book.openOnes().filter(({ kind }) => kind !== "denial_of_service");
     return { threats, suspended: this.#operators.carried() };
   }
 
-  /** Puts in force again what is done about threats that were found in another process. */
+  /** Restores the threats of a cut and reapplies their responses. */
   adopt(threats: CutGuards["threats"], suspended: CutGuards["suspended"]): void {
     for (const threat of threats) {
       this.#book.adopt(threat);
@@ -131,7 +131,7 @@ export class ThreatDesk implements Threats {
     this.#operators.adopt(suspended);
   }
 
-  /** What is isolated here for a threat: not who was replaced since. */
+  /** The parts that this node isolates for a threat, except agents that have since been replaced. */
   isolated(): readonly IsolatedPart[] {
     const { state } = this.#ports.dispatcher.view.registry;
     return [...this.#places].flatMap(([id, { level, index }]) => {
@@ -142,7 +142,7 @@ export class ThreatDesk implements Threats {
     });
   }
 
-  /** Goes on isolating what another node did, whose sector begins here. */
+  /** Continues another node's isolations in a sector that is starting here. */
   inherit(parts: readonly IsolatedPart[]): void {
     const { state } = this.#ports.dispatcher.view.registry;
     for (const part of parts) {
@@ -160,7 +160,7 @@ export class ThreatDesk implements Threats {
     }
   }
 
-  /** A sector is another node's from now on, which goes on isolating what this one did. */
+  /** Hands a sector's isolations to the node that now runs the sector. */
   pass(sector: number): void {
     const { topology } = this.#ports.dispatcher.view;
     for (const { kind, subject } of this.isolated()) {
@@ -174,7 +174,7 @@ export class ThreatDesk implements Threats {
     }
   }
 
-  /** What is isolated because of it. */
+  /** The agent, cluster or sector that a threat isolates. */
   #placeOf({ kind, subject }: Pick<Threat, "kind" | "subject">): Escalation | undefined {
     const { topology } = this.#ports.dispatcher.view;
     const index = indexOfAddress(topology, subject);
@@ -186,7 +186,7 @@ export class ThreatDesk implements Threats {
     return undefined;
   }
 
-  /** Whether any was ever found. */
+  /** True if no threat has ever been found. */
   get isClear(): boolean {
     return this.#book.list().length === 0;
   }
@@ -211,7 +211,7 @@ export class ThreatDesk implements Threats {
     this.#operators.enrol(operator, enrolment);
   }
 
-  /** MeshError MESH_HELD while the mesh is to stay frozen. */
+  /** Throws MESH_HELD while a threat keeps the mesh frozen. */
   mayThaw(): void {
     this.#operators.mayThaw();
   }
@@ -238,7 +238,7 @@ export class ThreatDesk implements Threats {
     return closed;
   }
 
-  /** A shard's incident, on its way to the list of incidents. */
+  /** Checks a shard's incident for Byzantine behavior. */
   noticed({ class: failure, decision, subject, error }: ShardIncident): void {
     const isStrong = decision === "quarantine";
     if (failure !== "BYZANTINE_BEHAVIOR" || !(isStrong || decision === "watch")) return;
@@ -249,7 +249,7 @@ export class ThreatDesk implements Threats {
     }
   }
 
-  /** One anomaly too many: its shard has only watched it until now. */
+  /** Quarantines an agent with too many anomalies. Until now its shard only watched it. */
   #quarantine(agent: number, reason: string): void {
     const { dispatcher } = this.#ports;
     const failure = "BYZANTINE_BEHAVIOR";
@@ -258,8 +258,8 @@ export class ThreatDesk implements Threats {
   }
 
   /**
-   * What a worker has signed does not hold, or somebody damages it on its way: the worker is replaced, and with it the
-   * key that signed. Its agents are no worse for it, so that whoever frames a worker gains little.
+   * Handles a worker whose signatures do not verify, whether forged or damaged in transit: the worker is replaced, and
+   * with it the signing key. Its agents are not harmed, so an attacker gains little by framing a worker.
    */
   forged({ thread, count }: Accused): void {
     const { threat } = this.#enter({
@@ -276,7 +276,7 @@ export class ThreatDesk implements Threats {
     this.#book.respond(threat.id, "replaced by another thread with another session key", true);
   }
 
-  /** Looks at what grows by itself; called about once a second while the mesh runs. */
+  /** Checks for timing attacks and floods; called about once a second while the mesh runs. */
   tick(traffic: Traffic): void {
     this.#lookAtImpedance();
     this.#lookAtTraffic(traffic);
@@ -298,10 +298,10 @@ export class ThreatDesk implements Threats {
     switch (level) {
       case "agent": {
         const subject = addressOf(topology, index);
-        // The quarantine is an incident of its own already.
+        // The quarantine already has its own incident.
         const { threat } = this.#enter({ kind, subject, evidence });
         this.#places.set(threat.id, escalation);
-        // Its shard says that it is done: that is how it is known.
+        // The shard reported the quarantine, so it has already happened.
         this.#book.respond(threat.id, `quarantined; heal ${subject} replaces it`, true);
         return;
       }
@@ -330,14 +330,14 @@ export class ThreatDesk implements Threats {
     return this.#book.enter(found);
   }
 
-  /** No agent outside gets anything in, none inside anything out, until a person lifts it. */
+  /** Blocks all messages into and out of the part until a person lifts the threat. */
   #isolate({ id, kind, subject }: Threat, place: Escalation): void {
     this.#places.set(id, place);
     this.#ports.circuits.hold(subject, `THREAT ${id}: ${kind}`);
     this.#book.respond(id, `its circuit is open and stays so`, false);
   }
 
-  /** Whoever holds the role holds it no more; what they have decided and is not done is void. */
+  /** Removes the role's holder. Its decisions that have not been carried out become void. */
   #retire(role: number): void {
     const { dispatcher } = this.#ports;
     dispatcher.nowMs = this.#nowMs();

@@ -3,13 +3,13 @@ import { join } from "node:path";
 import type { KeptBaseline } from "../../trust/act-baseline.ts";
 import { replaceFile } from "../machine/replaced-file.ts";
 
-/** How often it is written at most while it changes, ms. */
+/** Minimum interval between writes, ms. */
 const WRITE_MS = 60_000;
 
-/** What is usual for each operator, by name. */
+/** Each operator's baseline behavior, by name. */
 export type UsualActs = readonly (readonly [name: string, usual: KeptBaseline])[];
 
-/** Keeps in a data folder what is usual for its operators: who restarts a mesh must not begin with a clean sheet. */
+/** Stores the operators' baselines in the data directory, so that restarting the mesh does not reset them. */
 export class UsualActsFile {
   readonly #path: string;
   #written = "";
@@ -19,19 +19,19 @@ export class UsualActsFile {
     this.#path = join(dataDir, "operators", "usual.json");
   }
 
-  /** What was kept; nothing when there is no file, or one that cannot be read. */
+  /** The stored baselines; empty when the file is missing or unreadable. */
   read(): UsualActs {
     try {
       this.#written = readFileSync(this.#path, "utf8");
       const kept: unknown = JSON.parse(this.#written);
-      // What is no baseline counts as none, whatever else is in it.
+      // Malformed entries are ignored.
       return Array.isArray(kept) ? (kept.filter(Array.isArray) as unknown as UsualActs) : [];
     } catch {
       return [];
     }
   }
 
-  /** Writes it when it has changed, and a minute has passed since the last time or `isLast`. */
+  /** Writes the baselines if they have changed: at most once a minute, unless `isLast`. */
   write(usual: () => UsualActs, nowMs: number, isLast: boolean): void {
     if (!isLast && nowMs - this.#writtenMs < WRITE_MS) return;
     this.#writtenMs = nowMs;
@@ -41,7 +41,7 @@ export class UsualActsFile {
       replaceFile(this.#path, Buffer.from(text));
       this.#written = text;
     } catch {
-      // A disk that takes nothing is told of by those whose entries count; this is written again in a minute.
+      // The journal and logs report an unwritable disk. This write is retried in a minute.
     }
   }
 }
