@@ -3,23 +3,23 @@ import type { Books, Entry } from "./bookkeeper.ts";
 import type { Witness } from "./witness.ts";
 
 interface Account {
-  /** Numbers given out. */
+  /** Sequence numbers issued. */
   given: number;
-  /** Messages that the mesh has taken responsibility for. */
+  /** Messages that the mesh has acknowledged. */
   acknowledged: number;
-  /** Of these, those of which it has said that nobody will handle them. */
+  /** Of these, the ones reported as dead letters. */
   dead: number;
 }
 
-/** The stream of what comes from outside to a bookkeeper at a priority. */
+/** The name of the stream from outside the mesh to a bookkeeper, at one priority. */
 function streamFromOutside(to: number, priority: number): string {
   return `outside/${priority}>${to}`;
 }
 
-/** What was sent to bookkeepers, kept outside of the mesh: at the end their books must agree with it. */
+/** A record, kept outside the mesh, of what was sent to bookkeepers. Their books must agree with it at the end. */
 export class Accounts {
   readonly #accounts = new Map<string, Account>();
-  /** Numbered messages seen as dead letters, of streams between bookkeepers. */
+  /** Dead letters in each stream between bookkeepers. */
   readonly #deadBetween = new Map<string, number>();
 
   /** The next message of the stream from outside to `to`. */
@@ -34,12 +34,12 @@ export class Accounts {
     };
   }
 
-  /** The mesh has taken the message over. */
+  /** Records that the mesh has acknowledged a message. */
   acknowledged(to: number, priority: number): void {
     this.#accountOf(streamFromOutside(to, priority)).acknowledged++;
   }
 
-  /** The mesh has said that nobody will handle a message. */
+  /** Records a dead letter. */
   dead(letter: DeadLetter): void {
     const { message } = letter;
     if (typeof message !== "object" || message === null || !("stream" in message)) return;
@@ -49,7 +49,7 @@ export class Accounts {
     else this.#deadBetween.set(stream, (this.#deadBetween.get(stream) ?? 0) + 1);
   }
 
-  /** Compares with the books at rest; of `unlisted` dead letters only the number is known. */
+  /** Compares the accounts with the books of a settled mesh. `unlisted` dead letters are known only by their count. */
   audit(books: ReadonlyMap<number, Books>, unlisted: number, witness: Witness): void {
     let missing = 0;
     let example = "";

@@ -5,31 +5,31 @@ import { type Ready, ready } from "../actors/result.ts";
 import type { Misdeeds } from "./misdeeds.ts";
 import type { Witness } from "./witness.ts";
 
-/** A numbered message of a stream, which is of one sender to one target at one priority. */
+/** A numbered message in a stream. A stream has one sender, one target and one priority. */
 export interface Entry {
   readonly stream: string;
   readonly n: number;
-  /** Bookkeepers to pass it on to, each in a stream of its own. Not of what takes time. */
+  /** Bookkeepers to forward it through, each hop in its own stream. Not used together with `takesMs`. */
   readonly pass?: readonly number[];
-  /** How long it takes to be booked, ms. */
+  /** How long the turn takes, ms. */
   readonly takesMs?: number;
 }
 
-/** The books: what has been handled, and what has been sent. */
+/** A bookkeeper's state: what it has handled and sent. */
 export interface Books {
-  /** By stream: the last number and how many there were. */
+  /** By stream: the last number and the message count. */
   readonly handled: Map<string, { last: number; count: number }>;
-  /** By target: how many have been sent. */
+  /** By target: the number of messages sent. */
   readonly sent: Map<number, number>;
-  /** Operations that were prepared for and that were acted on, the last ones. */
+  /** The most recent operations that it prepared for, and that it acted on. */
   readonly prepared: string[];
   readonly acted: string[];
 }
 
-/** Operations remembered; more than can be out at a time. */
+/** Operations remembered; more than can be in flight at once. */
 const REMEMBERED = 16;
 
-/** Lists only: what has keys of its own would be a shape of its own for each agent. */
+/** Arrays only: objects with per-agent keys would create a message shape for each agent. */
 type Snapshot = readonly [
   handled: readonly (string | number)[],
   sent: readonly number[],
@@ -62,14 +62,14 @@ export function restoreBooks(saved: unknown): Books {
   return books;
 }
 
-/** The stream of what one bookkeeper passes on to another. */
+/** The name of the stream from one bookkeeper to another. */
 export function streamOf(from: number, to: number): string {
   return `${from}>${to}`;
 }
 
 /**
- * An agent of the mesh itself that keeps books of all that it handles, acts on and sends. Its state has a snapshot, so
- * each message must have its effect on the books exactly once, whatever dies: what contradicts them is accused.
+ * An in-process agent that records everything it handles, acts on and sends. Its state has a snapshot, so each message
+ * must affect the books exactly once, whatever crashes. Any contradiction is reported as a violation.
  */
 export function bookkeeper(witness: Witness, misdeeds: Misdeeds): Behavior<Books> {
   return defineAgent<Books, unknown, unknown>({
@@ -81,7 +81,7 @@ export function bookkeeper(witness: Witness, misdeeds: Misdeeds): Behavior<Books
     // The default of a mesh with a data directory, which a simulated one does not have.
     onFailure: "restore",
 
-    // Not async: what a turn sends is only then one with its completion, and cannot be sent again after a death.
+    // Not async: only then do a turn's sends commit atomically with its completion, so a crash cannot repeat them.
     receive(books, message, ctx) {
       const { self, envelope } = ctx;
       witness.turn(self, envelope.sequence, envelope.deadlineMs);
@@ -108,7 +108,7 @@ export function bookkeeper(witness: Witness, misdeeds: Misdeeds): Behavior<Books
   });
 }
 
-/** Takes its time to be READY. */
+/** Answers READY after a random delay. */
 async function prepare(
   books: Books,
   { id, verb }: OperationEnvelope,
@@ -116,7 +116,7 @@ async function prepare(
   witness: Witness,
   misdeeds: Misdeeds,
 ): Promise<Ready<undefined>> {
-  // What only looks may be done twice, also on behalf of another, and is not saved.
+  // A read-only operation may run twice, also on another agent's behalf, and is not saved.
   const counts = verb !== "observe";
   if (counts && books.prepared.includes(id))
     witness.accuse("once", `agent ${ctx.self} was READY for ${id} and is asked again`);

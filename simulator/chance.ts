@@ -1,17 +1,17 @@
 import type { Random } from "../actors/ports.ts";
 import { seededRandom } from "../runtime/machine/clock.ts";
 
-/** Draws of one kind of chance in a run: what one kind draws changes nothing for the others. */
+/** An independent random stream for one aspect of a run: drawing from it does not affect the other streams. */
 export class Chance {
   readonly #random: Random;
 
-  /** `name` is the kind; the same seed and name draw the same. */
+  /** `name` identifies the stream; the same seed and name give the same numbers. */
   constructor(seed: number, name: string) {
     let mixed = 0x811c9dc5 ^ (seed % 2 ** 32);
     for (const char of `${Math.floor(seed / 2 ** 32)}/${name}`)
       mixed = Math.imul(mixed ^ char.charCodeAt(0), 0x01000193);
     this.#random = seededRandom(mixed);
-    // Neighbouring seeds begin alike.
+    // Discard the first values, which are similar for neighbouring seeds.
     for (let i = 0; i < 3; i++) this.#random.next();
   }
 
@@ -35,7 +35,7 @@ export class Chance {
     return from + this.#random.next() * (to - from);
   }
 
-  /** A waiting time of a process without memory, with this mean. */
+  /** An exponentially distributed waiting time with this mean. */
   wait(mean: number): number {
     return -Math.log(1 - this.#random.next()) * mean;
   }

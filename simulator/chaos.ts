@@ -17,7 +17,7 @@ import type { Threads } from "./threads.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 const HOUR_MS = 3_600_000;
-/** A death at a failpoint comes within this time, or between two cycles then. */
+/** An armed failpoint kills its thread within this time. If it is not reached, the thread dies between two cycles. */
 const ARMED_MS = 200;
 const FAILPOINTS: readonly Failpoint[] = [
   "frame-taken",
@@ -28,7 +28,7 @@ const FAILPOINTS: readonly Failpoint[] = [
   "commit-published",
 ];
 
-/** What faults are done to. */
+/** The parts of the simulation that faults are injected into. */
 export interface ChaosPorts {
   readonly profile: FaultProfile;
   readonly chance: Chance;
@@ -40,11 +40,11 @@ export interface ChaosPorts {
   readonly disk: Disk;
   readonly misdeeds: Misdeeds;
   readonly headquarters: Headquarters;
-  /** Agents that may crash: all but those that keep books, whose state a restart would throw away. */
+  /** Agents that may crash: all but bookkeepers, whose state a restart would discard. */
   readonly mayCrash: (agent: number) => boolean;
 }
 
-/** Lets things go wrong: by chance, at the rates of a profile, and by order. */
+/** Injects faults: at random, at a profile's rates, and on request. */
 export class Chaos {
   readonly #ports: ChaosPorts;
   #isOver = false;
@@ -53,7 +53,7 @@ export class Chaos {
     this.#ports = ports;
   }
 
-  /** Begins to let things go wrong by chance. */
+  /** Starts injecting random faults. */
   begin(): void {
     const { profile, chance } = this.#ports;
     const { topology } = this.#ports.headquarters.dispatcher.view;
@@ -117,7 +117,7 @@ export class Chaos {
     );
   }
 
-  /** Nothing goes wrong any more, by chance or of itself. */
+  /** Stops injecting faults, and heals the network, disk and agents. */
   end(): void {
     this.#isOver = true;
     this.#ports.network.heal();
@@ -138,7 +138,7 @@ export class Chaos {
     again();
   }
 
-  /** Does it, and counts it when it has really happened. */
+  /** Injects a fault, and counts it if it took effect. */
   inflict(fault: Fault): void {
     const { threads, misdeeds, headquarters } = this.#ports;
     const { topology } = headquarters.dispatcher.view;
@@ -207,19 +207,19 @@ export class Chaos {
       const first = cluster * topology.agentsPerCluster;
       for (let agent = first; agent < first + topology.agentsPerCluster; agent++) {
         if (!mayCrash(agent)) continue;
-        // Nobody waits for the answer: that the thread is gone meanwhile is the mesh's affair.
+        // The result is not awaited. If the thread dies meanwhile, the mesh has to deal with it.
         headquarters.interventions.kill(addressOf(topology, agent)).catch(() => {});
       }
     });
   }
 
-  /** Whoever holds the role ends, as an operator would have it. */
+  /** Kills a role's holder, as an operator would. */
   #killHolder(name: "kill-coordinator" | "kill-lead", about: number, address: string): void {
     const { headquarters, threads } = this.#ports;
     threads.inside(0, () => {
       headquarters.interventions.kill(address).then(
         () => this.#note(name, about),
-        // Its thread was gone for too long to be asked.
+        // Its thread was down for too long to answer.
         () => {},
       );
     });

@@ -2,9 +2,7 @@ import { type Append, type ConflictLog, promised } from "../runtime/api/conflict
 import { MemoryLog } from "../runtime/conflicts/memory-log.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/**
- * Ways of a disk to go wrong: it takes nothing; it takes what it is given and does not say so; it takes its time.
- */
+/** Disk faults: writes fail; writes succeed but report an error; writes are slow. */
 export const DISK_FAULTS = ["full", "silent", "slow"] as const;
 
 export type DiskFault = (typeof DISK_FAULTS)[number];
@@ -12,7 +10,7 @@ export type DiskFault = (typeof DISK_FAULTS)[number];
 /** A write to a slow disk takes this long, ms. */
 const SLOW_MS = 400;
 
-/** The disk under the log of conflicts: what it has said to have taken, it has. */
+/** The simulated disk under the conflict log. It keeps every write that it has acknowledged. */
 export class Disk {
   readonly #time: VirtualTime;
   #file = new MemoryLog();
@@ -23,28 +21,28 @@ export class Disk {
     this.#time = time;
   }
 
-  /** From now on until then it goes wrong in this way. */
+  /** Makes the disk fail in this way until `untilMs`. */
   spoil(fault: DiskFault, untilMs: number): void {
     this.#fault = fault;
     this.#untilMs = untilMs;
   }
 
-  /** Nothing is wrong with it any more. */
+  /** Ends the current fault. */
   heal(): void {
     this.#fault = undefined;
   }
 
-  /** Loses all that it had said to have taken, as no disk may: for tests of the invariants. */
+  /** Loses all acknowledged writes, which no disk may do. For tests of the invariants. */
   wipe(): void {
     this.#file = new MemoryLog();
   }
 
-  /** What is really on it. */
+  /** The disk's actual contents. */
   get file(): MemoryLog {
     return this.#file;
   }
 
-  /** The log on it, as its mesh sees it. */
+  /** The log as the mesh sees it, with faults. */
   get log(): ConflictLog {
     return { ...promised(this.#file), append: (entries, after) => this.#append(entries, after) };
   }
@@ -59,7 +57,7 @@ export class Disk {
         this.#time.later(SLOW_MS, resolve);
       });
     if (fault === "full") throw new Error("ENOSPC: no space left on device, write, as simulated");
-    // The call before succeeded, and nobody heard of it.
+    // The previous call succeeded but was reported as failed.
     const hasAlready = after !== undefined && this.#file.head().count === after + entries.length;
     if (!hasAlready) this.#file.append(entries);
     if (fault === "silent") throw new Error("EIO: i/o error, fdatasync, as simulated");

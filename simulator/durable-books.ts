@@ -4,20 +4,20 @@ import { ready } from "../actors/result.ts";
 import type { SimulatedMesh } from "./simulated-mesh.ts";
 import type { Witness } from "./witness.ts";
 
-/** A durable message. Its turn books `id`, and sends each of `sends` on, durably. */
+/** A durable message. Its turn records `id` and sends each of `sends` durably. */
 export interface Entry {
   readonly id: number;
   readonly sends?: readonly Send[];
   /** How long its turn takes, ms. */
   readonly takesMs?: number;
-  /** How many entries its sender had booked: a turn that is repeated elsewhere sends another number. */
+  /** How many entries its sender had recorded, so a turn that is repeated on another node sends a different number. */
   readonly booked?: number;
 }
 
 /** An entry, and the agent that gets it. */
 export type Send = readonly [to: number, entry: Entry];
 
-/** An agent whose state is the numbers that it has handled. `turn` hears of each, `wait` lets time pass in one. */
+/** An agent whose state is the list of ids it has handled. It calls `turn` for each message, and `wait` to delay. */
 export function bookkeeper(
   turn: (agent: number, id: number) => void,
   wait: (agent: number, ms: number) => Promise<void>,
@@ -28,7 +28,7 @@ export function bookkeeper(
     restore: (saved) => saved as number[],
     receive(ids, { id, sends = [], takesMs }, ctx) {
       turn(ctx.self, id);
-      // The sends of a turn that is cut off are recognised by their content, so theirs must not change.
+      // The sends of an interrupted turn are deduplicated by content, so a slow turn's sends must not vary.
       const more = takesMs === undefined ? { booked: ids.length } : {};
       for (const [to, entry] of sends)
         ctx.tell(to as ActorRef<Entry>, { ...entry, ...more }, { durable: true });
@@ -41,7 +41,7 @@ export function bookkeeper(
   }) as unknown as Behavior;
 }
 
-/** What was promised to outlive any node, and whether it has: it stands in the state of its agent, once. */
+/** Records accepted durable messages, and checks that each ends up in its agent's state exactly once. */
 export class DurableBooks {
   readonly #promised: { agent: number; entry: Entry; by: string }[] = [];
 
@@ -53,7 +53,7 @@ export class DurableBooks {
     return this.#promised.length;
   }
 
-  /** At rest; `hostOf` is the mesh that runs an agent. */
+  /** Call it when the nodes have settled. `hostOf` returns the mesh that runs an agent. */
   audit(hostOf: (agent: number) => SimulatedMesh, witness: Witness): void {
     const look = (agent: number, { id, sends = [] }: Entry, by: string): void => {
       const { threads, headquarters } = hostOf(agent);

@@ -5,25 +5,25 @@ import type { Elsewhere, NearSide } from "./elsewhere.ts";
 import type { Misdeeds } from "./misdeeds.ts";
 import type { Witness } from "./witness.ts";
 
-/** The other side is measured at every so many heartbeats, and before first use. */
+/** The remote system is probed before first use, and then once per this many heartbeats. */
 const PROBE_EVERY = 4;
-/** Its clock, which moves slowly against ours, at every so many. */
+/** Its clock drifts slowly, and is sampled once per this many heartbeats. */
 const CLOCK_EVERY = 32;
 
-/** What agents that stand for systems elsewhere need of the simulation. */
+/** The parts of the simulation that proxy agents for remote systems use. */
 export interface ElsewhereAgentPorts {
   readonly elsewhere: Elsewhere;
   readonly misdeeds: Misdeeds;
   readonly witness: Witness;
-  /** Thread of an agent: with a sender's own count of messages it tells them all apart. */
+  /** An agent's thread. With the sender's sequence number it makes a message id unique. */
   readonly threadOf: (agent: number) => number;
-  /** What such an agent is said to be able to do. */
+  /** The capabilities that the agent declares. */
   readonly capabilities: readonly string[];
 }
 
-/** What a liar makes of its impedance: traffic goes to who is fast. */
+/** The factor by which a lying agent understates its impedance, to attract traffic. */
 const LIE = 0.1;
-/** Ids of messages by thread: a sender counts below 2^45. */
+/** Multiplier that packs the thread into a message id; sequence numbers stay below 2^45. */
 const THREADS = 256;
 
 /** A question with one right answer. */
@@ -34,8 +34,8 @@ function isQuestion(message: unknown): boolean {
 }
 
 /**
- * An agent whose work is done elsewhere: READY when the other side has said so, and not before. Its state is its end of
- * the link, and nothing that would have to be saved.
+ * A proxy agent for a remote system: READY only once the remote side has said so. Its state is its end of the link,
+ * which needs no snapshot.
  */
 export function elsewhereAgent(ports: ElsewhereAgentPorts): Behavior<NearSide> {
   const { elsewhere, misdeeds, witness, threadOf, capabilities } = ports;

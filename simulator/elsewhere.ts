@@ -6,18 +6,18 @@ import type { Measured, Replays } from "./replays.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 import type { Witness } from "./witness.ts";
 
-/** Ids remembered: a message that is delivered again may have a whole mailbox of others before it. */
+/** Ids remembered for deduplication. A redelivered message may come after a whole mailbox of others. */
 const IDS_KEPT = 2048;
-/** Frames of an exchange: the request, the reply, and the word that each has arrived. */
+/** Frames per exchange: the request, the reply, and an acknowledgement of each. */
 const FRAMES = 4;
-/** A frame is sent again first after so many round trips of its path. */
+/** A frame is first retried after this many round trips. */
 const FIRST_RETRY = 3;
 
-/** What the mesh asks of an agent elsewhere; `id` is the same when it asks again. */
+/** A request to a remote system; a retry has the same `id`. */
 interface Request {
   readonly id: number;
   readonly deadlineMs: number;
-  /** Whether the asker waits for the answer to arrive, and not only for the other side to be READY. */
+  /** Whether the caller waits for the answer to travel back, rather than only for the remote side to be READY. */
   readonly wantsAnswer: boolean;
 }
 
@@ -27,16 +27,16 @@ interface Reply {
   readonly wantsAnswer: boolean;
 }
 
-/** A system elsewhere for which an agent of the mesh stands: it does one thing at a time, and each thing once. */
+/** A remote system behind a proxy agent. It handles one request at a time, and each only once. */
 class FarSide {
   readonly agent: number;
-  /** Its own memory of what it has taken up, which it keeps with its state. */
+  /** Its own record of the requests that it has started, kept with its state. */
   readonly done: DoneIds = new DoneIds(IDS_KEPT);
-  /** What it has really ended, for the witness: it has done it, or it was too late to begin. */
+  /** For the invariant check: the requests that really ended, either completed or expired before they began. */
   readonly ended: DoneIds = new DoneIds(2 * IDS_KEPT);
   freeMs = 0;
   retryAtMs: number = Number.POSITIVE_INFINITY;
-  /** Undefined as long as no frame was carried by itself: of most systems none ever is. */
+  /** Undefined until a frame is simulated individually, which never happens for most systems. */
   sender: LinkSender<Reply> | undefined = undefined;
   #receiver: LinkReceiver<Request> | undefined = undefined;
 
@@ -50,11 +50,11 @@ class FarSide {
   }
 }
 
-/** The mesh's end of the link to one of them: it lives and dies with an incarnation of its agent. */
+/** The mesh's end of the link to a remote system. It lasts for one incarnation of its agent. */
 export class NearSide {
   readonly agent: number;
   readonly epoch: number;
-  /** The call that is out: 0 when none is. */
+  /** The id of the pending call; 0 when there is none. */
   waitsFor = 0;
   sentMs = 0;
   wantsAnswer = false;
@@ -81,13 +81,13 @@ export class NearSide {
     return this.#receiver;
   }
 
-  /** Whether nothing that it has sent is under way. */
+  /** Whether it has no unacknowledged frames. */
   get isQuiet(): boolean {
     return this.#sender === undefined || this.#sender.waiting === 0;
   }
 }
 
-/** An exchange of which no frame goes wrong: due when the reply has come. */
+/** An exchange without faults, simulated as one timer that fires when the reply arrives. */
 class SmoothExchange implements Reply, TimerTarget {
   readonly near: NearSide;
   readonly far: FarSide;
@@ -116,30 +116,30 @@ class SmoothExchange implements Reply, TimerTarget {
   }
 }
 
-/** What the world elsewhere needs. */
+/** The dependencies of the remote systems. */
 export interface ElsewherePorts {
   readonly time: VirtualTime;
   readonly network: Network;
   readonly witness: Witness;
   readonly replays: Replays;
   readonly agents: number;
-  /** Does something in the event loop of the thread on which an agent lives. */
+  /** Runs `act` in the event loop of the agent's thread. */
   readonly inside: (agent: number, act: () => void) => void;
-  /** Lets a test put other receivers and memories in their place. */
+  /** Lets a test tamper with a remote system's receiver and deduplication. */
   readonly sabotage?:
     | ((far: { receiver: LinkReceiver<unknown>; done: DoneIds }) => void)
     | undefined;
 }
 
-/** All systems elsewhere, and the links to them. */
+/** All simulated remote systems, and the links to them. */
 export class Elsewhere {
   readonly #ports: ElsewherePorts;
   readonly #far: (FarSide | undefined)[];
   readonly #near: (NearSide | undefined)[];
   readonly #epochs: Float64Array;
-  /** By agent: heartbeats of this incarnation so far. In a column, for all are counted every few seconds. */
+  /** By agent: the heartbeats of this incarnation. A typed array, because all are updated every few seconds. */
   readonly #beats: Uint32Array;
-  /** By deadline: who waits, and for which id, in turn. */
+  /** By deadline: the waiting calls, as alternating link ends and ids. */
   readonly #deadlines = new Map<number, (NearSide | number)[]>();
 
   constructor(ports: ElsewherePorts) {
@@ -150,7 +150,7 @@ export class Elsewhere {
     this.#beats = new Uint32Array(ports.agents);
   }
 
-  /** The mesh's end for a new incarnation of an agent; what the one before waits for is not for anybody. */
+  /** Creates the mesh's end for an agent's new incarnation. Replies to the previous one are discarded. */
   attach(agent: number): NearSide {
     const near = new NearSide(agent, ++this.#epochs[agent], this.#firstRetryMs(agent));
     this.#near[agent] = near;
@@ -167,7 +167,7 @@ export class Elsewhere {
     return Math.max(50, FIRST_RETRY * this.#ports.replays.roundTripMs(agent));
   }
 
-  /** The agent's thread is gone, and its end of the link with it: what was called there is never answered. */
+  /** Drops the mesh's end when the agent's thread dies. Its pending call never settles. */
   detach(agent: number): void {
     const near = this.#near[agent];
     if (near === undefined) return;
@@ -175,7 +175,7 @@ export class Elsewhere {
     this.#near[agent] = undefined;
   }
 
-  /** How far away the agent is and how long it works, as of its next message. */
+  /** The round-trip and processing time of the agent's next message; undefined while it is partitioned. */
   probe(agent: number): Measured | undefined {
     const { network, replays } = this.#ports;
     if (network.isCut(agent)) return undefined;
@@ -184,9 +184,9 @@ export class Elsewhere {
   }
 
   /**
-   * Has the system do what `id` stands for. Rejects with MESH_DEADLINE at `deadlineMs`; an agent has one call out at
-   * a time. Without `wantsAnswer` word of it takes no time on its way back, as with trace agents: of an operation an
-   * agent is READY when its other side is. It can be lost all the same.
+   * Sends request `id` to the remote system. Rejects with MESH_DEADLINE at `deadlineMs`. An agent has one call pending
+   * at a time. Without `wantsAnswer` the reply takes no time to return, as with trace agents: in an operation, an agent
+   * is READY when its remote side is. The reply can still be lost.
    */
   call(near: NearSide, id: number, deadlineMs: number, wantsAnswer: boolean): Promise<Measured> {
     const { time } = this.#ports;
@@ -210,8 +210,8 @@ export class Elsewhere {
   }
 
   /**
-   * An exchange of which no frame goes wrong, over a link on which nothing is under way: it is known now when the
-   * answer comes, and the frames need not be carried one by one. False when that is not so.
+   * The fast path for a fault-free exchange on an idle link: the reply time is known now, so the frames need not be
+   * simulated one by one. False when it does not apply.
    */
   #callAtOnce(near: NearSide, request: Request): boolean {
     const { agent } = near;
@@ -239,12 +239,12 @@ export class Elsewhere {
     this.#finish(far, exchange.id);
     this.#ports.inside(near.agent, () => {
       if (this.#near[near.agent] === near) this.#answer(near, exchange);
-      // The one that asked is gone; its successor may have asked again.
+      // The caller is gone, but its successor may have asked again.
       else this.#reply(far, exchange);
     });
   };
 
-  /** It has done what it was asked. */
+  /** Records a completed request, and reports a duplicate. */
   #finish({ agent, ended }: FarSide, id: number): void {
     if (ended.has(id))
       this.#ports.witness.accuse("once", `agent ${agent} did ${id} twice elsewhere`);
@@ -259,7 +259,7 @@ export class Elsewhere {
     settle?.({ processingMs, rttMs: wantsAnswer ? wayMs : 2 * wayMs });
   }
 
-  /** Those that wait until then at most: the agents of an operation, whose deadline is one. */
+  /** The calls with this deadline. All agents of an operation share one, and so share a timer. */
   #deadlineOf(deadlineMs: number): (NearSide | number)[] {
     const known = this.#deadlines.get(deadlineMs);
     if (known !== undefined) return known;
@@ -318,7 +318,7 @@ export class Elsewhere {
   #do(far: FarSide, { id, deadlineMs, wantsAnswer }: Request): void {
     const { time, replays } = this.#ports;
     if (far.done.has(id)) {
-      // Who asks again about what it is at will hear of it when it is done.
+      // A repeat of a request that is still in progress is answered when that completes.
       if (far.ended.has(id)) this.#reply(far, { id, processingMs: 0, wantsAnswer });
       return;
     }
@@ -340,7 +340,7 @@ export class Elsewhere {
     const { time } = this.#ports;
     far.sender ??= new LinkSender(0);
     const frame = far.sender.send(reply, time.currentMs);
-    // Nobody listens any more: whoever wants to know asks again.
+    // The window is full because the caller has stopped acknowledging. It asks again if it needs the reply.
     if (frame === undefined) return;
     this.#carryReply(far, frame);
     this.#watchFar(far, far.sender);
@@ -366,7 +366,7 @@ export class Elsewhere {
     for (const reply of replies) this.#answer(near, reply);
   }
 
-  /** Sends again what is not acknowledged, for as long as somebody waits for it. */
+  /** Retries unacknowledged frames while any remain. */
   #watchNear(near: NearSide): void {
     const { time } = this.#ports;
     const dueMs = near.sender.nextDueMs;
@@ -374,7 +374,7 @@ export class Elsewhere {
     near.retryAtMs = dueMs;
     time.at(dueMs, () => {
       near.retryAtMs = Number.POSITIVE_INFINITY;
-      // An incarnation that is gone sends nothing.
+      // A dead incarnation sends nothing.
       if (this.#near[near.agent] !== near) return;
       for (const frame of near.sender.retry(time.currentMs)) this.#carryRequest(near, frame);
       if (near.sender.waiting > 0) this.#watchNear(near);

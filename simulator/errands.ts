@@ -2,11 +2,11 @@ import { type Behavior, defineAgent } from "../actors/behavior.ts";
 import type { ActorRef } from "../actors/ref.ts";
 import { type Ready, ready } from "../actors/result.ts";
 
-/** What agents are told: a message of about 256 bytes. */
+/** A load-test message of about 256 bytes. */
 export interface Errand {
-  /** So many agents are to have it after this one, each of whom passes it on to another. */
+  /** The number of further agents that it is forwarded to, one after the other. */
   readonly hands: number;
-  /** The agent awaits something for so long before it is READY. */
+  /** How long the agent awaits before it is READY, ms. */
   readonly takesMs?: number;
   readonly text: string;
 }
@@ -14,12 +14,12 @@ export interface Errand {
 const TEXT = "x".repeat(230);
 const GOLDEN = (Math.sqrt(5) - 1) / 2;
 
-/** An errand of so many hands after the first. */
+/** A message that is forwarded `hands` times. */
 export function errand(hands: number): Errand {
   return { hands, text: TEXT };
 }
 
-/** Agents that run errands, and count them: a load of which only the mesh itself costs anything. */
+/** Load agents that only forward and count messages, so that the only cost is the mesh's own. */
 export class Errands {
   /** Messages handled so far, by all agents. */
   handled = 0;
@@ -27,7 +27,7 @@ export class Errands {
   readonly #agents: number;
   #turn = 0;
 
-  /** For a mesh of so many agents. */
+  /** `agents` is the size of the mesh. */
   constructor(agents: number) {
     this.#agents = agents;
     const handle = (): Ready<undefined> => {
@@ -43,7 +43,7 @@ export class Errands {
     }) as unknown as Behavior;
   }
 
-  /** Another agent each time, anywhere in the mesh: steps of the golden section come everywhere equally often. */
+  /** The next target agent. Golden-ratio steps spread the targets evenly over the mesh. */
   next(): number {
     this.#turn = (this.#turn + GOLDEN) % 1;
     return Math.floor(this.#turn * this.#agents);

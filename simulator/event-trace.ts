@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-/** What is noted of a run, in the order of its codes. */
+/** The event types of a trace, in the order of their codes. */
 export const EVENTS = [
   "cycle",
   "turn",
@@ -18,14 +18,14 @@ export const EVENTS = [
 
 export type EventName = (typeof EVENTS)[number];
 
-/** Numbers of a record: time, event, and two that say more. */
+/** Numbers per record: time, event and two details. */
 const FIELDS = 4;
 const RECORDS = 1024;
 
 /**
- * Everything that happened in a run as a stream of records, of which the SHA-256 is kept: two runs are the same when
- * their hashes are. A record is four little-endian doubles: virtual ms since the beginning, the event's place in
- * {@link EVENTS}, and two numbers of it (a thread, an agent, a message).
+ * Hashes every event of a run with SHA-256: two runs are identical when their hashes are. A record is four
+ * little-endian doubles: virtual ms since the start, the event's index in {@link EVENTS}, and two details (such as a
+ * thread, an agent or a message).
  */
 export class EventTrace {
   readonly #hash = createHash("sha256");
@@ -46,7 +46,7 @@ export class EventTrace {
     return this.#records;
   }
 
-  /** How often an event has been noted. */
+  /** How often an event has been recorded. */
   count(event: EventName): number {
     return this.#counts[EVENTS.indexOf(event)];
   }
@@ -78,12 +78,12 @@ export class EventTrace {
   }
 }
 
-/** Codes of the events: their places in {@link EVENTS}. */
+/** Event codes: their indexes in {@link EVENTS}. */
 export const Event: Readonly<Record<EventName, number>> = Object.freeze(
   Object.fromEntries(EVENTS.map((name, code) => [name, code])),
 ) as Readonly<Record<EventName, number>>;
 
-/** A record of a trace's bytes as a line of text. */
+/** Formats the bytes of a trace as one line of text per record. */
 export function readRecords(bytes: Uint8Array): string[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const lines: string[] = [];

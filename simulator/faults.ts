@@ -1,45 +1,45 @@
 import type { Failpoint } from "../runtime/dispatch/dispatcher.ts";
 import type { DiskFault } from "./disk.ts";
 
-/** What can go wrong in a simulated mesh, by chance. Times are ms; what comes by the hour comes at random. */
+/** The random faults of a simulated mesh. Times are in ms; hourly rates are the means of random arrivals. */
 export interface FaultProfile {
   readonly name: string;
-  /** Of each frame between the mesh and an agent elsewhere: the probability that it is lost, doubled, held up. */
+  /** Per frame between the mesh and a remote system: the probability of loss, duplication and reordering. */
   readonly loss: number;
   readonly duplication: number;
   readonly reordering: number;
-  /** Parts of the agents elsewhere that cannot be reached for a while. */
+  /** Partitions, which make a share of the remote systems unreachable for a while. */
   readonly partitionsAnHour: number;
   readonly partitionShare: number;
   readonly partitionMs: number;
   /** Probability that a turn of an agent throws. */
   readonly crashes: number;
-  /** Workers that die at any point of their duty, hang in a turn, or do not run for a while. */
+  /** Workers that die at any point of their cycle, or hang in a turn. */
   readonly workerDeathsAnHour: number;
   readonly workerHangsAnHour: number;
-  /** Workers whose successor takes long to come: the machine has no memory for it, say. */
+  /** Workers whose successor is slow to start, for example for lack of memory. */
   readonly workerOutagesAnHour: number;
   readonly workerOutageMs: number;
   readonly workerStallsAnHour: number;
   readonly workerStallMs: number;
   /** All agents of a cluster fail at once, which restarts them under their lead. */
   readonly clusterFailuresAnHour: number;
-  /** The coordinator of a sector or the lead of a cluster fails by itself: its worker and its agents go on. */
+  /** A sector's coordinator or a cluster's lead fails alone, while its worker and agents keep running. */
   readonly coordinatorDeathsAnHour: number;
   readonly leadDeathsAnHour: number;
-  /** Main does nothing for a while: sectors are on their own. */
+  /** Main stalls for a while, and the sectors run without it. */
   readonly mainStallsAnHour: number;
   readonly mainStallMs: number;
-  /** The disk under the log of conflicts takes nothing, says nothing, or takes its time, for a while. */
+  /** The disk under the conflict log is full, reports false errors or is slow, for a while. */
   readonly diskFaultsAnHour: number;
   readonly diskFaultMs: number;
-  /** How far the clock of an agent elsewhere may be off, ms, and how fast it may drift. */
+  /** Maximum offset of a remote system's clock, ms, and its maximum drift. */
   readonly clockOffsetMs: number;
   readonly clockDriftPpm: number;
-  /** Share of the agents elsewhere that answer wrong and lie about their impedance, and how often they do. */
+  /** Share of remote agents that answer wrongly and lie about their impedance, and how often they do so. */
   readonly byzantineShare: number;
   readonly byzantineRate: number;
-  /** So many messages, at once, to one agent. */
+  /** Floods of `floodMessages` messages at once to one agent. */
   readonly floodsAnHour: number;
   readonly floodMessages: number;
 }
@@ -101,8 +101,8 @@ const CRASHES = {
 };
 
 /**
- * Named mixes of faults. `default` is an hour in the life of a mesh of which most is well; the others are so bad that
- * a run of half a minute sees them all, for finding what is wrong with the runtime.
+ * Named fault mixes. `default` models an hour of a mostly healthy mesh. The others are for finding runtime bugs, and
+ * are harsh enough that a run of half a minute sees all their faults.
  */
 export const FAULT_PROFILES: readonly FaultProfile[] = Object.freeze([
   NONE,
@@ -152,14 +152,14 @@ export const FAULT_PROFILES: readonly FaultProfile[] = Object.freeze([
   },
 ]);
 
-/** One thing that goes wrong, by script or by chance. */
+/** One fault, scripted or random. */
 export type Fault =
   | {
       readonly kind: "kill-worker";
       readonly thread: number;
-      /** Where in its duty; between two steps when not given. */
+      /** The failpoint at which it dies; between two steps when omitted. */
       readonly at?: Failpoint;
-      /** By order: no message is to blame. */
+      /** A deliberate kill: no message is blamed. */
       readonly blameless?: boolean;
     }
   | { readonly kind: "hang-worker"; readonly thread: number }
@@ -168,7 +168,7 @@ export type Fault =
   | { readonly kind: "spoil-disk"; readonly how: DiskFault; readonly ms: number }
   | { readonly kind: "fail-cluster"; readonly cluster: number }
   | { readonly kind: "kill-coordinator"; readonly sector: number }
-  /** `cluster` counts over the whole mesh. */
+  /** `cluster` is a mesh-wide index. */
   | { readonly kind: "kill-lead"; readonly cluster: number }
   | { readonly kind: "crash-agent"; readonly agent: number }
   | {
@@ -178,18 +178,18 @@ export type Fault =
       readonly sector?: number;
     }
   | { readonly kind: "flood"; readonly agent: number; readonly messages: number }
-  /** This share of the agents says from now on that it takes so many times as long as it does, all of them at once. */
+  /** From now on this share of the agents, in collusion, reports times that are `factor` times the real ones. */
   | { readonly kind: "timing-attack"; readonly share: number; readonly factor: number }
-  /** These agents answer a question with one right answer as nobody else does, from now on. */
+  /** From now on these agents give a wrong answer to a question with one right answer. */
   | { readonly kind: "corrupt"; readonly agents: readonly number[] };
 
-/** A fault at a time, ms since the beginning of the run. */
+/** A fault at a given time, ms since the start of the run. */
 export interface ScriptedFault {
   readonly atMs: number;
   readonly fault: Fault;
 }
 
-/** How often each fault really happened; of frames and turns, how many were hit. */
+/** How often each fault took effect. For frames and turns, the number affected. */
 export type FaultCounts = Record<FaultName, number>;
 
 export const FAULT_NAMES = [

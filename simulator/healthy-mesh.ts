@@ -1,6 +1,6 @@
 /**
- * Checks the invariant `safeguards`: a mesh of healthy agents takes bursts of asks, heavy cascades and pauses of the whole
- * process, and no safeguard may act. Turns take virtual time here, so workers really fall behind.
+ * Checks the invariant `safeguards`: a mesh of healthy agents gets bursts of asks, heavy cascades and pauses of the
+ * whole process, and no safeguard may act. Turns take virtual time here, so workers really fall behind.
  */
 import { type Behavior, defineAgent } from "../actors/behavior.ts";
 import { ready } from "../actors/result.ts";
@@ -36,7 +36,7 @@ interface Work {
   readonly asks?: number;
 }
 
-/** How a run went. */
+/** The result of a run. */
 export interface HealthyMeshOutcome {
   readonly violation: Violation | undefined;
   /** Asks that timed out behind others: shows that the workers were overloaded. */
@@ -44,7 +44,7 @@ export interface HealthyMeshOutcome {
   readonly pauses: number;
 }
 
-/** Runs one seed. `sabotage` can take a fix out of the started mesh, for tests of the invariant. */
+/** Runs one seed. `sabotage` can disable a fix in the started mesh, for tests of the invariant. */
 export function runHealthyMesh(
   seed: number,
   sabotage?: (mesh: SimulatedMesh) => void,
@@ -127,7 +127,7 @@ class HealthyMesh {
 
   async #use(): Promise<void> {
     const chance = this.#chance;
-    // Half of the runs meet their first burst with nothing measured.
+    // Half of the runs get their first burst before any baseline is measured.
     if (chance.happens(0.5)) await this.#askAll(WARM_TURNS, () => ({ cpuMs: 0 }));
     for (let round = 0; round < ROUNDS; round++) {
       if (chance.happens(0.4)) this.#pauseIn(chance.between(0, 3_000));
@@ -141,7 +141,7 @@ class HealthyMesh {
     const chance = this.#chance;
     const cpuMs = chance.pick([1, 10, 30]);
     const isNested = chance.happens(0.5);
-    // Even agents ask odd ones, which ask nobody: no cycles.
+    // Even-numbered agents ask odd-numbered ones, which ask none, so there are no cycles.
     return this.#askAll(chance.pick([1, 4, 12]), (agent) =>
       isNested && agent % 2 === 0 ? { cpuMs, asks: 1 + 2 * chance.below(AGENTS / 2) } : { cpuMs },
     );
@@ -171,7 +171,7 @@ class HealthyMesh {
       this.#accuse(`a cascade at ${String(at)} on the idle mesh skips ${skipped} agents`);
   }
 
-  /** Suspends the whole process. The threads go on in any order, as after SIGCONT. */
+  /** Suspends the whole process. The threads resume in any order, as after SIGCONT. */
   #pauseIn(delayMs: number): void {
     const chance = this.#chance;
     const pauseMs = chance.pick([500, 3_000, 40_000]);

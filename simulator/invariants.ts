@@ -8,20 +8,20 @@ import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import type { Disk } from "./disk.ts";
 import type { Witness } from "./witness.ts";
 
-/** An agent that is away for longer has been forgotten: its restart waits at most 10 s, and a worker may die again. */
+/** An agent down for longer has been forgotten, ms. A restart waits at most 10 s, and a worker may die again. */
 const HEALING_MS = 25_000;
-/** Counts that go down as well. */
+/** Counts that may decrease. */
 const MAY_FALL: ReadonlySet<number> = new Set([Count.IN_FLIGHT]);
 
-/** Looks at the shared memory of a mesh, as it is committed, and accuses it of what must not be. */
+/** Checks the invariants against a mesh's committed shared memory, and reports violations. */
 export class Invariants {
   readonly #main: Dispatcher;
   readonly #witness: Witness;
-  /** Committed counts by thread, as of the last look. */
+  /** Committed counts by thread, as of the last check. */
   readonly #counts: readonly Float64Array[];
   readonly #controls: readonly Float64Array[];
   readonly #now = new Float64Array(COUNT_COUNT);
-  /** By agent: since when it is away, ms; 0 while it is not. */
+  /** By agent: the time at which it went down, ms; 0 while it is up. */
   readonly #awaySinceMs: Float64Array;
   #logHead = EMPTY_CHAIN;
 
@@ -36,7 +36,7 @@ export class Invariants {
     this.#awaySinceMs = new Float64Array(view.topology.agents);
   }
 
-  /** Messages: the law of conservation of each thread, and that no count is taken back. */
+  /** Checks that each thread accounts for every accepted message, and that no count decreases. */
   lookAtCounts(): void {
     for (let thread = 0; thread < this.#controls.length; thread++) {
       const now = this.#now;
@@ -62,7 +62,7 @@ export class Invariants {
     }
   }
 
-  /** Agents: each is there, or ended, or on its way back. */
+  /** Checks that every agent is running, has ended, or is restarting in time. */
   lookAtTree(nowMs: number): void {
     const { registry, topology } = this.#main.view;
     for (let agent = 0; agent < topology.agents; agent++) {
@@ -82,14 +82,14 @@ export class Invariants {
     }
   }
 
-  /** The log of conflicts only grows: the entry that was its last one is there still, and is the same. */
+  /** Checks that the conflict log only grows: its previous last entry is still there and unchanged. */
   lookAtLog({ file }: Disk): void {
     if (!file.hasGrownFrom(this.#logHead))
       this.#witness.accuse("monotone", `the log no longer has its entry ${this.#logHead.count}`);
     this.#logHead = file.head();
   }
 
-  /** Nothing may be in flight any more. */
+  /** Checks that nothing is in flight at the end of a run. */
   lookAtEnd(): void {
     let inFlight = 0;
     let sent = 0;
@@ -105,7 +105,7 @@ export class Invariants {
       this.#witness.accuse("lost", `${sent} messages were sent and ${accepted} accepted`);
   }
 
-  /** Messages in custody or on their way. */
+  /** Messages in custody or in transit. */
   get inFlight(): number {
     let inFlight = 0;
     for (const counts of this.#counts)
@@ -114,10 +114,10 @@ export class Invariants {
   }
 }
 
-/** Conflicts listed at most: as many as are kept in memory. */
+/** Maximum conflicts listed: as many as are kept in memory. */
 const MOST_CONFLICTS = 50_000;
 
-/** At rest what the mesh was told of is on the disk, each once, and the chain of the log is whole. */
+/** Checks a settled mesh: every reported conflict is on disk exactly once, and the log's hash chain is intact. */
 export function lookAtConflicts(counts: ConflictCounts, { file }: Disk, witness: Witness): void {
   const { ok, fault } = file.verify();
   if (!ok) witness.accuse("recorded", `the chain of the log is broken: ${fault}`);

@@ -1,33 +1,30 @@
 import type { JournalFile, JournalFolder } from "../runtime/journal/journal-files.ts";
 
-/**
- * Ways of a journal's disk to go wrong: it is full; it takes the beginning of a write and fails; it says that it cannot
- * write through, and what it held is gone.
- */
+/** Faults of a journal's disk: it is full; a write fails partway; a sync fails and loses the cached data. */
 export const JOURNAL_FAULTS = ["full", "short", "unsynced"] as const;
 
 export type JournalFault = (typeof JOURNAL_FAULTS)[number];
 
 interface File {
   bytes: Uint8Array;
-  /** So many of them are on the disk, whatever happens. */
+  /** The length of the prefix that is durably on disk. */
   synced: number;
-  /** What was written behind these cannot be written through any more; Infinity when all can. */
+  /** Bytes after this offset can no longer be synced; Infinity when all can. */
   sound: number;
 }
 
-/** The disk under a journal: a crash leaves what was written through, and of the rest a beginning, drawn. */
+/** The simulated disk under a journal. A crash keeps the synced data and a random prefix of the rest. */
 export class JournalDisk implements JournalFolder {
   readonly #files = new Map<string, File>();
   readonly #draw: () => number;
   fault: JournalFault | undefined;
-  /** The machine loses power in the middle of a write: nothing is synced or cut off until {@link crash}. */
+  /** Simulates a power loss in mid-write: nothing is synced or truncated until {@link crash}. */
   isLosingPower = false;
-  /** Writes and syncs that went wrong, and bytes of writes that a crash has cut off. */
+  /** Failed writes and syncs, and bytes lost in crashes. */
   faults = 0;
   torn = 0;
 
-  /** `draw` gives numbers from 0 to 1. */
+  /** `draw` returns random numbers from 0 to 1. */
   constructor(draw: () => number) {
     this.#draw = draw;
   }
@@ -72,7 +69,7 @@ export class JournalDisk implements JournalFolder {
 
   syncFolder(): void {}
 
-  /** The machine is gone, and comes back. */
+  /** Simulates a machine crash and reboot. */
   crash(): void {
     this.fault = undefined;
     this.isLosingPower = false;
@@ -80,7 +77,7 @@ export class JournalDisk implements JournalFolder {
       const loose = file.bytes.length - file.synced;
       const kept = Math.floor(this.#draw() * (loose + 1));
       this.torn += loose - kept;
-      // What could not be written through may be anything: here it is nothing.
+      // Data whose sync failed is undefined on a real disk; here it is dropped.
       const whole = Math.max(file.synced, Math.min(file.synced + kept, file.sound));
       file.bytes = file.bytes.slice(0, whole);
       file.synced = whole;

@@ -23,9 +23,9 @@ const AGENTS = 8;
 const RING_BYTES = 1024 * 1024;
 const PAYLOAD_BYTES = 16_384;
 const CUSTODY_BYTES = 4 * 1024 * 1024;
-/** Small, so that segments are closed and cleaned all the time. */
+/** Small, so that segments are closed and compacted constantly. */
 const SEGMENT_BYTES = 24 * 1024;
-/** A turn that takes its time sends on in so many steps. */
+/** A slow turn awaits and sends this many times. */
 const SLOW_STEPS = 2;
 const REST_STEPS = 2_000;
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
@@ -37,7 +37,7 @@ const SINK = {
   onConflict() {},
 };
 
-/** What the books of an agent say: by stream the numbers that it has handled, by target how many it has sent. */
+/** An agent's state: by stream the numbers that it has handled, and by target how many it has sent. */
 interface Books {
   readonly seen: Record<string, number[]>;
   readonly sent: Record<string, number>;
@@ -47,13 +47,13 @@ interface Entry {
   readonly stream: string;
   readonly n: number;
   readonly to?: number;
-  /** Instead of booking it, the turn damages the books and then ends in this way. */
+  /** Instead of recording the entry, the turn damages the books and then ends in this way. */
   readonly fault?: (typeof TURN_FAULTS)[number];
 }
 
 const TURN_FAULTS = ["throw", "refuse", "outgrow"] as const;
 
-/** Ways to put something wrong in: for tests of what must hold. */
+/** Hooks that inject bugs, for tests of the invariants. */
 export interface JournalSabotage {
   readonly thread?: (dispatcher: Dispatcher) => void;
   readonly disk?: (disk: JournalDisk) => void;
@@ -61,29 +61,29 @@ export interface JournalSabotage {
 
 export interface JournalStormOptions {
   readonly seed: number;
-  /** Things that happen. */
+  /** The number of simulation steps. */
   readonly steps: number;
   readonly sabotage?: JournalSabotage;
 }
 
 export interface JournalStormOutcome {
-  /** The first thing that did not hold; undefined when all did. */
+  /** The first violated invariant; undefined when there is none. */
   readonly violation: string | undefined;
-  /** Messages of which it was said that they are on disk, and deaths of workers and of main. */
+  /** Messages acknowledged as durable, and deaths of workers and of main. */
   readonly accepted: number;
   readonly workerDeaths: number;
   readonly mainDeaths: number;
   /** Turns that threw, refused or left too large a state. */
   readonly failedTurns: number;
-  /** Writes that failed, and bytes torn off by deaths. */
+  /** Failed writes, and bytes lost in crashes. */
   readonly diskFaults: number;
   readonly tornBytes: number;
 }
 
 /**
- * A mesh with a journal, main and one worker, whose worker dies, whose process dies with its machine and starts again
- * on what is on disk, and whose disk fails: the real dispatchers, journal, recovery and succession, in an order that
- * follows from the seed. What was said to be on disk must have its effect once and in its order.
+ * Runs a journaled mesh (main and one worker) through worker deaths, machine crashes with restarts from disk, and disk
+ * faults. It uses the real dispatchers, journal and recovery code, in an order that the seed determines. Every message
+ * acknowledged as durable must take effect exactly once and in order.
  */
 export async function journalStorm(options: JournalStormOptions): Promise<JournalStormOutcome> {
   return new JournalStorm(options).run();
@@ -110,7 +110,7 @@ class JournalStorm {
   #failedTurns = 0;
   /** By agent: its books before a turn of this worker failed, which its next turn must find. */
   readonly #beforeFailure = new Map<number, string>();
-  /** By stream, numbers that were said to be on disk. */
+  /** By stream: the numbers acknowledged as durable. */
   readonly #accepted = new Map<string, number[]>();
 
   /** Numbers of the messages from outside whose receipts were rejected. */
@@ -133,7 +133,7 @@ class JournalStorm {
         await this.#step();
       this.#disk.fault = undefined;
       await this.#rest();
-      // What is promised must be on disk, not only in memory.
+      // Acknowledged messages must be on disk, not only in memory.
       await this.#killMain();
       await this.#rest();
       this.#audit();
@@ -173,7 +173,7 @@ class JournalStorm {
     if (chance.happens(0.008)) await this.#killMain();
   }
 
-  /** Everything goes on, and nothing goes wrong, until there is nothing to do. */
+  /** Runs without faults until there is nothing left to do. */
   async #rest(): Promise<void> {
     for (let idle = 0, i = 0; idle < 5 && i < REST_STEPS; i++) {
       const worked = [this.#main, this.#shard].map((thread) => thread.cycle()).some(Boolean);
@@ -224,7 +224,7 @@ class JournalStorm {
         this.#checkStored(books, ctx.self);
         if (entry.fault !== undefined) return this.#failTurn(books, entry, ctx.self);
         this.#passOn(books, entry, ctx);
-        // Every other agent takes its time, and sends on all the while.
+        // Odd-numbered agents are slow, and keep sending during their turn.
         if (ctx.self % 2 === 0) return this.#book(books, entry, ctx.self);
         return this.#slowly(books, entry, ctx);
       },
@@ -259,7 +259,7 @@ class JournalStorm {
     const n = (sent[to] ?? 0) + 1;
     const entry = { stream: `${ctx.self}>${to}`, n };
     const receipt = ctx.tell(to as ActorRef<Entry>, entry, { durable: true });
-    // While the disk is known to fail nothing durable is sent, and the sender is told.
+    // While the disk is known to be failing, durable sends are rejected.
     if (receipt.status !== "rejected") sent[to] = n;
     receipt.then(undefined, () => {});
   }
@@ -301,7 +301,7 @@ class JournalStorm {
     await this.#boot();
   }
 
-  /** The process dies with its machine, and another begins on what is on disk. */
+  /** Crashes the machine, and starts a new process from the disk. */
   async #killMain(): Promise<void> {
     this.#mainDeaths++;
     this.#life++;
@@ -312,7 +312,7 @@ class JournalStorm {
     await this.#begin();
   }
 
-  /** What dead agents await never comes. */
+  /** Drops the dead agents' pending awaits, so that they never resume. */
   #bury(): void {
     this.#sleepers = [];
     // The successor goes back to the last commit, which may be earlier.
@@ -384,7 +384,7 @@ function planOf(run: number, restored: boolean): MeshPlan & Required<Pick<MeshPl
     maxPayloadBytes: PAYLOAD_BYTES,
     maxDeliveries: 1e6,
     heartbeatMs: 5000,
-    // Always restarted, and at once: the messages of a quarantined agent would be dead letters.
+    // Always restart, and immediately: a quarantined agent's messages would become dead letters.
     supervision: completeSupervision({ intensity: { maxRestarts: 1000 }, backoff: { firstMs: 0 } }),
     restart: "transient",
     modules: [],

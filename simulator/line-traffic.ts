@@ -1,12 +1,13 @@
 /**
- * What goes over the lines between nodes and their server: `rows`, how agents are, to all nodes; `link`, what one node
- * says to another, messages and news among it; `records`, leases and orders, which the server keeps and tells all.
+ * The kinds of traffic between nodes and their server: `rows` is agent status, sent to all nodes; `link` is node to
+ * node, including messages and gossip; `records` is leases and shared configuration, which the server stores and
+ * broadcasts.
  */
 export const WORDS = ["rows", "link", "records"] as const;
 
 export type Words = (typeof WORDS)[number];
 
-/** How many messages, and their bytes without what the protocol puts around them. */
+/** A message count and their bytes, without protocol overhead. */
 export interface Carried {
   readonly messages: number;
   readonly bytes: number;
@@ -20,7 +21,7 @@ export const NO_TRAFFIC: Traffic = Object.freeze({
   records: { messages: 0, bytes: 0 },
 });
 
-/** The traffic of several lines. */
+/** Adds up the traffic of two connections. */
 export function addTraffic(one: Traffic, other: Traffic): Traffic {
   const sum = (words: Words): Carried => ({
     messages: one[words].messages + other[words].messages,
@@ -29,7 +30,7 @@ export function addTraffic(one: Traffic, other: Traffic): Traffic {
   return { rows: sum("rows"), link: sum("link"), records: sum("records") };
 }
 
-/** Counts what a line carries one way. */
+/** Counts a connection's traffic in one direction. */
 export class LineMeter {
   #traffic = NO_TRAFFIC;
 
@@ -38,7 +39,7 @@ export class LineMeter {
     this.#traffic = addTraffic(this.#traffic, one);
   }
 
-  /** What it has carried since this was asked last. */
+  /** The traffic since the last call. */
   read(): Traffic {
     const traffic = this.#traffic;
     this.#traffic = NO_TRAFFIC;

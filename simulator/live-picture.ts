@@ -8,14 +8,14 @@ import type { AvoidedRoute } from "../runtime/api/operation-api.ts";
 import { selectRange } from "../runtime/operations/selection.ts";
 import type { Measured } from "./replays.ts";
 
-/** Agents of a mesh that can be taken a picture of. */
+/** Maximum agents in a mesh that {@link takePicture} accepts. */
 export const MAX_PICTURED_AGENTS = 100_000;
-/** Sets of capabilities that are told apart; agents beyond these have those of the first. */
+/** Maximum distinct capability sets. Agents with further sets get the first one. */
 const MAX_SKILLS = 1000;
 /** States in which an agent takes part. */
 const THERE: ReadonlySet<OperationalState> = new Set(["active", "degraded"]);
 
-/** What a mesh that runs is like at a moment, as plain data: what a simulated one begins with. */
+/** A description of a running mesh at one moment, as plain data, from which a simulated mesh starts. */
 export interface LivePicture {
   readonly topology: TopologyOptions;
   /** Class index by agent. */
@@ -23,7 +23,7 @@ export interface LivePicture {
   /** Agents that are labelled CLASS_F_HUMAN and are not people. */
   readonly programs?: readonly number[];
   readonly workers: number;
-  /** By agent, ms, as its row of the registry has it. */
+  /** By agent, ms, from its registry row. */
   readonly rttMs: readonly number[];
   readonly processingMs: readonly number[];
   /** Sets of capabilities, and which of them each agent has. */
@@ -32,15 +32,15 @@ export interface LivePicture {
   /** Addresses of agents that do not take part at this moment. */
   readonly away: readonly string[];
   readonly avoided: readonly Pick<AvoidedRoute, "target" | "capability" | "reason">[];
-  /** Addresses of circuits that are open. */
+  /** Addresses of open circuit breakers. */
   readonly open: readonly string[];
-  /** The operating mode, where a person has chosen it or it restricts anything. */
+  /** The operating mode, if an operator set it or it restricts anything. */
   readonly mode?: OperatingMode;
 }
 
 /**
- * Takes a picture of a mesh: reads shared memory only, a sector at a time between other work. RangeError when the mesh
- * has more than {@link MAX_PICTURED_AGENTS} agents; MESH_FROZEN when it stands still as a whole.
+ * Describes a running mesh. It reads shared memory only, and yields after each sector. Rejects with RangeError when the
+ * mesh has more than {@link MAX_PICTURED_AGENTS} agents, and with MESH_FROZEN when the whole mesh is frozen.
  */
 export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Promise<LivePicture> {
   const { topology } = mesh;
@@ -55,7 +55,7 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
   const skillsOf = new Array<number>(agents).fill(0);
   const programs: number[] = [];
   const skills = new Map<string, number>();
-  // A place that nobody has taken has no row.
+  // A vacant slot has no row.
   const isThere = new Uint8Array(agents);
   for (let sector = 1; sector <= sectors; sector++) {
     for (const row of mesh.agents({ within: `sector-${sector}`, limit: agents })) {
@@ -71,7 +71,7 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
     await turn();
   }
   for (const { scope } of frozen) {
-    // All stand for a cut on the way only.
+    // Here `all` can only be the brief pause for a live cut.
     if (scope === "all") continue;
     for (const { from, to } of selectRange(topology, scope)) isThere.fill(0, from, to);
   }
@@ -81,7 +81,7 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
   for (let agent = 0; agent < agents; agent++)
     if (isThere[agent] === 0) away.push(addressOf(topology, agent));
   return {
-    // Those in reserve are away like others, or have been let in.
+    // No reserve: its slots are either listed in `away` or occupied by admitted agents.
     topology: { sectors, clustersPerSector, agentsPerCluster, spawnCapacity: 0 },
     classOf: Array.from(classOf),
     programs,
@@ -97,7 +97,7 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
   };
 }
 
-/** What the picture says of an agent; undefined where there is no picture. */
+/** An agent's measured times; undefined without a picture. */
 export function measuredOf(picture: LivePicture | undefined, agent: number): Measured | undefined {
   if (picture === undefined) return undefined;
   return { rttMs: picture.rttMs[agent], processingMs: picture.processingMs[agent] };

@@ -4,7 +4,7 @@ import { Event, type EventTrace } from "./event-trace.ts";
 import { FAULT_NAMES, type FaultCounts, type FaultProfile } from "./faults.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** A simulated agent's handler throws. */
+/** The error that a simulated agent's handler throws. */
 export class SimulatedCrash extends Error {
   constructor(agent: number) {
     super(`agent ${agent} crashes, as simulated`);
@@ -17,7 +17,7 @@ const CLOCKS = 12;
 const CONSPIRATORS = 13;
 const NOBODY = { share: 0, factor: 1 };
 
-/** What agents do wrong, by chance: they crash, lie, and their clocks go as they like. */
+/** Random agent faults: crashes, lies and clock skew. */
 export class Misdeeds {
   readonly #profile: FaultProfile;
   readonly #chance: Chance;
@@ -47,7 +47,7 @@ export class Misdeeds {
     this.#time = ports.time;
   }
 
-  /** From now on everyone behaves. */
+  /** Ends all agent faults. */
   heal(): void {
     this.#isWell = true;
     this.#doomed.clear();
@@ -55,12 +55,12 @@ export class Misdeeds {
     this.#corrupt.clear();
   }
 
-  /** Lets the agent's next turn throw. */
+  /** Makes the agent's next turn throw. */
   doom(agent: number): void {
     this.#doomed.add(agent);
   }
 
-  /** Throws when it is this turn's turn to. */
+  /** Throws if this turn is chosen to crash. */
   crash(agent: number): void {
     if (this.#isWell) return;
     if (!this.#doomed.delete(agent) && !this.#chance.happens(this.#profile.crashes)) return;
@@ -68,7 +68,7 @@ export class Misdeeds {
     throw new SimulatedCrash(agent);
   }
 
-  /** Whether the agent says what is not so. */
+  /** Whether the agent lies this time. */
   lies(agent: number): boolean {
     const { byzantineShare, byzantineRate } = this.#profile;
     if (this.#isWell || byzantineShare === 0) return false;
@@ -78,12 +78,12 @@ export class Misdeeds {
     return true;
   }
 
-  /** From now on this share of the agents says that it takes `factor` times as long as it does. */
+  /** From now on this share of the agents reports times that are `factor` times the real ones. */
   conspire(share: number, factor: number): void {
     this.#conspiracy = { share, factor };
   }
 
-  /** From now on these agents answer questions wrong. */
+  /** From now on these agents answer questions wrongly. */
   corrupt(agents: readonly number[]): void {
     for (const agent of agents) this.#corrupt.add(agent);
   }
@@ -93,18 +93,18 @@ export class Misdeeds {
     return this.#corrupt.has(agent) ? "flat" : "round";
   }
 
-  /** Whether the agent says what they have agreed on. */
+  /** Whether the agent takes part in the timing attack. */
   conspires(agent: number): boolean {
     const { share } = this.#conspiracy;
     return share > 0 && hash32(agent, CONSPIRATORS + this.#seed) < share * 2 ** 32;
   }
 
-  /** How many times as long as it takes an agent says that it takes. */
+  /** The factor by which the agent overstates its times. */
   exaggeration(agent: number): number {
     return this.conspires(agent) ? this.#conspiracy.factor : 1;
   }
 
-  /** How far the clock where the agent is stands from the mesh's, ms. */
+  /** The offset of the agent's remote clock from the mesh clock, ms. */
   clockErrorMs(agent: number, nowMs: number): number {
     const { clockOffsetMs, clockDriftPpm } = this.#profile;
     if (clockOffsetMs === 0 && clockDriftPpm === 0) return 0;

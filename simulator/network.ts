@@ -3,13 +3,13 @@ import { Event, type EventTrace } from "./event-trace.ts";
 import type { FaultCounts, FaultProfile } from "./faults.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** A frame that is held up takes up to so many times as long, and at least so much longer, ms. */
+/** A delayed frame takes up to this many times as long, or up to this many ms longer if that is more. */
 const HELD_UP = 4;
 const HELD_UP_MS = 20;
 
 /**
- * The network between the mesh and the agents elsewhere: it takes each frame where it should go after the delay of
- * its path, or loses it, doubles it, holds it up so that others overtake it, or cannot reach a part at all.
+ * The simulated network between the mesh and remote systems. It delivers each frame after its path's delay, or loses,
+ * duplicates or reorders it. It can also partition agents.
  */
 export class Network {
   readonly #time: VirtualTime;
@@ -17,9 +17,9 @@ export class Network {
   readonly #trace: EventTrace;
   readonly #profile: FaultProfile;
   readonly #counts: FaultCounts;
-  /** By agent: unreachable until then. */
+  /** By agent: the time until which it is unreachable. */
   readonly #cutUntilMs: Float64Array;
-  /** By agent: how many frames from now one goes wrong; the ones before it do not. */
+  /** By agent: the number of good frames before the next faulty one. */
   readonly #spoiled = new Map<number, number>();
   #isWell = false;
 
@@ -39,7 +39,7 @@ export class Network {
     this.#cutUntilMs = new Float64Array(ports.agents);
   }
 
-  /** From now on nothing goes wrong any more. */
+  /** Ends all network faults. */
   heal(): void {
     this.#isWell = true;
     this.#cutUntilMs.fill(0);
@@ -55,8 +55,8 @@ export class Network {
   }
 
   /**
-   * Whether the next `frames` frames to and from the agent all arrive as they should, which is drawn now; if not, one
-   * of them is marked to go wrong. Most exchanges are of this kind, and need not be carried frame by frame.
+   * Decides now whether the agent's next `frames` frames all arrive normally; if not, one is marked to fail. Most
+   * exchanges are fault-free and need not be simulated frame by frame.
    */
   isSmooth(agent: number, frames: number): boolean {
     if (this.isCut(agent)) return false;
@@ -68,7 +68,7 @@ export class Network {
     return false;
   }
 
-  /** Takes a frame between the mesh and `agent`, which is `delayMs` away. */
+  /** Carries a frame between the mesh and `agent`, with a one-way delay of `delayMs`. */
   carry(agent: number, delayMs: number, arrive: () => void): void {
     if (this.isCut(agent)) return;
     if (this.#isWell) {
@@ -92,7 +92,7 @@ export class Network {
     this.#time.later(delayMs, arrive);
   }
 
-  /** From 0 to 1: which part of the profile it falls into says what becomes of a frame. */
+  /** A number from 0 to 1 that selects the frame's fault, if any, by the profile's probabilities. */
   #fateOf(agent: number): number {
     const left = this.#spoiled.get(agent);
     if (left === undefined) return this.#chance.next();

@@ -11,16 +11,16 @@ import { SimulatedNode } from "./simulated-node.ts";
 
 const JOIN_MS = 60_000;
 
-/** What a fleet is made of. */
+/** The options of a fleet. */
 export interface FleetOptions {
   readonly seed: number;
   readonly nodes: number;
-  /** Of the whole mesh; each node has so many workers. */
+  /** The shape of the whole mesh; `workers` is per node. */
   readonly shape: Shape;
   readonly behavior: Behavior;
 }
 
-/** Several nodes that run one mesh in one virtual time, where nothing goes wrong: for what they say. */
+/** Several nodes that run one mesh in virtual time without faults, for measuring their traffic. */
 export class NodeFleet {
   readonly nodes: readonly SimulatedNode[];
   readonly #world: MeshWorld;
@@ -37,14 +37,14 @@ export class NodeFleet {
     });
   }
 
-  /** Resolves when each has its share of the sectors. */
+  /** Resolves when each node has its share of the sectors. */
   async join(): Promise<void> {
     const joining = Promise.all(this.nodes.map((node) => node.join()));
     await this.pass(JOIN_MS, () => this.nodes.every(({ isReady }) => isReady));
     await joining;
   }
 
-  /** Lets so much virtual time pass, or less when it is done before. */
+  /** Advances virtual time by `ms`, or until `isDone`. */
   async pass(ms: number, isDone = (): boolean => false): Promise<void> {
     const meshes = this.nodes.map(({ mesh }) => mesh);
     const { time, witness } = this.#world;
@@ -52,7 +52,7 @@ export class NodeFleet {
     if (witness.violation !== undefined) throw new Error(witness.violation.detail);
   }
 
-  /** What all nodes have said to the server, and heard from it, since this was asked last. */
+  /** The traffic of all nodes to and from the server since the last call. */
   traffic(): { readonly said: Traffic; readonly heard: Traffic } {
     const lines = this.nodes.map(({ line }) => line);
     return {

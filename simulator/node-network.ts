@@ -5,7 +5,7 @@ import type { Chance } from "./chance.ts";
 import { LineMeter, type Words } from "./line-traffic.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** How long a word is on its way to the server, and from there, ms. */
+/** Range of the one-way delay between a node and the server, ms. */
 const WAY_FROM_MS = 0.1;
 const WAY_TO_MS = 2;
 const MAX_BYTES = 1024 * 1024;
@@ -17,8 +17,8 @@ interface Stored {
 }
 
 /**
- * The server by which simulated nodes meet: it passes on what is said in the order in which it came, and keeps records,
- * parcels and logs, until it loses them. Each node has a line to it, which can be cut.
+ * The simulated server that connects the nodes. It relays messages in arrival order, and stores records, parcels and
+ * logs until a fault erases them. Each node has a connection to it, which can be cut.
  */
 export class NodeServer {
   readonly time: VirtualTime;
@@ -28,7 +28,7 @@ export class NodeServer {
   readonly parcels: Map<string, Uint8Array> = new Map();
   readonly logs: Map<string, LogEntry[]> = new Map();
   revision = 0;
-  /** Since when it has kept them. */
+  /** The time at which its current storage was created. */
   madeMs: number;
 
   constructor(time: VirtualTime, chance: Chance) {
@@ -37,14 +37,14 @@ export class NodeServer {
     this.madeMs = time.currentMs;
   }
 
-  /** A line for a node, which does what comes by it `inside` itself, as long as it lives. */
+  /** Connects a node. `inside` runs incoming events in the node's event loop while the node is alive. */
   line(inside: (act: () => void) => void): NodeLine {
     const line = new NodeLine(this, inside);
     this.lines.add(line);
     return line;
   }
 
-  /** Everything that it kept is gone, and all who are connected learn of it. */
+  /** Erases all stored data, and notifies the connected nodes. */
   forget(): void {
     this.records.clear();
     this.parcels.clear();
@@ -54,7 +54,7 @@ export class NodeServer {
     for (const line of this.lines) if (line.connected) line.compare();
   }
 
-  /** Syncs its disk. Returns what a power cut does later: it restarts with what it had now. */
+  /** Syncs the server's disk. Returns a function that simulates a later power cut, which restarts it with this data. */
   sync(): () => void {
     const { revision, madeMs } = this;
     const maps: Map<string, unknown>[] = [this.records, this.parcels, this.logs];
@@ -90,11 +90,11 @@ export class NodeServer {
   }
 }
 
-/** One node's line. */
+/** One node's connection to the server. */
 export class NodeLine implements NodeBus {
   connected = true;
   readonly maxBytes: number = MAX_BYTES;
-  /** What the node has said to the server, and what has come from there. */
+  /** Traffic from the node to the server, and from the server to the node. */
   readonly said: LineMeter = new LineMeter();
   readonly heard: LineMeter = new LineMeter();
   readonly #server: NodeServer;
@@ -103,12 +103,12 @@ export class NodeLine implements NodeBus {
     [];
   readonly #seen = new SeenRecords();
   #listener: RecordListener | undefined;
-  /** What is said arrives in its order: not before this time. */
+  /** The arrival time of the last message in each direction, which keeps delivery in order. */
   #outMs = 0;
   #inMs = 0;
-  /** Of the server's memory that the node knows. */
+  /** The creation time of the server storage that the node knows. */
   #madeMs = Number.NaN;
-  /** Counts the times that it was cut: what was on its way then is lost. */
+  /** The number of disconnections. Each loses the messages in transit. */
   #cuts = 0;
 
   constructor(server: NodeServer, inside: (act: () => void) => void) {
@@ -132,12 +132,12 @@ export class NodeLine implements NodeBus {
       const hasLost = isSameBucket && this.#seen.compare(before, versions);
       if (hasLost) this.#listener?.onBucket(this.#madeMs);
     });
-    // What has changed meanwhile is told first.
+    // Changes made while disconnected are delivered first.
     for (const [key, stored] of this.#server.records) this.tell(key, stored);
     this.#in(() => this.#listener?.onConnection(true));
   }
 
-  /** The node learns when the server is no longer the one that it knew. */
+  /** Notifies the node if the server's storage has been recreated. */
   compare(): void {
     const { madeMs } = this.#server;
     if (this.#madeMs === madeMs) return;
@@ -183,7 +183,7 @@ export class NodeLine implements NodeBus {
   write(write: LeaseWrite): Promise<LeaseWritten> {
     const unknown = { ok: false, why: "unknown" } as const;
     const madeMs = this.#madeMs;
-    // What is on its way when the server loses its memory is lost with it.
+    // A write in transit is lost when the server loses its data.
     const isLost = (): boolean => madeMs !== this.#server.madeMs;
     return this.#ask(() => {
       this.said.count("records", lengthOf(write.value));
@@ -238,7 +238,7 @@ export class NodeLine implements NodeBus {
     this.#server.lines.delete(this);
   }
 
-  /** Asks the server; `otherwise` when the question or the answer is lost. */
+  /** Sends a request to the server. Resolves to `otherwise` when the request or the reply is lost. */
   #ask<T>(answer: () => T, otherwise: T): Promise<T> {
     return new Promise((resolve) => {
       const isLost = (): void => this.#inside(() => resolve(otherwise));
@@ -273,12 +273,12 @@ export class NodeLine implements NodeBus {
   }
 }
 
-/** What is said at a subject: its first part says that. */
+/** A subject's kind of traffic, from its first token. */
 function aboutOf(subject: string): Words {
   return subject.startsWith("link.") ? "link" : "rows";
 }
 
-/** Of a record, which is JSON on the way. */
+/** A record's size in transit, as JSON. */
 function lengthOf(value: object): number {
   return JSON.stringify(value).length;
 }

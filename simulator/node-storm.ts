@@ -16,24 +16,24 @@ const TOPOLOGY = { sectors: 5, clustersPerSector: 1, agentsPerCluster: 3, spawnC
 const WORKERS = 2;
 const LEASE_MS = 400;
 const EXPECTED = 3;
-/** Between two messages, and two faults, on average, ms. */
+/** Mean time between messages, and between faults, ms. */
 const TELL_MS = 15;
 const FAULT_MS = 900;
-/** So long nodes are away, cut off or still, at most, ms. */
+/** Maximum time for which a node is down, partitioned or paused, ms. */
 const AWAY_MS = 2_500;
-/** A node that is killed in its first moment is so within this time after it has joined, ms. */
+/** A node that is killed right after joining is killed within this time, ms. */
 const YOUNG_MS = 200;
-/** A turn that takes its time takes so long at most, ms: more than a sector gets to finish. */
+/** Maximum duration of a slow turn, ms: longer than a sector gets to drain. */
 const TURN_MS = 150;
-/** A durable message leads to chains of at most so many hops, with at most so many sends in a turn. */
+/** Limits on a durable message's chain: hops, and sends per turn. */
 const HOPS = 3;
 const SENDS = 3;
-/** What nodes get to come to rest, ms. */
+/** Time that the nodes get to settle, ms. */
 const REST_MS = 20_000;
 
 /**
- * What goes wrong: a node dies, is cut off, stands still; one of its workers dies; the server loses its memory; a node
- * is stopped in good order; the server restarts without its last writes.
+ * The faults, in order: a node dies, is partitioned or pauses; one of its workers dies; the server loses its data; a
+ * node stops gracefully; the server restarts without its last writes.
  */
 export type NodeFault = "kills" | "cuts" | "pauses" | "workers" | "resets" | "stops" | "rewinds";
 
@@ -42,25 +42,25 @@ const DURABLE_FAULTS: readonly NodeFault[] = [...NODE_FAULTS, "stops", "rewinds"
 
 export interface NodeStormOptions {
   readonly seed: number;
-  /** Virtual time in which things go wrong, ms. */
+  /** Virtual time during which faults are injected, ms. */
   readonly forMs: number;
   /** Nodes have journals, all messages are durable, and some disks die with their nodes. */
   readonly isDurable?: boolean;
-  /** Default all; without journals all but stops. */
+  /** By default all; without journals, all but `stops` and `rewinds`. */
   readonly faults?: readonly NodeFault[];
-  /** Puts something wrong into a node that begins: for tests of the invariants. */
+  /** Injects a bug into each starting node, for tests of the invariants. */
   readonly sabotage?: (node: { headquarters: Headquarters; mesh: MeshNode }) => void;
 }
 
-/** How it went, and what has happened. */
+/** The result of a run, with counts of its events. */
 export interface NodeStormOutcome {
   readonly violation: Violation | undefined;
   readonly told: number;
-  /** Of these, durable ones that a node has said to have accepted. */
+  /** Of `told`, the durable messages that a node acknowledged. */
   readonly promised: number;
   readonly takeovers: number;
   readonly kills: number;
-  /** Of these, how often the node's disk was gone as well. */
+  /** Of `kills`, those that also lost the node's disk. */
   readonly disks: number;
   readonly stops: number;
   readonly cuts: number;
@@ -76,8 +76,8 @@ interface Note {
 }
 
 /**
- * Several nodes run one mesh in virtual time: the real leases, links and gateways, over a server that loses its memory,
- * lines that are cut, nodes that die, stand still and come back, workers that die in them. From one seed.
+ * Runs one mesh on several nodes in virtual time, from one seed, with the real leases, links and gateways. The server
+ * loses data, connections are cut, nodes die, pause and return, and their workers die.
  */
 export function nodeStorm(options: NodeStormOptions): Promise<NodeStormOutcome> {
   return new NodeStorm(options).run();
@@ -93,13 +93,13 @@ class NodeStorm {
   readonly #chance: Chance;
   readonly #faults: Chance;
   readonly #nodes: SimulatedNode[] = [];
-  /** By sector and epoch: the only one who may give its agents turns. */
+  /** By sector and epoch: the only node that may run its agents. */
   readonly #holders = new Map<string, number>();
-  /** By sector, who has given them the last one. */
+  /** By sector: the node that last ran one of its agents. */
   readonly #hosts = new Map<number, number>();
-  /** Numbers of messages that agents have handled. */
+  /** Ids of the messages that agents have handled. */
   readonly #handled = new Set<number>();
-  /** By the number of a message, who had accepted it. */
+  /** By message id: the node that accepted it. */
   readonly #accepted = new Map<number, SimulatedNode>();
   readonly #counts = {
     told: 0,
@@ -114,11 +114,11 @@ class NodeStorm {
     rewinds: 0,
   };
   readonly #books = new DurableBooks();
-  /** By name of the node, where they have journals. */
+  /** By node name; only when the nodes have journals. */
   readonly #disks = new Map<string, JournalDisk>();
   #starts = 0;
   #lastSend = 0;
-  /** Until then nothing else goes wrong: the server has lost its memory, and is given it again. */
+  /** No other faults until this time, while the nodes restore the data that the server lost. */
   #calmMs = 0;
   #isOver = false;
 
@@ -144,7 +144,7 @@ class NodeStorm {
     this.#isOver = true;
     await this.#passUntil(this.#time.currentMs + REST_MS, () => this.#isAtRest);
     if (this.#options.isDurable) {
-      // What is still to be found in journals nobody holds yet.
+      // Messages that are still only in journals do not count as in flight yet, so wait longer.
       await this.#passUntil(this.#time.currentMs + AWAY_MS, () => false);
       await this.#passUntil(this.#time.currentMs + REST_MS, () => this.#isAtRest);
     }
@@ -191,7 +191,10 @@ class NodeStorm {
     );
   }
 
-  /** Sectors are on their way to it then, and it has only just begun to promise. */
+  /**
+   * Sometimes kills a node that has just joined, while sectors are moving to it and it has barely acknowledged
+   * anything.
+   */
   #joined(node: SimulatedNode): void {
     if (!this.#options.isDurable || this.#starts <= EXPECTED || !this.#faults.happens(0.4)) return;
     this.#time.later(this.#faults.between(0, YOUNG_MS), () => {
@@ -199,7 +202,7 @@ class NodeStorm {
     });
   }
 
-  /** An agent handles a message: of all who hold its sector under one epoch only one ever may. */
+  /** Records a turn, and checks that only one node ever runs a sector in a given epoch. */
   #turn({ mesh }: SimulatedNode, start: number, agent: number, id: number): void {
     this.#handled.add(id);
     const sector = sectorOf(this.#topology, agent);
@@ -251,7 +254,7 @@ class NodeStorm {
     });
   }
 
-  /** With up to `hops` generations of sends, whose numbers are negative. */
+  /** A message with up to `hops` generations of further sends, which get negative ids. */
   #entry(id: number, hops: number): Entry {
     const chance = this.#chance;
     const count = hops > 0 && chance.happens(0.35) ? 1 + chance.below(SENDS) : 0;
@@ -308,7 +311,7 @@ class NodeStorm {
     this.#time.later(this.#faults.wait(FAULT_MS), () => this.#fail());
   }
 
-  /** The server loses what is written from now on, unless it then has something that no node can give back. */
+  /** Later rolls the server back to its current data, unless that would lose something that no node can restore. */
   #rewindLater(afterMs: number): void {
     const rewind = this.#server.sync();
     const { rewinds } = this.#counts;
@@ -321,7 +324,7 @@ class NodeStorm {
     });
   }
 
-  /** Whether all that the server has is also with nodes that can give it back at once. */
+  /** Whether everything on the server is also on nodes that can restore it immediately. */
   get #isOnDisks(): boolean {
     const able = this.#alive.filter(
       ({ line, mesh }) => line.connected && !mesh.threads.isStalled(0),
@@ -338,7 +341,7 @@ class NodeStorm {
   #kill(node: SimulatedNode, awayMs: number): void {
     if (this.#alive.length === 1 || this.#time.currentMs < this.#calmMs) return;
     this.#counts.kills++;
-    // What it has promised while the server was away is on its disk alone, as it says.
+    // Lose the disk only if its journal is replicated: writes acknowledged while the server was down are not.
     if (node.member.status().copied === true && this.#faults.happens(0.5)) {
       this.#counts.disks++;
       this.#disks.delete(node.name);
@@ -354,16 +357,16 @@ class NodeStorm {
     });
   }
 
-  /** Everybody is there, agrees on who has what, and has nothing left that it promised to others. */
+  /** True when all nodes are up, agree on sector ownership, and owe each other no messages. */
   get #isAtRest(): boolean {
     const alive = this.#alive;
     if (alive.length < EXPECTED || !this.#areReady) return false;
     if (!alive.every(({ line }) => line.connected)) return false;
-    // Two do while the one that was given up lets go: it learns of it when it is connected again.
+    // Two nodes run a sector until the one that was declared dead reconnects and releases it.
     for (let sector = 0; sector < TOPOLOGY.sectors; sector++)
       if (alive.filter((node) => node.runs(sector)).length !== 1) return false;
     return alive.every(({ mesh, member }) => {
-      // What waits for a worker that died is sent, and not accepted yet.
+      // Messages waiting for a dead worker count as sent but not yet accepted.
       const { sent, accepted, inFlight } = mesh.headquarters.status().messages;
       if (inFlight > 0 || sent > accepted) return false;
       const { unhosted, held, nodes } = member.status();
@@ -405,7 +408,7 @@ class NodeStorm {
   }
 }
 
-/** An agent without a state. */
+/** A stateless agent. */
 function listener(turn: (agent: number, id: number) => void): Behavior {
   return defineAgent({
     init: () => null,

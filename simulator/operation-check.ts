@@ -4,8 +4,8 @@ import type { CascadeResult, GatherResult } from "../runtime/api/operation-api.t
 import { SMALL_AGENTS, type Witness } from "./witness.ts";
 
 /**
- * Checks that each agent of an operation is accounted for once, and READY only if it, or another for it, said so. Of a
- * large mesh not each agent's outcome is looked at, but the sums are.
+ * Checks that each agent of an operation is accounted for once, and is READY only if it or a stand-in said so. For a
+ * large mesh only the totals are checked.
  */
 export function checkOperation(
   result: GatherResult | CascadeResult,
@@ -32,7 +32,7 @@ export function checkOperation(
     else if (state === 1) counts.ready++;
     else if (state === -1) counts.conflict++;
     else counts.transit++;
-    // Another may have been READY on its behalf.
+    // A stand-in may have answered READY on its behalf.
     if (isSkipped || state === 0 || (mayStandIn && state === 1)) continue;
     if (witness.hasAnswered(agent, operationId, state) === false)
       accuse(`${address} counts as ${state === 1 ? "READY" : "CONFLICT"} and has not said so`);

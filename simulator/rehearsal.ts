@@ -9,48 +9,48 @@ import { type MeshInUse, simulate } from "./simulation.ts";
 import type { Violation } from "./witness.ts";
 import { HOURLY_LOAD } from "./workload.ts";
 
-/** Heartbeats tell the simulated mesh how far its agents are before anything is asked of it, ms. */
+/** Warm-up before the first operation, in which heartbeats measure the agents' latencies, ms. */
 const WARM_UP_MS = 30_000;
-/** Virtual time that each operation may take, ms: one that asks people can wait for them. */
+/** Virtual time that each operation may take, ms. It is long because an operation may wait for people. */
 const OPERATION_MS = 600_000;
 
-/** What of the mesh is lost as it is first used: a worker by its thread from 1, or a sector counted from 1. */
+/** The part that is lost when the first operation starts: a worker or a sector, both counted from 1. */
 export type Loss =
   | { readonly kind: "worker"; readonly thread: number }
   | { readonly kind: "sector"; readonly sector: number };
 
-/** The part of a mesh that operations are made with. */
+/** The methods of a mesh that run operations. */
 export type OperableMesh = Pick<Mesh, "cascade" | "scatterGather" | "forecast">;
 
-/** What is rehearsed. */
+/** The options of a what-if simulation. */
 export interface RehearsalOptions {
   readonly picture: LivePicture;
   readonly seed: number;
   readonly faults: FaultProfile;
   readonly loss: Loss | undefined;
-  /** How long it is used, virtual ms; 0 for once. */
+  /** How long to repeat the operation, virtual ms; 0 runs it once. */
   readonly forMs: number;
-  /** Uses the mesh once. */
+  /** Runs the operation once. */
   readonly operate: (mesh: OperableMesh) => Promise<unknown>;
-  /** Time from one use to the next, virtual ms. */
+  /** Interval between runs, virtual ms. */
   readonly everyMs: number;
   readonly onProgress?: (elapsedMs: number) => void;
 }
 
-/** What would come of it. */
+/** The result of a what-if simulation. */
 export interface RehearsalOutcome {
-  /** How often the mesh was used. */
+  /** How often the operation ran. */
   readonly uses: number;
   readonly kpis: Kpis;
   readonly faults: FaultCounts;
   readonly violation: Violation | undefined;
-  /** Virtual ms of use. */
+  /** Virtual ms from the start of the first run to the end of the last. */
   readonly elapsedMs: number;
 }
 
 /**
- * Tries on a simulated mesh what somebody thinks of doing with the one in the picture. Rejects with the MeshError by
- * which the mesh refuses it.
+ * Runs a planned operation on a simulated copy of the mesh in `picture`. Rejects with the mesh's MeshError if the mesh
+ * refuses the operation.
  */
 export async function rehearse(options: RehearsalOptions): Promise<RehearsalOutcome> {
   const { picture, seed, faults, forMs, onProgress } = options;
@@ -95,13 +95,13 @@ export async function rehearse(options: RehearsalOptions): Promise<RehearsalOutc
   return { uses, kpis, faults: outcome.faults, violation, elapsedMs };
 }
 
-/** Whoever is away, avoided or behind an open circuit in the picture is so here; its mode holds. */
+/** Applies the picture's absent agents, avoided routes, open breakers and mode to the simulated mesh. */
 function makeAlike({ headquarters }: MeshInUse, { away, avoided, open, mode }: LivePicture): void {
   const { route, guards } = headquarters;
   for (const target of away) route.avoid(target, { reason: "away" });
   for (const { target, ...options } of avoided) route.avoid(target, options);
   for (const target of open) guards.circuits.trip(target, "open in the picture");
-  // Its cause need not be in the picture: it is kept.
+  // Force the mode, because its cause may not be in the picture.
   if (mode !== undefined) guards.modes.take(mode, true);
 }
 

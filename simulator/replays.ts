@@ -2,38 +2,38 @@ import type { ImpedanceClass } from "../coordination/impedance-class.ts";
 import { hash32 } from "../remote/drawn-series.ts";
 import type { TraceMix } from "../remote/traces.ts";
 
-/** A round trip where the traces have none: the same data centre. */
+/** The round trip when the traces have none, as within one data centre. */
 const NEAR_MS = 1;
 const START_BITS = 20;
 
-/** What has been measured of an agent, ms: its times vary as those of its trace do, around these. */
+/** An agent's measured times, ms. Its trace is scaled to vary around these. */
 export interface Measured {
   readonly rttMs: number;
   readonly processingMs: number;
 }
 
-/** Values of a trace, each times so much; the one value where there are none. */
+/** A trace's values and their scale factor. */
 interface Replay {
   readonly values: Float32Array;
   readonly scale: number;
-  /** What stands for 0, ms. */
+  /** Used in place of 0, and when there are no values, ms. */
   readonly instead: number;
 }
 
 const NO_VALUES = new Float32Array(0);
 
-/** Who replays what. */
+/** The inputs that assign traces to agents. */
 export interface ReplaysPorts {
   readonly traces: TraceMix;
   readonly agents: number;
   readonly classOf: (agent: number) => ImpedanceClass;
-  /** What is known of an agent from a mesh that runs; undefined when it is as its class is. */
+  /** An agent's measurements from a running mesh; undefined to use its class's traces unscaled. */
   readonly measuredOf: (agent: number) => Measured | undefined;
 }
 
 /**
- * How far away the systems elsewhere are and how long they work: which traces each agent's replays, and where it is in
- * them. Columns, and replays that agents share, because all of them are asked every few seconds.
+ * The latency and processing times of the remote systems: the traces that each agent replays, and its position in them.
+ * It uses columns and shared replays, because every agent is queried every few seconds.
  */
 export class Replays {
   readonly #roundTrips: Replay[] = [];
@@ -56,7 +56,7 @@ export class Replays {
     }
   }
 
-  /** Goes on to the agent's next message. */
+  /** Advances to the agent's next message. */
   next(agent: number): void {
     this.#cursors[agent]++;
   }
@@ -74,7 +74,7 @@ function valueAt({ values, scale, instead }: Replay, cursor: number): number {
   return (values.length === 0 ? 0 : values[cursor % values.length] * scale) || instead;
 }
 
-/** `shared` are those of agents of which nothing has been measured. */
+/** `shared` caches the replays of agents without measurements. */
 function replayOf(
   shared: Map<Float32Array, Replay>,
   values: Float32Array = NO_VALUES,
@@ -96,7 +96,7 @@ function replayOf(
 
 const medians = new WeakMap<Float32Array, number>();
 
-/** 0 of nothing. */
+/** 0 for an empty array. */
 function medianOf(values: Float32Array): number {
   let median = medians.get(values);
   if (median === undefined) {

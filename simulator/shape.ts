@@ -1,15 +1,15 @@
 import type { TopologyOptions } from "../coordination/topology.ts";
 import { DENSE_LOAD, HOURLY_LOAD, type Load } from "./workload.ts";
 
-/** Agents that a simulation may have. */
+/** Maximum agents in a simulation. */
 export const MAX_SIMULATED_AGENTS = 1_000_000;
 
 const AGENTS_A_CLUSTER = 30;
 const CLUSTERS_A_SECTOR = 10;
 const MAX_SECTORS = 65_536;
-/** Workers of a mesh that is large enough; each is a quarter of the mesh to lose. */
+/** Workers of a large mesh; losing one loses a quarter of the mesh. */
 const WORKERS = 4;
-/** From this size on a mesh is used as by the hour. */
+/** From this size on, a mesh gets the hourly load instead of the dense one. */
 const LARGE_AGENTS = 3000;
 
 /** Size, threads and load of a simulated mesh. */
@@ -21,12 +21,12 @@ export interface Shape {
 }
 
 /**
- * The shape of a mesh of exactly so many agents: clusters of 30 and sectors of 10 clusters where the number allows,
- * smaller ones where not. RangeError when it is a number that cannot be divided so.
+ * The shape of a mesh of exactly `agents` agents: clusters of 30 and sectors of 10 clusters where the number divides,
+ * and smaller ones otherwise. Throws RangeError when that would need too many sectors.
  */
 export function shapeOf(agents: number): Shape {
   const isSmall = agents < LARGE_AGENTS;
-  // A small mesh has several sectors all the same, or there is nothing to lose a worker of.
+  // Even a small mesh needs several sectors, so that it can lose one worker of several.
   const perCluster = largestDivisor(agents, isSmall ? 5 : AGENTS_A_CLUSTER);
   const clusters = agents / perCluster;
   const perSector = largestDivisor(clusters, isSmall ? 2 : CLUSTERS_A_SECTOR);
@@ -48,13 +48,13 @@ export function shapeOf(agents: number): Shape {
   };
 }
 
-/** The load of a run that may be shorter than its periods: sectors are asked all the same, as in a dense one. */
+/** Shortens the scatter interval for a short run, so that the run still has scatters. */
 export function loadWithin(load: Load, forMs: number): Load {
   const leastMs = Math.max(DENSE_LOAD.scatterEveryMs, forMs / 10);
   return { ...load, scatterEveryMs: Math.min(load.scatterEveryMs, leastMs) };
 }
 
-/** Bytes of custody of each worker of a mesh of so many agents. */
+/** Custody bytes per worker for a mesh of this size. */
 export function custodyBytesFor(agents: number): number {
   const mebibytes = agents < LARGE_AGENTS ? 8 : Math.min(512, Math.ceil(agents / 500));
   return mebibytes * 1024 * 1024;

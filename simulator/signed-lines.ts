@@ -6,7 +6,7 @@ import { RevokedRows } from "../runtime/trust/revoked-rows.ts";
 import { passingConductor, passingRoot } from "../runtime/trust/session-office.ts";
 import { TrustMemory } from "../runtime/trust/trust-plan.ts";
 
-/** Has nodes sign what they say over their lines and verify what they hear, as is the default, under one new root. */
+/** Wraps node connections so that they sign and verify messages, as they do by default, under one new root key. */
 export function signedLines(clock: Clock): (line: NodeBus) => NodeBus {
   const root = passingRoot();
   return (bus) => {

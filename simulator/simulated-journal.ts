@@ -22,9 +22,9 @@ import type { MeshWorld, SimulatedMeshOptions } from "./simulated-mesh.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 const RING_BYTES = 1024 * 1024;
-/** Small, so that segments are closed and cleaned all the time. */
+/** Small, so that segments are closed and compacted constantly. */
 const SEGMENT_BYTES = 16 * 1024;
-/** Runs of one journal before its numbers could be another's. */
+/** The run numbers available to one journal before they overlap another's. */
 const RUNS = 2 ** 16;
 /** How long a disk takes for a batch, on average, ms; one in a hundred takes {@link SLOW_MS}. */
 const WRITE_MS = 2;
@@ -85,7 +85,7 @@ export class SimulatedJournal implements RunningJournal {
     this.tail = new JournalTail(id.toString(36), disk, this.#control, end);
   }
 
-  /** Starts the writer; what it has to tell main is done `inside` that. */
+  /** Starts the writer. `inside` runs its notifications in main's event loop. */
   begin({ plan, view }: Dispatcher, inside: (act: () => void) => void): void {
     const { read, live } = this.#found;
     const { run, epoch } = this.#mesh;
@@ -112,7 +112,7 @@ export class SimulatedJournal implements RunningJournal {
     );
   }
 
-  /** Lets the writer go on if it can; true when it has. */
+  /** Advances the writer if it can proceed; true if it did. */
   step(): boolean {
     const writer = this.#writer;
     if (writer === undefined || this.#waits === "for the disk") return false;
@@ -140,7 +140,7 @@ export class SimulatedJournal implements RunningJournal {
       await new Promise<void>((resolve) => this.#time.later(1, () => this.#inside(resolve)));
   }
 
-  /** Simulated nodes run no operations that change something. */
+  /** Simulated nodes run no operations that change state. */
   takeUnfinished(): ReturnType<RunningJournal["takeUnfinished"]> {
     return new LiveEntries();
   }

@@ -18,44 +18,44 @@ import { Witness } from "./witness.ts";
 const SETTLE_TURNS = 8;
 const TICK_MS = 1_000;
 
-/** What meshes have in common that run in one virtual time. */
+/** The state shared by meshes that run in one virtual time. */
 export interface MeshWorld {
   readonly time: VirtualTime;
   readonly trace: EventTrace;
   readonly witness: Witness;
-  /** All that is left to chance follows from it. */
+  /** Determines all randomness. */
   readonly seed: number;
 }
 
-/** A world that begins, with meshes of so many agents. */
+/** Creates a world for meshes of `agents` agents. */
 export function meshWorld(seed: number, agents: number): MeshWorld {
   const time = new VirtualTime();
   const trace = new EventTrace();
   return { time, trace, witness: new Witness(seed, time, trace, agents), seed };
 }
 
-/** What a simulated mesh is made of. */
+/** The options of a simulated mesh. */
 export interface SimulatedMeshOptions {
   readonly topology: TopologyOptions;
   readonly workers: number;
   readonly custodyBytes?: number;
-  /** Of all agents. */
+  /** The behavior of all agents. */
   readonly behavior: Behavior;
-  /** Other meshes of this world have chance of their own. */
+  /** Distinguishes this mesh's random streams from those of other meshes in the same world. */
   readonly number: number;
-  /** It is one of several nodes, and has no agents until it is given sectors. */
+  /** True if it is one of several nodes, and has no agents until it is given sectors. */
   readonly hasNodes: boolean;
-  /** What it keeps a journal on, and goes on from; without one nothing is durable. */
+  /** The disk for its journal, from which it also recovers. Without one nothing is durable. */
   readonly disk?: JournalDisk | undefined;
 }
 
-/** A mesh of its own in a virtual time that it may share with others: main and workers, without load and faults. */
+/** A simulated mesh (main and workers, without load or faults) in a virtual time that it may share with others. */
 export class SimulatedMesh {
   readonly headquarters: Headquarters;
   readonly threads: Threads;
   readonly plan: MeshPlan;
   readonly journal: SimulatedJournal | undefined;
-  /** False from when its process is gone: nothing that was still to happen in it does. */
+  /** False once its process has died; its pending events are then dropped. */
   isAlive = true;
   readonly #time: VirtualTime;
 
@@ -94,20 +94,20 @@ export class SimulatedMesh {
     });
   }
 
-  /** Does something in the event loop of its main, when that moves. */
+  /** Runs `act` in main's event loop, as soon as main is not stalled. */
   inside(act: () => void): void {
-    // It may stand still, and die before it goes on.
+    // Check again: the mesh may die during a stall.
     if (this.isAlive) this.threads.inside(0, () => this.isAlive && act());
   }
 
-  /** Timers of its main. */
+  /** Main's timers. */
   readonly later: Later = (ms, act) => this.#time.later(ms, () => this.inside(act));
 
-  /** Lets time pass in the turn of an agent; for ever when its thread dies. */
+  /** Waits inside an agent's turn. Never resolves if the agent's thread dies. */
   wait(agent: number, ms: number): Promise<void> {
     const { threads } = this;
     const { topology } = this.headquarters.dispatcher.view;
-    // Also while its sector leaves, when it is said to live on main.
+    // Not from `placement`, which says main while the agent's sector is leaving.
     const home = placeSectors(topology.sectors, this.plan.threads - 1)[sectorOf(topology, agent)];
     const dispatcher = threads.dispatcherOf(home);
     return new Promise((resolve) =>
@@ -126,7 +126,7 @@ export class SimulatedMesh {
     this.headquarters.become("running");
   }
 
-  /** From now on it looks after itself once a second. */
+  /** Starts the once-a-second housekeeping. */
   keepHouse(): void {
     this.headquarters.tick();
     this.later(TICK_MS, () => this.keepHouse());
@@ -134,8 +134,8 @@ export class SimulatedMesh {
 }
 
 /**
- * Lets meshes go on together until then, or until there is nothing to do at the moment and it is done. `meshes` is
- * asked at each step: some may die, and others begin.
+ * Runs meshes together until `untilMs`, or until they are idle and `isDone`. `meshes` is called at each step, because
+ * meshes may die and start.
  */
 export async function passUntil(
   { time, witness }: MeshWorld,

@@ -11,23 +11,23 @@ const PATIENCE_MS = 2_000;
 const DRAIN_MS = 100;
 const STOP_MS = 600;
 
-/** What a simulated node is made of. */
+/** The options of a simulated node. */
 export interface SimulatedNodeOptions extends Omit<SimulatedMeshOptions, "hasNodes"> {
   readonly name: string;
   readonly leaseMs: number;
-  /** Nodes that are to share the sectors. */
+  /** The number of nodes that are to share the sectors. */
   readonly expected: number;
-  /** Puts something between the node and its line. */
+  /** Wraps the node's connection. */
   readonly guard?: (line: NodeBus) => NodeBus;
 }
 
-/** One of several nodes: a mesh of its own, with the real leases and links, and its line to the server. */
+/** One of several nodes: a simulated mesh with the real leases and links, and a connection to the server. */
 export class SimulatedNode {
   readonly name: string;
   readonly mesh: SimulatedMesh;
   readonly line: NodeLine;
   readonly member: MeshNode;
-  /** It has joined the others. */
+  /** True once it has joined the others. */
   isReady = false;
 
   constructor(world: MeshWorld, server: NodeServer, options: SimulatedNodeOptions) {
@@ -62,12 +62,12 @@ export class SimulatedNode {
     return this.mesh.isAlive;
   }
 
-  /** Whether it gives the agents of a sector their turns. */
+  /** Whether this node runs the sector's agents. */
   runs(sector: number): boolean {
     return this.mesh.headquarters.nodes?.isHere(sector) === true;
   }
 
-  /** Resolves when it runs its share of the sectors and knows who runs the others. */
+  /** Resolves when it runs its share of the sectors and knows which nodes run the others. */
   async join(): Promise<void> {
     await this.mesh.start();
     await this.member.join();
@@ -75,11 +75,11 @@ export class SimulatedNode {
     this.mesh.keepHouse();
   }
 
-  /** Gives its sectors to others and says farewell; without that where it could not. Its process is gone then. */
+  /** Hands over its sectors and, if that succeeds, leaves gracefully. Its process then ends. */
   async stop(): Promise<void> {
     this.isReady = false;
     await this.member.leave(STOP_MS);
-    // Nobody stops the workers of a simulated node: they would go on behind its journal's end.
+    // A simulated node's workers are never stopped, so they would keep running after its journal has ended.
     const { nodes } = this.member.status();
     const isFree =
       nodes.find(({ here }) => here)?.sectors === 0 && this.mesh.headquarters.nodes?.owed === 0;
@@ -87,7 +87,7 @@ export class SimulatedNode {
     this.die();
   }
 
-  /** Its process is gone. */
+  /** Kills the node's process. */
   die(): void {
     this.mesh.isAlive = false;
     void this.line.close();

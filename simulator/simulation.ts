@@ -46,65 +46,65 @@ import { VirtualTime } from "./virtual-time.ts";
 import { type Violation, Witness } from "./witness.ts";
 import { type Load, Workload } from "./workload.ts";
 
-/** Module of each agent. */
+/** Module indexes. */
 const ELSEWHERE = 0;
 const BOOKKEEPER = 1;
-/** One of so many agents keeps books. */
+/** One agent in this many is a bookkeeper. */
 const BOOKKEEPER_EVERY = 10;
 
 const SETTLED = Promise.resolve();
 const TICK_MS = 1000;
 const WATCHDOG_MS = 2000;
-/** Often enough that the watchdog takes no interval for a pause of the process. */
+/** Short enough that the watchdog never mistakes an interval for a process pause. */
 const WATCHDOG_EVERY_MS = 200;
-/** How long a mesh that nobody asks for anything may take to come to rest, ms. */
+/** How long a mesh without load may take to settle, ms. */
 const REST_MS = 60_000;
-/** Cycles between two looks at the counts; each of a small mesh is followed by one. */
+/** Cycles between checks of the counts in a large mesh. A small mesh is checked after every cycle. */
 const COUNTS_EVERY_LARGE = 64;
 const LARGE_AGENTS = 5000;
 
 /** What to simulate. */
 export interface SimulationOptions {
-  /** 0 to 2^53 − 1: everything that is left to chance follows from it. */
+  /** 0 to 2^53 − 1. It determines all randomness. */
   readonly seed: number;
   readonly topology: TopologyOptions;
   readonly workers: number;
-  /** Virtual time, ms; the mesh then comes to rest, which takes some more. */
+  /** Virtual time, ms. The mesh then settles, which takes some more. */
   readonly forMs: number;
   readonly faults: FaultProfile;
   readonly script?: readonly ScriptedFault[];
   readonly load: Load;
-  /** What agents elsewhere replay. */
+  /** The traces that remote systems replay. */
   readonly traces: TraceMix;
   readonly custodyBytes?: number;
-  /** Is told how far it is, in virtual ms, about once a virtual second. */
+  /** Called with the elapsed virtual ms, about once a virtual second. */
   readonly onProgress?: (elapsedMs: number) => void;
   /** Gets the event trace as it comes. */
   readonly onTrace?: (bytes: Uint8Array) => void;
-  /** Puts something wrong into the mesh: for tests of the invariants. */
+  /** Injects bugs into the mesh, for tests of the invariants. */
   readonly sabotage?: Sabotage;
-  /** A mesh that runs, which the simulated one is to be like; nobody keeps books then. */
+  /** A running mesh for the simulation to imitate. There are then no bookkeepers. */
   readonly live?: LivePicture;
-  /** Uses the mesh, instead of a load; the run ends with it. */
+  /** Drives the mesh instead of `load`; the run ends when it does. */
   readonly use?: (mesh: MeshInUse) => Promise<void>;
 }
 
-/** A simulated mesh as somebody outside uses it. */
+/** The handle on a simulated mesh that `use` receives. */
 export interface MeshInUse {
   readonly headquarters: Headquarters;
   /** Lets virtual time pass, ms. */
   readonly pause: (ms: number) => Promise<void>;
   /** Virtual time since the beginning, ms. */
   readonly elapsedMs: () => number;
-  /** The use may take so long from now, ms, if it has no longer time than that. */
+  /** Extends the time limit to at least `ms` from now. */
   readonly goOnFor: (ms: number) => void;
-  /** Lets something go wrong now. */
+  /** Injects a fault now. */
   readonly inflict: (fault: Fault) => void;
-  /** Whether an agent lies about its timing, with others, by then. */
+  /** Whether an agent is currently part of a timing attack. */
   readonly misleads: (agent: number) => boolean;
 }
 
-/** Ways to put something wrong into a simulated mesh. */
+/** Hooks that inject bugs into a simulated mesh. */
 export interface Sabotage {
   readonly thread?: (dispatcher: Dispatcher) => void;
   readonly elsewhere?: (far: { receiver: LinkReceiver<unknown>; done: DoneIds }) => void;
@@ -112,7 +112,7 @@ export interface Sabotage {
   readonly disk?: (log: { append: ConflictLog["append"] }, disk: Disk) => void;
 }
 
-/** How a run went. */
+/** The result of a run. */
 export interface SimulationOutcome {
   readonly seed: number;
   readonly violation: Violation | undefined;
@@ -120,7 +120,7 @@ export interface SimulationOutcome {
   readonly faults: FaultCounts;
   readonly status: MeshStatus;
   readonly operations: number;
-  /** Virtual ms, coming to rest included. */
+  /** Virtual ms, including the time to settle. */
   readonly elapsedMs: number;
   /** Duty cycles. */
   readonly steps: number;
@@ -217,7 +217,7 @@ class Simulation {
         sabotage?.disk?.(log, this.#disk);
         return log;
       },
-      // What comes of an operation is asked by whoever would consent to it.
+      // A what-if simulation assumes that the operation is approved.
       ...(live !== undefined && { operators: { approve: async () => true } }),
     });
     this.#headquarters = headquarters;
@@ -295,7 +295,7 @@ class Simulation {
     };
   }
 
-  /** By the load until then, or by whoever is to use it. */
+  /** Runs the load until `untilMs`, or runs `use` if it is given. */
   async #beUsed(untilMs: number): Promise<void> {
     const { use } = this.#options;
     if (use === undefined) {
@@ -334,7 +334,7 @@ class Simulation {
       this.#witness.accuse("settles", "the mesh is still being used when its time is over");
   }
 
-  /** Lets time pass until then, until it is done, or until something is not as it must be. */
+  /** Advances time until `untilMs`, until `isDone`, or until an invariant is violated. */
   async #passUntil(untilMs: number, isDone: () => boolean): Promise<void> {
     const time = this.#time;
     const threads = this.#threads;
@@ -343,7 +343,7 @@ class Simulation {
     let rests = 0;
     let loopMs = 0;
     while (time.currentMs < untilMs && witness.violation === undefined) {
-      // The process that runs this has other things to do, such as to tell how far it is.
+      // Yield, so that the host process can do other work such as reporting progress.
       if (time.currentMs - loopMs >= TICK_MS) {
         await turnOfEventLoop();
         loopMs = time.currentMs;
@@ -351,7 +351,7 @@ class Simulation {
       const happened = time.happen();
       const step = threads.step();
       if (step !== "none" || happened > 0) {
-        // As in `duty.ts`: after work awaiting handlers go on for some turns, and all the way when a thread lies down.
+        // As in `duty.ts`: awaiting handlers get a few microtask turns after work, and all of them before a sleep.
         if (step === "worked") for (let i = 0; i < SETTLE_TURNS; i++) await SETTLED;
         else await microtasksDone();
         if (++steps % this.#countsEvery === 0) this.#invariants.lookAtCounts();
@@ -363,7 +363,7 @@ class Simulation {
     }
   }
 
-  /** Nothing goes wrong and nothing is asked for any more: what is under way must come to its end. */
+  /** Stops faults and load, and checks that all work in progress finishes. */
   async #rest(): Promise<void> {
     this.#chaos.end();
     this.#workload.end();
@@ -373,7 +373,7 @@ class Simulation {
       this.#invariants.lookAtCounts();
       const { waiting } = this.#headquarters.conflicts.conflicts.counts();
       const isDone = this.#workload.open === 0 && this.#invariants.inFlight === 0 && waiting === 0;
-      // The books of a worker that is away can only be read when its successor has them.
+      // A dead worker's books can be read only once its successor has them.
       const isQuiet = isDone && this.#threads.areUp;
       if (!isQuiet) quietSinceMs = 0;
       else if (quietSinceMs === 0) quietSinceMs = this.#time.currentMs;
@@ -384,7 +384,7 @@ class Simulation {
     do {
       endMs = Math.max(restedMs, dueMs());
       await this.#passUntil(endMs, isAtRest);
-      // What was asked for last may have been forecast, and so have had its time, only meanwhile.
+      // The last operation may have got its deadline only meanwhile, from a forecast.
     } while (this.#workload.open > 0 && dueMs() > endMs);
     if (this.#witness.violation !== undefined) return;
     if (this.#workload.open > 0)
@@ -408,7 +408,7 @@ class Simulation {
       this.#accounts.dead(letter);
     });
     listeners.on("threat", ({ id, kind, state, evidence }) => {
-      // Nobody operates a simulated mesh, and nobody lies in it by chance without being told to.
+      // A simulated mesh has no operators, and its agents lie only when a fault tells them to.
       const { byzantineShare } = this.#options.faults;
       const isFalse =
         (kind === "orchestrator_compromise" && this.#options.use === undefined) ||
@@ -418,7 +418,7 @@ class Simulation {
     });
     listeners.on("incident", ({ delayMs, subject }) => {
       this.#trace.note(this.#time.elapsedMs, Event.incident, delayMs, 0);
-      // At once, before a lost state shows as messages out of order.
+      // Check now, before a lost state shows up as messages out of order.
       const agent = indexOfAddress(this.#headquarters.dispatcher.view.topology, subject);
       if (this.#countsEvery === 1 && this.#bookkeepers.includes(agent)) this.#stored.look();
     });

@@ -11,7 +11,7 @@ export class StoredStates {
   readonly #main: Dispatcher;
   readonly #bookkeepers: readonly number[];
   readonly #witness: Witness;
-  /** By agent: the entries in its snapshot at the last look. */
+  /** By agent: the entries in its snapshot at the last check. */
   readonly #entries = new Map<number, number>();
 
   constructor(main: Dispatcher, bookkeepers: readonly number[], witness: Witness) {
@@ -20,7 +20,7 @@ export class StoredStates {
     this.#witness = witness;
   }
 
-  /** Checks the committed snapshots against the last look, and returns them by agent. */
+  /** Checks the committed snapshots against the previous check, and returns them by agent. */
   look(): ReadonlyMap<number, Books> {
     const stored = this.#read();
     for (const [agent, before] of this.#entries)
@@ -40,7 +40,7 @@ export class StoredStates {
     return stored;
   }
 
-  /** As a successor of each worker would find them. */
+  /** Reads the snapshots as each worker's successor would find them. */
   #read(): ReadonlyMap<number, Books> {
     const { plan, view, codec } = this.#main;
     const stored = new Map<number, Books>();

@@ -22,19 +22,19 @@ import { Event, type EventTrace } from "./event-trace.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 import type { Witness } from "./witness.ts";
 
-/** How long a worker takes from its death until its successor begins with its agents, ms. */
+/** Range of the delay from a worker's death until its successor starts, ms. */
 const REPLACED_FROM_MS = 60;
 const REPLACED_TO_MS = 300;
-/** A thread that has work it cannot do looks again after this time, ms. */
+/** A thread with work that it cannot do yet retries after this time, ms. */
 const SPIN_MS = 0.05;
 
 /** What a thread did in a step of the simulation; `none` when no thread could run. */
 export type Step = "worked" | "lay down" | "none";
 
-/** Thrown at a failpoint: the thread is no more. */
+/** Thrown at a failpoint to unwind a thread that has died. */
 class ThreadDeath extends Error {}
 
-/** What the threads of a simulated mesh need. */
+/** The dependencies of the simulated threads. */
 export interface ThreadsPorts {
   readonly plan: MeshPlan;
   readonly behaviors: readonly Behavior[];
@@ -43,43 +43,43 @@ export interface ThreadsPorts {
   readonly trace: EventTrace;
   readonly witness: Witness;
   readonly log: Log;
-  /** Main's part in losses and returns. */
+  /** Main's handler for lost and recovered workers. */
   readonly listener: () => PoolListener;
-  /** The event loop of a thread is gone, and all that its agents awaited. */
+  /** Called when a thread dies, with its event loop and everything that its agents awaited. */
   readonly onDeath: (thread: number) => void;
-  /** Lets a test put something wrong into a thread that is about to begin. */
+  /** Lets a test inject a bug into a thread that is about to start. */
   readonly sabotage?: ((dispatcher: Dispatcher) => void) | undefined;
 }
 
-/** A thread of the mesh: a dispatcher that somebody else cycles. */
+/** A simulated thread: a dispatcher that the simulator cycles. */
 interface Thread {
   readonly index: number;
   readonly control: Int32Array;
   dispatcher: Dispatcher | undefined;
   restarts: number;
-  /** Does nothing until then. */
+  /** The thread does not run until this time. */
   stalledUntilMs: number;
-  /** Of all its stalls, those that have not ended too. */
+  /** Total length of its stalls, including any in progress. */
   stalledMs: number;
-  /** Its successor is on its way. */
+  /** The time of its last death. */
   lostMs: number;
   booting: boolean;
-  /** When its wheels want it again, while it sleeps. */
+  /** While it sleeps: the time at which its next timer is due. */
   dueMs: number;
-  /** It is to die at the next of these. */
+  /** The failpoint at which it will die next. */
   armed: Failpoint | undefined;
-  /** How long its successor takes to come, ms; drawn when undefined. */
+  /** The delay before its successor starts, ms; random when undefined. */
   absentMs: number | undefined;
-  /** Ended by order. */
+  /** True if it was killed deliberately. */
   blameless: boolean;
-  /** What the world had for it while it stood still. */
+  /** Events that arrived while it was stalled. */
   readonly missed: (() => void)[];
 }
 
 /**
- * All threads of a mesh on one: which of those that are awake or due goes through its duty cycle next is drawn.
- * They sleep and are woken by the doorbells of the real ones, die at any failpoint or between two cycles, stand
- * still, hang, and have successors.
+ * Simulates all of a mesh's threads on one. Each step runs a duty cycle of a random thread that is awake or due. The
+ * threads sleep and wake through the real doorbells, die at any failpoint or between two cycles, stall, hang, and are
+ * replaced by successors.
  */
 export class Threads implements WorkerHost {
   readonly #ports: ThreadsPorts;
@@ -107,7 +107,7 @@ export class Threads implements WorkerHost {
     }
   }
 
-  /** Takes main's dispatcher in and brings all shards up. */
+  /** Registers main's dispatcher and starts all shards. */
   async start(main: Dispatcher): Promise<void> {
     this.#threads[0].dispatcher = main;
     for (const thread of this.#threads.slice(1)) await this.#boot(thread);
@@ -136,7 +136,7 @@ export class Threads implements WorkerHost {
     return Atomics.load(thread.control, CONTROL_PARKED) === 0 || thread.dueMs <= nowMs;
   }
 
-  /** Lets one of those that can run go through one cycle. */
+  /** Runs one cycle of a random runnable thread. */
   step(): Step {
     const { time, chance } = this.#ports;
     const nowMs = time.currentMs;
@@ -155,7 +155,7 @@ export class Threads implements WorkerHost {
     try {
       worked = dispatcher.cycle();
     } catch (error) {
-      // It has died at a failpoint; all else is a bug of the runtime, or of the simulator.
+      // ThreadDeath is a death at a failpoint. Any other error is a bug in the runtime or the simulator.
       if (!(error instanceof ThreadDeath)) this.#accuse(thread.index, error);
       return "worked";
     }
@@ -166,7 +166,7 @@ export class Threads implements WorkerHost {
     if (worked) return "worked";
     lieDown(thread.control);
     const nowMs = time.currentMs;
-    // As in `duty.ts`: a thread that lies down looks once more. One that cannot do its work now looks again soon.
+    // As in `duty.ts`, a thread checks once more before it sleeps. If its work is blocked, it retries soon.
     thread.dueMs = dispatcher.busy
       ? nowMs + SPIN_MS
       : nowMs + Math.min(dispatcher.wheel.nextDueMs(nowMs), dispatcher.releases.nextDueMs(nowMs));
@@ -178,7 +178,7 @@ export class Threads implements WorkerHost {
     this.#ports.witness.accuse("sound", `thread ${index}: ${text}`);
   }
 
-  /** When the next thread wakes by itself, ms of the virtual clock. */
+  /** The virtual time at which the next thread wakes on its own, ms. */
   get nextMs(): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const { dispatcher, booting, stalledUntilMs, dueMs } of this.#threads) {
@@ -188,7 +188,7 @@ export class Threads implements WorkerHost {
     return nextMs;
   }
 
-  /** Nobody can run: whoever has work all the same was not woken. */
+  /** Call it when no thread can run. A sleeping thread that has work is then reported as a lost wake-up. */
   lookForSleepers(): void {
     const nowMs = this.#ports.time.currentMs;
     for (const { index, dispatcher, booting, stalledUntilMs, dueMs } of this.#threads) {
@@ -202,7 +202,7 @@ export class Threads implements WorkerHost {
     }
   }
 
-  /** Does something in the event loop of a thread: at once, or when it moves again. Lost when it dies. */
+  /** Runs `act` in a thread's event loop: now, or when its stall ends. It is dropped if the thread dies. */
   inside(index: number, act: () => void): void {
     const thread = this.#threads[index];
     if (thread.dispatcher === undefined) return;
@@ -210,7 +210,7 @@ export class Threads implements WorkerHost {
     else act();
   }
 
-  /** Stands still for a while: its turn hangs, or the machine has no time for it. */
+  /** Stalls a thread, as when a turn hangs or the machine does not schedule it. */
   stall(index: number, ms: number): void {
     const { time } = this.#ports;
     const thread = this.#threads[index];
@@ -230,7 +230,7 @@ export class Threads implements WorkerHost {
     return this.#threads[index].stalledUntilMs > this.#ports.time.currentMs;
   }
 
-  /** How long a thread was told to {@link stall} in all, hangs without an end apart, ms. */
+  /** A thread's total {@link stall} time, excluding endless hangs, ms. */
   stalledMsOf(index: number): number {
     return this.#threads[index].stalledMs;
   }
@@ -248,18 +248,18 @@ export class Threads implements WorkerHost {
     this.#condemn(index, reason);
   }
 
-  /** Ends a worker whose successor comes only after this time. */
+  /** Kills a worker whose successor starts only after `absentMs`. */
   lose(index: number, absentMs: number): void {
     this.#threads[index].absentMs = absentMs;
     this.kill(index, "lost for a while");
   }
 
-  /** Here no worker is ever given up. */
+  /** A simulated worker is never given up. */
   revive(): boolean {
     return false;
   }
 
-  /** A death by order is carried out by nobody who is in a cycle. */
+  /** Schedules a deliberate kill, so that it does not happen inside a cycle. */
   #condemn(index: number, reason: string): void {
     const { dispatcher } = this.#threads[index];
     const { time } = this.#ports;
@@ -268,7 +268,7 @@ export class Threads implements WorkerHost {
     });
   }
 
-  /** Lets the thread die the next time that it comes by this point, or within `withinMs` anyway. */
+  /** Makes the thread die the next time it reaches the failpoint, or after `withinMs` at the latest. */
   arm(index: number, point: Failpoint, withinMs: number): void {
     const { time } = this.#ports;
     const thread = this.#threads[index];
@@ -280,7 +280,7 @@ export class Threads implements WorkerHost {
     });
   }
 
-  /** The thread is gone, with all that it had not committed and all promises of its agents. */
+  /** Kills a thread, which loses its uncommitted work and its agents' pending promises. */
   die(index: number, reason: string): void {
     const { time, chance, trace, listener } = this.#ports;
     const thread = this.#threads[index];
@@ -296,7 +296,7 @@ export class Threads implements WorkerHost {
     thread.restarts++;
     trace.note(time.elapsedMs, Event["thread-lost"], index, thread.restarts);
     Atomics.store(thread.control, CONTROL_STATE, ThreadState.LOST);
-    // Both are main's doing, which may stand still itself.
+    // Main reports the loss and starts the successor, and main may itself be stalled.
     this.inside(0, () => listener().onLost(index, reason));
     const absentMs = thread.absentMs ?? chance.between(REPLACED_FROM_MS, REPLACED_TO_MS);
     thread.absentMs = undefined;
@@ -310,7 +310,7 @@ export class Threads implements WorkerHost {
   async #boot(thread: Thread): Promise<void> {
     const { plan, time, log, behaviors, trace, listener, sabotage } = this.#ports;
     const { control, index } = thread;
-    // As the pool does for a worker, and a worker for itself.
+    // The same setup that the pool and a real worker do.
     const current = Atomics.exchange(control, CONTROL_CURRENT, 0);
     const epoch = Atomics.add(control, CONTROL_EPOCH, 1) + 1;
     Atomics.store(control, CONTROL_STATE, ThreadState.STARTING);
@@ -342,7 +342,7 @@ export class Threads implements WorkerHost {
   }
 
   #pass(thread: Thread, dispatcher: Dispatcher, point: Failpoint): void {
-    // Its own continuations, which run on after a death: they are nobody's.
+    // A dead thread's continuations may still run, and must stop here.
     if (thread.dispatcher !== dispatcher) throw new ThreadDeath();
     if (thread.armed !== point || thread.booting) return;
     this.die(thread.index, `crashed at ${point}`);
@@ -350,7 +350,7 @@ export class Threads implements WorkerHost {
   }
 }
 
-/** Ends the agents of a dead thread, whose promises may still be settled: what goes on in them must touch nothing. */
+/** Marks a dead thread's agents as dead. Their promises may still settle, and must then have no effect. */
 function silence(dispatcher: Dispatcher): void {
   const { agents, view } = dispatcher;
   const { topology } = view;

@@ -7,46 +7,45 @@ import type { Headquarters } from "../runtime/headquarters.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 import type { Witness } from "./witness.ts";
 
-/** How a circuit stands, as its events have said. */
+/** A circuit breaker's state according to its events. */
 interface Known {
   readonly action: CircuitEvent["action"];
   readonly sinceMs: number;
-  /** From opening to the first probe, ms: longer after a trial that failed. */
+  /** Time from opening to the first probe, ms; longer after a failed trial. */
   readonly restMs: number;
 }
 
-/** Spec 6.2, ms: from opening to the first probe, from a trial that failed to the next, and how long a trial lasts. */
+/** In ms: from opening to the first probe, from a failed trial to the next, and the length of a trial. */
 const PROBE_AFTER_MS = 30_000;
 const RETRY_MS = 60_000;
 const TRIAL_MS = 60_000;
-/** Spec 6.3: the share of active agents from which on each mode holds, best first. */
+/** The minimum share of active agents for each mode, best first. */
 const LEAST_RATES = [0.95, 0.8, 0.6, 0.3, 0];
-/** A mode has been due for so long before it is taken, ms; a better one by this share of the agents to spare. */
+/** A mode must be due this long before it is taken, ms. A better mode also needs this margin of active agents. */
 const DUE_MS = 5000;
 const SPARE = 0.02;
-/** A mode that the share has meant for longer is not followed, ms: main may stand still for a while. */
+/** A worse mode must be taken within this time of being due, ms. It is generous because main may stall. */
 const FOLLOWED_MS = 20_000;
-/** Readings of the clock between an event and the look at it, ms. */
+/** Allowance for clock readings between an event and its check, ms. */
 const TOLERANCE_MS = 1;
-/** Less than an agent: 0.8 + 0.02 is a little more than 0.82. */
+/** Rounding allowance, less than one agent: 0.8 + 0.02 is slightly more than 0.82. */
 const TINY = 1e-9;
 
 /**
- * Follows breakers and modes by the events that the mesh tells of them, and knows the diagram and the times of spec
- * 6.2 and 6.3 itself: no circuit skips its trial or its rest, no mode is taken that the share of active agents does
- * not mean, and neither changes without saying so. Nobody operates a simulated mesh: no mode is forced but the one that
- * it is to be in.
+ * An independent model of the breaker and mode state machines, checked against the mesh's events. No breaker may skip
+ * its trial or its wait, every mode must match the share of active agents, and neither may change without an event. A
+ * simulated mesh has no operator, so the only mode that may be forced is `ordered`.
  */
 export class Transitions {
   readonly #headquarters: Headquarters;
   readonly #time: VirtualTime;
   readonly #witness: Witness;
-  /** By address: all circuits that are not CLOSED. */
+  /** By address: all breakers that are not CLOSED. */
   readonly #circuits = new Map<string, Known>();
   readonly #ordered: OperatingMode | undefined;
   #mode: OperatingMode = "FULL";
   #modeSinceMs = 0;
-  /** Since when the share of active agents means a worse mode, ms; Infinity while it does not. */
+  /** Since when the share of active agents has called for a worse mode, ms; Infinity while it does not. */
   #worseSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -61,7 +60,7 @@ export class Transitions {
     this.#ordered = ordered;
   }
 
-  /** From now on, from the moment at which the mesh runs. */
+  /** Starts following events. Call it when the mesh starts running. */
   begin(): void {
     const { listeners } = this.#headquarters;
     this.#modeSinceMs = this.#time.currentMs;
@@ -69,7 +68,7 @@ export class Transitions {
     listeners.on("mode", (event) => this.#onMode(event));
   }
 
-  /** Compares what the mesh says of itself, and what its threads read, with what its events have said. */
+  /** Compares the mesh's reported state, and the state that its threads read, with its events. */
   look(): void {
     const { guards, dispatcher } = this.#headquarters;
     this.#follow();
@@ -91,7 +90,7 @@ export class Transitions {
       );
   }
 
-  /** A mode that is worse than what is told is due for a while, not for ever. */
+  /** Checks that a worse mode that is due is taken in time. */
   #follow(): void {
     if (this.#mode === this.#ordered) return;
     const nowMs = this.#time.currentMs;
@@ -118,7 +117,7 @@ export class Transitions {
           accuse(`after ${lastedMs.toFixed(0)} ms of rest`);
         break;
       case "CLOSE":
-        // What was held open for a threat closes when a person lifts that.
+        // A breaker held open for a threat closes when a person lifts the threat.
         if (reason.startsWith("THREAT")) break;
         if (from !== "HALF_OPEN") accuse("without a trial");
         else if (lastedMs < TRIAL_MS) accuse(`after ${lastedMs.toFixed(0)} ms of trial`);
@@ -126,7 +125,7 @@ export class Transitions {
       default:
         action satisfies never;
     }
-    // What is isolated by decision has not failed its trial.
+    // A deliberate isolation is not a failed trial.
     const failed = from === "HALF_OPEN" && !reason.startsWith("CASCADE_FAILURE");
     const restMs = failed ? RETRY_MS : PROBE_AFTER_MS;
     if (action === "CLOSE") this.#circuits.delete(targetId);

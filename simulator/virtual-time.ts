@@ -2,30 +2,30 @@ import type { Clock } from "../actors/ports.ts";
 import { type TimerId, type TimerTarget, TimerWheel } from "../runtime/dispatch/wheel.ts";
 import type { Later } from "../runtime/machine/later.ts";
 
-/** What reading the clock takes, ms: the only thing that moves virtual time while a thread works. */
+/** The cost of reading the clock, ms. Nothing else advances virtual time while a thread works. */
 const READING_MS = 0.001;
-/** Where virtual time begins, ms of the epoch: as large as real time is, so that rounding is too. */
+/** The start of virtual time, ms since the epoch. It is as large as real time, so that rounding is realistic. */
 const BEGIN_MS = 1_700_000_000_000;
 
-/** Ticks of the agenda in a millisecond. */
+/** Ticks of the event queue per millisecond. */
 const TICKS_A_MS = 16;
 
 /**
- * The time of a simulated mesh: one clock for all threads, which stands still unless somebody reads it or the
- * simulation jumps to what comes next, and an agenda of what happens outside of the threads (networks, faults,
- * timers of main). What is due at the same moment happens in the order in which it was put down.
+ * The time of a simulated mesh: one clock for all threads, and a queue of outside events (networks, faults, main's
+ * timers). The clock advances only when it is read or when the simulation jumps to the next event. Events that are due
+ * at the same moment run in the order in which they were scheduled.
  */
 export class VirtualTime implements Clock {
   #nowMs = BEGIN_MS;
   readonly #agenda = new TimerWheel(BEGIN_MS, TICKS_A_MS);
 
-  /** A reading, which takes a moment. */
+  /** Reads the clock, which advances it slightly. */
   nowMs(): number {
     this.#nowMs += READING_MS;
     return this.#nowMs;
   }
 
-  /** The time without reading the clock: for whoever looks at the mesh from outside. */
+  /** The time, without advancing the clock; for observers outside the mesh. */
   get currentMs(): number {
     return this.#nowMs;
   }
@@ -35,22 +35,22 @@ export class VirtualTime implements Clock {
     return this.#nowMs - BEGIN_MS;
   }
 
-  /** Lets time pass until `atMs`; harmless when that has passed. */
+  /** Advances time to `atMs`; does nothing if that is in the past. */
   jumpTo(atMs: number): void {
     if (atMs > this.#nowMs) this.#nowMs = atMs;
   }
 
-  /** When to look at the agenda again; Infinity when there is nothing on it. */
+  /** When to check the event queue again; Infinity when it is empty. */
   get nextMs(): number {
     return this.#nowMs + this.#agenda.nextDueMs(this.#nowMs);
   }
 
-  /** Puts something down for `atMs`, or for as soon as can be when that has passed. */
+  /** Schedules `act` for `atMs`, or as soon as possible if that is in the past. */
   at(atMs: number, act: () => void): TimerId {
     return this.put(atMs, { onTimer: act }, 0);
   }
 
-  /** The same for what happens so often that a function each time would be felt. */
+  /** Like {@link at}, without allocating a closure; for frequent events. */
   put(atMs: number, target: TimerTarget, data: number): TimerId {
     return this.#agenda.schedule(Math.max(atMs, this.#nowMs), target, data);
   }
@@ -59,13 +59,13 @@ export class VirtualTime implements Clock {
     this.#agenda.cancel(id);
   }
 
-  /** Puts something down for after a while; returns what calls it off: main's timers. */
+  /** Main's timers: schedules `act` after a delay and returns a function that cancels it. */
   readonly later: Later = (delayMs, act) => {
     const id = this.at(this.#nowMs + delayMs, act);
     return () => this.takeOff(id);
   };
 
-  /** Lets everything happen that is due; returns how much that was. */
+  /** Runs all events that are due, and returns their number. */
   happen(): number {
     return this.#agenda.advance(this.#nowMs);
   }
