@@ -13,17 +13,17 @@ export interface AbortRequest {
   readonly createdMs: number;
 }
 
-/** An abort may overtake its ask. The ask is expected for at least this long, ms. */
+/** An abort may overtake its ask, so it is remembered for at least this long, ms. */
 const EXPECTED_MS = 60_000;
-/** Expected asks that a thread remembers in each such period; further ones run if they arrive. */
+/** Early aborts that a thread remembers per period. Beyond that, their asks run if they arrive. */
 const MAX_EXPECTED = 65_536;
 
-/** Carries the abort of an ask to its agent: a waiting message ends as expired, a running turn's signal aborts. */
+/** Delivers the abort of an ask to its agent: a waiting message expires, and a running turn's signal aborts. */
 export class Aborts {
   readonly #dispatcher: Dispatcher;
-  /** Aborted asks that were not found: they are still on their way, or were answered meanwhile. */
+  /** Aborted asks that were not found: they are still in transit, or were answered meanwhile. */
   #expected = new Set<string>();
-  /** Those of the period before. */
+  /** The same for the previous period. */
   #older = new Set<string>();
   /** Whether {@link drops} can be true at all. */
   isExpecting = false;
@@ -55,7 +55,7 @@ export class Aborts {
     };
     const cell = agents.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
-      // Reading the signal makes it, for a turn that looks at it only later.
+      // Reading `signal` creates it, for a turn that reads it only later.
       if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
       return;
     }
@@ -105,7 +105,7 @@ function keyOf(asker: number, sequence: number, createdMs: number): string {
   return `${asker} ${sequence} ${createdMs}`;
 }
 
-/** Named as the reason of any other aborted signal is, which is what libraries look for. */
+/** Named "AbortError" like a standard abort reason, because libraries check that name. */
 function abortError(): MeshError {
   const error = new MeshError("MESH_ABORTED", "the caller has aborted the ask");
   error.name = "AbortError";

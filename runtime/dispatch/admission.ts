@@ -9,18 +9,18 @@ import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { Suspicions } from "./suspicions.ts";
 
-// Under a name of this module: V8 reads the constants of others from memory each time.
+// A local copy: V8 reloads imported constants from memory on each use.
 const { REVOKED } = RouteMark;
 
-/** Priority 3 of agents finds room until a mailbox holds so many times its bounds. */
+/** Agents' priority-3 messages are admitted until a mailbox holds this multiple of its limits. */
 const URGENT_ROOM = 2;
 
-/** Whether a thread takes a message to send: not what is too much of a flood, nor background work when that is off. */
+/** Load shedding at the sender: refuses the excess of a flood, and background messages in degraded modes. */
 export class Admission {
   readonly #dispatcher: Dispatcher;
   readonly #gate: FloodGate;
   readonly #urgent: UrgentShare;
-  /** Of the mailboxes of other nodes' agents. */
+  /** Mailbox limits for other nodes' agents. */
   readonly #boundsOnMain: MailboxBounds;
 
   constructor(dispatcher: Dispatcher) {
@@ -29,15 +29,15 @@ export class Admission {
     this.#gate = new FloodGate(rows, clusters, agentsPerCluster);
     this.#urgent = new UrgentShare(rows);
     this.#boundsOnMain = boundsAcrossNodes(dispatcher.plan.bounds);
-    // The sender is only named. Refusing its excess contains the flood, whose cause may be a busy worker.
+    // The sender is only reported. Refusing its excess contains the flood, whose cause may be a busy worker.
     const floods = new Suspicions(dispatcher, undefined);
     this.#gate.onCutOff = (sender) =>
       floods.note(sender, "a flood, of which it sent more than its share");
   }
 
   /**
-   * The priority at which a message of `source` travels: an agent's 3 beyond its share, or for a mailbox that is more
-   * than full, is 2, for which there are bounds. Main's is what it says.
+   * The effective priority of a message from `source`. An agent's priority 3 is lowered to 2, where limits apply, once
+   * it exceeds its rate limit or the mailbox is overfull. Main's priority is never changed.
    */
   priorityOf(source: number, target: number, priority: Priority): Priority {
     if (priority !== 3) return priority;
@@ -48,11 +48,11 @@ export class Admission {
       view.placement[target] === 0 ? this.#boundsOnMain : plan.bounds;
     if (registry.queueDepth[target] >= URGENT_ROOM * maxMessages) return 2;
     if (registry.queueBytes[target] >= URGENT_ROOM * maxBytes) return 2;
-    // What its children send is its own: else it would have a share for each.
+    // Children count against their parent's limit; otherwise spawning would multiply it.
     return this.#urgent.takes(routes.homeOf(source), nowMs) ? 3 : 2;
   }
 
-  /** `fill` is how full the backlog of sends is, 0 to 1. What is not taken is counted. */
+  /** Whether to admit a send; refused ones are counted. `fill` is how full the send backlog is, 0 to 1. */
   takes(source: number, target: number, priority: number, fill: number): boolean {
     if (priority >= 3) return true;
     const { nowMs, view, ledger } = this.#dispatcher;
@@ -64,7 +64,7 @@ export class Admission {
     return false;
   }
 
-  /** Whether the keys by which a sender of this thread speaks are revoked. */
+  /** Whether the keys that identify a sender on this thread are revoked. */
   isRevoked(source: number): boolean {
     const { view, agents } = this.#dispatcher;
     const isChild = source >= view.topology.spawnBase;
@@ -72,11 +72,11 @@ export class Admission {
     return identity >= 0 && (view.routes.marks[identity] & REVOKED) !== 0;
   }
 
-  /** Why nothing goes from `source` to `target` now, a {@link DeadLetterCode}; −1 when it may. */
+  /** The {@link DeadLetterCode} that blocks messages from `source` to `target` now; −1 if none does. */
   bars(kind: number, source: number, target: number, priority: number): number {
     const { view, trust } = this.#dispatcher;
     const { routes, topology } = view;
-    // One word that is 0 in a mesh of which nobody was ever avoided.
+    // Fast path: a single word that is 0 if no route was ever restricted.
     if (routes.isClear || kind === FrameKind.SIGNAL) return -1;
     if (this.isRevoked(source)) {
       trust?.refusedRevoked();
@@ -88,7 +88,7 @@ export class Admission {
     return isBarred ? DeadLetterCode.CIRCUIT_OPEN : -1;
   }
 
-  /** Why an ask was refused, for who asked. */
+  /** The reason for refusing an ask, for the caller's error message. */
   refusalOf(source: number, target: number): string {
     const { routes, topology } = this.#dispatcher.view;
     if (this.isRevoked(source)) return "its sender is not trusted";

@@ -13,7 +13,7 @@ import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 const NOTHING: readonly string[] = Object.freeze([]);
-/** Whether a message has to travel with what it requires or brings. */
+/** Whether a message must be wrapped with its required capabilities or its token. */
 export function isEnclosing(options: SendOptions | undefined): options is SendOptions & object {
   return (
     options !== undefined &&
@@ -22,9 +22,9 @@ export function isEnclosing(options: SendOptions | undefined): options is SendOp
 }
 
 /**
- * Who may have whom do what: looked at by the sender's thread before a message is routed, by the rows that leads keep,
- * and again by the recipient's before its turn. A refusal is a CONFLICT, `CAPABILITY_MISMATCH`: an answer to who asked,
- * and recorded. Messages that require nothing, for agents that guard nothing, never come here.
+ * Checks capabilities and tokens twice: on the sender's thread before routing, using the registry, and on the
+ * recipient's thread before the turn. A refusal is a CONFLICT (`CAPABILITY_MISMATCH`), which is recorded and answers
+ * the ask. Messages that require nothing, sent to agents that guard nothing, bypass this class.
  *
  * A refused `tell` is `dropped`, or completed without a turn. In the conflict, `expected` lists the capabilities that
  * the recipient lacks, or is `{ token: names }`, and `received` says what was wrong. Messages from outside the mesh,
@@ -37,7 +37,7 @@ export class Admittance {
     this.#dispatcher = dispatcher;
   }
 
-  /** `Outbox.tell` of a message that requires or brings something; one that is refused is dropped, and recorded. */
+  /** `Outbox.tell` for a message with required capabilities or a token. A refused one is dropped and recorded. */
   tell(
     source: number,
     target: number,
@@ -52,7 +52,7 @@ export class Admittance {
   }
 
   /**
-   * The message as it travels; or, when its target lacks what it requires, the conflict, which is recorded. Throws
+   * Wraps the message for sending. If the check fails, records the conflict and returns it instead. Throws
    * InvalidOptionError.
    */
   enclose(
@@ -70,7 +70,7 @@ export class Admittance {
       (token === undefined ? undefined : this.#unserved(source, target, token, requires));
     if (detail === undefined) return new EnclosedMessage(requires, token, message);
     const { ledger, conflicts, view } = this.#dispatcher;
-    // Of main's own no shard counts it.
+    // No shard counts conflicts of main's own sends.
     if (view.thread !== 0) ledger.counts[Count.CONFLICTS]++;
     conflicts.unsent(target, source, via, message, detail);
     return detail;
@@ -95,7 +95,7 @@ export class Admittance {
     return guarded.length === 0 ? undefined : conflict(withoutToken(guarded, "none"));
   }
 
-  /** What the sender of the message in `slot` may have this agent do. */
+  /** The capabilities that the sender of the message in `slot` is granted at this agent. */
   granted(self: number, slot: number): readonly string[] {
     const { inbox, view, agents, nowMs } = this.#dispatcher;
     const { words, bytes } = view.custody;
@@ -117,7 +117,7 @@ export class Admittance {
     return this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_SOURCE];
   }
 
-  /** What comes from outside comes from whoever holds the mesh; and nobody needs leave to tell himself something. */
+  /** Messages from outside come from the owner of the mesh, and an agent needs no token to send to itself. */
   #isTrustedWithAll(source: number, self: number): boolean {
     return source < 0 || source === self || source === this.#dispatcher.view.topology.orchestrator;
   }
@@ -129,7 +129,7 @@ export class Admittance {
     const { registry } = view;
     const has = (name: string): boolean => hasCapability(registry, row, table.bitOf(name));
     if (requires.every(has)) return undefined;
-    // Not what it has of them: the strategy takes off an agent what is expected here.
+    // List only the missing ones: the resolution strategy removes all of `expected` from the agent.
     const expected = requires.filter((name) => !has(name));
     const received = capabilitiesOf(registry, row, table);
     return { type: "CAPABILITY_MISMATCH", expected, received };
@@ -161,7 +161,7 @@ export class Admittance {
   }
 }
 
-/** `expected` is no list of names: the agent has what is named, and is not to lose it for what its sender lacks. */
+/** `expected` is not a plain list here, or the agent would lose capabilities because its sender lacks a token. */
 function withoutToken(needs: readonly string[], received: string): ConflictDetail {
   const token = needs.length === 0 ? "one that holds" : needs;
   return { type: "CAPABILITY_MISMATCH", expected: { token }, received };
@@ -183,7 +183,7 @@ function checkRequires(requires: readonly string[]): void {
   throw new InvalidOptionError("requiresCapabilities", requires, "a list of at most 64 names");
 }
 
-/** A token as it travels, of its bytes or of its text; InvalidOptionError when it is neither. */
+/** A token's bytes, given bytes or base64url text; InvalidOptionError for anything else. */
 export function bytesOfToken(token: Uint8Array | string): Uint8Array {
   const bytes = typeof token === "string" ? Buffer.from(token, "base64url") : token;
   if (bytes instanceof Uint8Array && bytes.length <= MAX_TOKEN_BYTES) return bytes;

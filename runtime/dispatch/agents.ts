@@ -62,7 +62,7 @@ const NONE: Range = { from: 0, to: 0 };
 /** Why an incarnation ends. */
 export type EndReason = "stopped" | "failed" | "killed" | "lost";
 
-/** What {@link Agents.end} says of an incarnation: "this incarnation was …". */
+/** Completes the error message of {@link Agents.end}: "this incarnation was …". */
 type Ending = EndReason | "restarted" | "restarting" | "relieved of its task" | "quarantined";
 
 const CLEANUP_REASONS: Readonly<Record<Ending, CleanupReason["reason"]>> = {
@@ -76,7 +76,7 @@ const CLEANUP_REASONS: Readonly<Record<Ending, CleanupReason["reason"]>> = {
   quarantined: "quarantined",
 };
 
-/** The agents of a thread: their incarnations from start to end. */
+/** The lifecycle of a thread's agents: starts, restarts and stops their incarnations. */
 export class Agents {
   readonly capabilities: CapabilityTable;
   readonly checkpoints: Checkpoints;
@@ -87,7 +87,7 @@ export class Agents {
   readonly #dispatcher: Dispatcher;
   readonly #requests: Requests;
   readonly #cells: (AgentCell | undefined)[] = [];
-  /** By place in the spawn range. */
+  /** Indexed by position in the spawn range. */
   readonly #spawned: (AgentCell | undefined)[] = [];
   #behaviors: Behavior[] = [];
   #range: Range = NONE;
@@ -96,7 +96,7 @@ export class Agents {
   readonly farewells: Farewells;
   /** Incarnations whose `init` or `restore` has not returned a state: there is nothing to clean up. */
   readonly #stateless = new WeakSet<AgentCell>();
-  /** Why incarnations end, where more is known than {@link end} is told. */
+  /** Cleanup reasons that are more specific than the argument of {@link end}. */
   readonly #endings = new WeakMap<AgentCell, CleanupReason>();
   #stopping = false;
 
@@ -113,12 +113,12 @@ export class Agents {
     this.#places = new SpawnPlaces(dispatcher);
   }
 
-  /** Why a message to a stopped agent is dead. */
+  /** The dead-letter code for a message to a stopped agent. */
   get stoppedCode(): number {
     return this.#stopping ? DeadLetterCode.MESH_STOPPING : DeadLetterCode.STOPPED;
   }
 
-  /** The agents of the topology that live on this thread. */
+  /** The topology agents that run on this thread. */
   get range(): Range {
     return this.#range;
   }
@@ -131,8 +131,8 @@ export class Agents {
   }
 
   /**
-   * Makes all agents of this thread ready, in order; behaviors by module index. A successor finds the
-   * snapshots in the checkpoints.
+   * Starts all agents of this thread, in order. `behaviors` are indexed by module. A replacement worker restores its
+   * agents from the checkpoints.
    */
   async boot(behaviors: readonly Behavior[], range: Range): Promise<void> {
     const { view, plan } = this.#dispatcher;
@@ -144,9 +144,9 @@ export class Agents {
     }
     const pending: Promise<void>[] = [];
     for (let agent = range.from; agent < range.to; agent++) {
-      // Another node has it.
+      // The agent runs on another node.
       if (view.placement[agent] !== view.thread) continue;
-      // What was quarantined, had stopped or was vacant under a predecessor stays so.
+      // An agent that was quarantined, stopped or vacant under the previous worker stays so.
       if (staysDown(view.registry, agent)) continue;
       if (view.registry.generation[agent] === 0)
         seedProfile(view.registry, agent, view.topology.classOf[agent]);
@@ -157,7 +157,7 @@ export class Agents {
     await this.#bringUpChildren();
   }
 
-  /** The children that were found with their parents' states, for the parents that have spawned none themselves. */
+  /** Restarts the children that were saved with their parents, unless the parent has already spawned new ones. */
   async #bringUpChildren(): Promise<void> {
     const { belongings, ports } = this.#dispatcher;
     const bereft = new Map<number, boolean>();
@@ -185,14 +185,14 @@ export class Agents {
     this.checkpoints.forget(child);
   }
 
-  /** The agents of the topology that have an incarnation. */
+  /** The topology agents that have a live incarnation. */
   *living(): Iterable<AgentCell> {
     for (const cell of this.#cells) if (cell?.alive === true) yield cell;
   }
 
   /**
-   * Starts an agent in a place that was vacant; what was measured of one before it there is forgotten. Undefined when
-   * it is ready at once, or when there is one already.
+   * Starts an agent in a vacant place, discarding the previous occupant's measurements. Undefined if it is ready
+   * immediately or already running.
    */
   join(agent: number): Promise<void> | undefined {
     const { view } = this.#dispatcher;
@@ -203,15 +203,15 @@ export class Agents {
     return this.#start(agent, this.#behaviorOf(agent));
   }
 
-  /** Starts an agent as the cut has it, with what was measured of it. Undefined when it is ready at once, or is up. */
+  /** Starts an agent from a cut, keeping its measurements. Undefined if it is ready immediately or already running. */
   begin(agent: number): Promise<void> | undefined {
     if (this.cellOf(agent)?.alive === true) return undefined;
     return this.#start(agent, this.#behaviorOf(agent));
   }
 
   /**
-   * Stops an agent of the topology, and leaves its place vacant, or offline where another node goes on with it: nothing
-   * starts it again here but {@link join}.
+   * Stops a topology agent and leaves its place vacant, or offline if it moves to another node. Only {@link join}
+   * starts it here again.
    */
   leave(agent: number, state: number = VACANT_SEAT): void {
     const { registry } = this.#dispatcher.view;
@@ -226,11 +226,11 @@ export class Agents {
     registry.state[agent] = state;
   }
 
-  /** Has `swap` change the agents of a module over to another version, which holds unless it throws; says how many. */
+  /** Switches a module's agents to a new version through `swap`; returns how many. Nothing changes if it throws. */
   change(module: number, behavior: Behavior, swap: (agents: Iterable<number>) => number): number {
     const changed = swap(this.#agentsOf(module));
     this.#behaviors[module] = behavior;
-    // This version may be able to read what the other could not.
+    // The new version may be able to restore snapshots that the old one could not.
     for (const agent of this.#agentsOf(module)) {
       const { registry, placement, thread } = this.#dispatcher.view;
       if (placement[agent] !== thread || !isUnrestored(registry, agent)) continue;
@@ -251,7 +251,7 @@ export class Agents {
     return this.#behaviors[this.#dispatcher.plan.moduleOf?.[agent] ?? 0];
   }
 
-  /** Makes a new incarnation. Undefined when it is ready at once, else a promise that never rejects. */
+  /** Creates a new incarnation. Undefined if it is ready immediately, else a promise that never rejects. */
   #start(
     agent: number,
     behavior: Behavior,
@@ -352,8 +352,8 @@ export class Agents {
   }
 
   /**
-   * Lets the watchdog know whose `init` runs; false inside of a turn, whose agent answers for what it spawns
-   * and for what its failure restarts.
+   * Tells the watchdog whose `init` is running. False inside a turn: that turn's agent is responsible for what it
+   * spawns and for the restarts that its failure causes.
    */
   #name(agent: number): boolean {
     const { view, ports } = this.#dispatcher;
@@ -372,7 +372,7 @@ export class Agents {
     });
   }
 
-  /** Keeps the agent from turns until its `init` or `restore` has settled. */
+  /** Blocks the agent's turns until its `init` or `restore` has settled. */
   #await(cell: AgentCell, state: Promise<unknown>, then: (value: unknown) => void): Promise<void> {
     cell.busy = true;
     this.#stateless.add(cell);
@@ -497,8 +497,8 @@ export class Agents {
   }
 
   /**
-   * Ends the incarnation and begins the next where the last one was committed, as after the death of a worker; without
-   * a snapshot with a new state. The promise, if there is one, is that of its start.
+   * Ends the incarnation and starts the next from the last committed snapshot, as after a worker's death, or with a new
+   * state if there is none. The promise, if any, is that of the start.
    */
   renew(agent: number): Promise<void> | undefined {
     const cell = this.cellOf(agent);
@@ -510,7 +510,7 @@ export class Agents {
     return this.#start(agent, cell.behavior, cell.parent);
   }
 
-  /** Takes an agent out of service until its delayed restart; its mailbox goes on filling within bounds. */
+  /** Takes an agent offline until its delayed restart. Its mailbox keeps filling, within its limits. */
   suspend(agent: number): void {
     const cell = this.cellOf(agent);
     if (cell === undefined) return;
@@ -519,8 +519,8 @@ export class Agents {
   }
 
   /**
-   * Ends an agent here because another node goes on with it: nothing changes its state any more, and the message of an
-   * open turn waits with the others for {@link leave}.
+   * Halts an agent that is moving to another node. Its state no longer changes, and the message of an open turn waits
+   * with the others for {@link leave}.
    */
   halt(agent: number): void {
     const cell = this.cellOf(agent);
@@ -536,7 +536,7 @@ export class Agents {
     return this.#siblings.youngestFirst(agent);
   }
 
-  /** Notes what `cleanup` is told of an incarnation that is about to end. */
+  /** Sets the reason that `cleanup` gets for an incarnation that is about to end. */
   willEnd(cell: AgentCell, why: CleanupReason): void {
     if (cell.behavior.cleanup !== undefined) this.#endings.set(cell, why);
   }
@@ -546,11 +546,11 @@ export class Agents {
     if (!cell.alive) return;
     const { turns, stashes } = this.#dispatcher;
     const { extras } = cell;
-    // With its turn the cell forgets it.
+    // Read it first: ending the turn clears it.
     const controller = extras?.controller;
     // A pending reload would convert, and might save, the half-changed state of the turn that is cut short.
     if (extras?.nextBehavior !== undefined) delete extras.nextBehavior;
-    // The running turn's message was begun: it counts as failed, and whoever asked is told.
+    // The running turn's message counts as failed, and its caller is notified.
     turns.spend(cell, reason);
     cell.alive = false;
     cell.busy = false;
@@ -573,9 +573,9 @@ export class Agents {
     if (!this.#stateless.has(cell)) this.farewells.cleanUp(cell, cell.behavior, cell.state, why);
   }
 
-  /** Stops for good: `stopped` runs, waiting messages become dead letters, watchers hear of it. */
+  /** Stops an agent permanently: `stopped` runs, waiting messages become dead letters, and watchers are notified. */
   stop(cell: AgentCell, reason: EndReason): void {
-    // One that waits for its restart (offline) or restore has no incarnation to end, but a mailbox and watchers.
+    // An agent that waits for a restart (offline) or a restore has no incarnation, but has a mailbox and watchers.
     const isOffline = this.#dispatcher.view.registry.state[cell.self] === OFFLINE;
     if (!cell.alive && !isOffline && !this.#isUnrestored(cell.self)) return;
     if (cell.alive) this.farewells.bid(cell);
@@ -585,7 +585,7 @@ export class Agents {
     if (cell.parent >= 0) this.#forgetChild(cell.parent, cell.self);
   }
 
-  /** Keeps an agent from work until a person lets it go; its messages become dead letters. */
+  /** Quarantines an agent until an operator releases it; its messages become dead letters. */
   quarantine(agent: number, reason: EndReason): void {
     const cell = this.cellOf(agent);
     if (cell !== undefined) {
@@ -603,7 +603,7 @@ export class Agents {
     const { view, mailboxes, operations, burials } = this.#dispatcher;
     const isElsewhere = view.placement[cell.self] !== view.thread;
     view.registry.state[cell.self] = state;
-    // With the mesh its agents stop, and begin at its next start where they were.
+    // At shutdown the journal keeps the snapshot, so that the agent continues from it at the next start.
     if (this.#stopping) this.checkpoints.leave(cell.self);
     else if (!this.#keepsSnapshot(cell.self, cell.behavior)) this.checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
@@ -611,7 +611,7 @@ export class Agents {
       else if (isElsewhere) this.#dispatcher.inbox.passOn(slot);
       else burials.bury(slot, code);
     }
-    // Who goes on elsewhere has not ended.
+    // An agent that moves to another node has not terminated.
     if (!isElsewhere) this.watches.ended(cell.context.self, reason);
     this.#dispatcher.touch();
     if (!this.#stopping) this.#dispatcher.roles.ended(cell.self);
@@ -650,7 +650,7 @@ export class Agents {
     this.#spawned[child - this.#places.from] = undefined;
   }
 
-  /** Stops all, in reverse order of start; resolves when the last `stopped` is through, which main bounds. */
+  /** Stops all agents in reverse order of start. Resolves when the last hook has finished; main limits the wait. */
   async stopAll(): Promise<void> {
     this.#stopping = true;
     this.#dispatcher.operations.leaveToJournal();

@@ -24,7 +24,7 @@ import { failureError } from "./failure-text.ts";
 import { isSilent } from "./silent-agents.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
-/** Answers on their way: from a turn that has ended to whoever asked, on this thread or another. */
+/** Routes the answers of finished turns to their askers, on this thread or another. */
 export class Answers implements AskEnd {
   readonly #dispatcher: Dispatcher;
 
@@ -36,10 +36,10 @@ export class Answers implements AskEnd {
     return extendedDeadline(this.#dispatcher.view.threadDoubles[0], sinceMs, deadlineMs);
   }
 
-  /** An ask of this thread came to nothing; what that says of the agent is noted where its failures are. */
+  /** An ask from this thread timed out; reports the target to failure detection if it may be at fault. */
   onAskTimeout(target: number, waitedMs: number): void {
     const { view, agents, ports } = this.#dispatcher;
-    // Only its own node can tell whether an agent was at fault: main passes the suspicion on.
+    // Only the agent's own node can tell whether it was at fault, so main forwards the suspicion.
     const isSuspect =
       view.thread === 0 && view.placement[target] === 0
         ? isTooLong(view.registry, target, waitedMs)
@@ -50,8 +50,8 @@ export class Answers implements AskEnd {
   }
 
   /**
-   * Answers the ASK in `slot`, `durably` when what the turn did is on disk. A value that cannot be encoded makes the
-   * turn a failure: throws.
+   * Answers the ASK in `slot`; with `durably`, only once the turn's effects are on disk. Throws if the value cannot be
+   * encoded, which fails the turn.
    */
   answer(slot: number, result: Result, durably: boolean): void {
     const value = result.state === 1 ? result.value : result.conflict;
@@ -81,19 +81,19 @@ export class Answers implements AskEnd {
     const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
     const edge = words[at + FRAME_HASH] - 1;
     const urgency = framePriority(words[at + FRAME_TYPE]) === 3 ? 3 : 0;
-    // By then the slot is another message's.
+    // Read it now: by the time of the write, the slot holds another message.
     const beganMs = this.#dispatcher.spans.beganMs(slot);
     journal.onDisk(() =>
       this.#send(agent, asker, id, edge, urgency, trinary, flag, value, beganMs),
     );
   }
 
-  /** Answers the ASK in `slot` with why it was not handled. */
+  /** Answers the ASK in `slot` with the reason why it was not handled. */
   refuse(slot: number, flag: number, reason: string): void {
     this.#answer(slot, 0, flag, reason);
   }
 
-  /** Tells who asked, and may wait longer than the ASK in `slot` was to live, that its turn has given up. */
+  /** Reports that the turn for the ASK in `slot` gave up. The asker's timeout may be later than the message's TTL. */
   expire(slot: number): void {
     this.#answer(slot, 0, 0, undefined);
   }
@@ -130,7 +130,7 @@ export class Answers implements AskEnd {
   ): void {
     const { view, asks } = this.#dispatcher;
     if (asker < 0) return;
-    // The wait is over from this moment: a search must not find it while the answer travels.
+    // Remove the wait edge now, so that cycle detection does not find it while the answer is in transit.
     if (asker !== view.topology.orchestrator) view.waits.settle(asker, agent, edge);
     if (view.placement[asker] === view.thread) {
       if (flag !== 0) asks.reject(id, this.#refusal(agent, flag, value));
@@ -142,8 +142,8 @@ export class Answers implements AskEnd {
   }
 
   /**
-   * The value as another thread would get it, for what stays on this one: no two agents ever share a mutable
-   * object. Throws what sending it would throw.
+   * Copies a value that stays on this thread exactly as if it were sent, so that agents never share a mutable object.
+   * Throws what sending it would throw.
    */
   copyOf(value: unknown, root: string = "answer"): unknown {
     if (
@@ -159,7 +159,7 @@ export class Answers implements AskEnd {
     return typeof value === "string" ? value : codec.decodeOwn(length);
   }
 
-  /** Passes on what another node's agent has answered to the ASK in `slot`; `flag` says why there is no answer. */
+  /** Relays a remote agent's answer to the ASK in `slot`; `flag` says why there is no answer. */
   relay(slot: number, trinary: number, flag: number, value: unknown): void {
     this.#answer(slot, trinary, flag, value);
   }

@@ -37,20 +37,20 @@ import { OwnWord } from "./own-word.ts";
 import type { Part } from "./part.ts";
 import { longestStallMs } from "./stalls.ts";
 
-/** Copies that a thread sends in a millisecond: about half of what it can, for each is also answered. */
+/** Releases per thread and millisecond: about half of its capacity, because each is also answered. */
 const RELEASES_A_MS = 64;
 
-/** A message that began within this time of its sending has not waited for another, ms. */
+/** A turn that began within this time of the send has not queued behind another, ms. */
 const WAITED_MS = 5;
 
-/** A predictor over what a thread knows of its agents, which are those from `from` on. */
+/** A thread's predictor, which covers the agents [from, to). */
 export interface OpenPredictor {
   readonly predictor: Predictor;
   readonly from: number;
   readonly to: number;
 }
 
-/** Opens the estimates of a thread's agents; from any thread, but only theirs writes. */
+/** Opens the estimates of a thread's agents. Any thread may read them; only the owning thread writes. */
 export function openPredictor(plan: MeshPlan, view: ThreadView, thread: number): OpenPredictor {
   const { topology } = view;
   const sectors = sectorsOfShard(topology.sectors, plan.threads - 1, thread);
@@ -68,12 +68,13 @@ export function openPredictor(plan: MeshPlan, view: ThreadView, thread: number):
   return { predictor, from, to };
 }
 
-/** An agent measured less often than this is hardly known. */
+/** With fewer samples than this, an agent's estimate is unreliable. */
 const KNOWN = 3;
 
 /**
- * Whether an agent that is believed too slow is sent to all the same: as long as it is hardly known that belief
- * is of its class, or of a cold start, and who is never sent to stays unknown. Not people, whom it would cost hours.
+ * Whether to send to an agent that is predicted to be too slow. With few samples the prediction comes from its class or
+ * from a cold start, and an agent that is never sent to is never measured. People are excluded, because a wasted
+ * request costs them hours.
  */
 export function isTried(samples: number, classIndex: number, availableMs: number): boolean {
   return samples < KNOWN && classIndex !== PEOPLE && availableMs > 0;
@@ -94,21 +95,21 @@ export function waitsOnlyForWorker(
   return registry.processingMs[agent] * (1 + outstandingWork(registry, agent)) < availableMs;
 }
 
-/** Messages that an agent has to finish before it begins with one more, as its row has it. */
+/** Messages that an agent must finish before it starts another, according to its registry row. */
 export function outstandingWork(registry: Registry, agent: number): number {
   return registry.queueDepth[agent] + (registry.currentSinceMs[agent] > 0 ? 1 : 0);
 }
 
-/** Asks a predictor about a message that finds nobody before it. */
+/** The predictor input for a message with no queue ahead of it. */
 const UNLADEN: Load = { tMs: 0, weight: 1, queuedWork: 0 };
 
 /** An agent's own part of a lead is at most this many times its longest recent own delay. */
 const OWN_DELAY_MARGIN = 1.5;
-/** Share of that delay that is still remembered after one more measurement. */
+/** Decay of that longest delay per measurement. */
 const OWN_DELAY_KEPT = 31 / 32;
 /** Mean deviations above the median within which nearly all turns of an agent end. */
 const SURE_SPREADS = 2;
-/** A time up to this may be one garbage collection, or a thread that was not scheduled, ms. */
+/** A delay up to this may be just a garbage collection or a descheduled thread, ms. */
 const NOISE_MS = 50;
 
 /**
@@ -116,7 +117,7 @@ const NOISE_MS = 50;
  * learns such waits, of the agent and of its class, so that operations which keep a worker busy are sent early enough.
  * They are no reason to leave an agent out.
  *
- * `index` is the agent's number to the predictor, and `q` the probability that the lead was predicted for.
+ * `index` is the agent's index in the predictor, and `q` the probability that the lead was predicted for.
  */
 export function isDelayedByWorker(
   registry: Registry,
@@ -142,9 +143,9 @@ export function isDelayedByWorker(
 }
 
 /**
- * Outstanding work in messages like the one to be sent; `index` is the agent's number to the predictor. How long those
- * take of an agent of which no operation has been measured yet is not known from others of its class, who may do other
- * work: its own turns tell, where it has had some.
+ * Outstanding work, in units of the message to be sent; `index` is the agent's index in the predictor. Before any
+ * operation has been measured for an agent, its class is a poor guide, because other members may do different work. So
+ * the queue is scaled by the agent's own turn times, if it has any.
  */
 export function queuedWork(
   registry: Registry,
@@ -160,8 +161,8 @@ export function queuedWork(
 }
 
 /**
- * When a thread's agents will be READY, learned from when they were: the lead time of each agent before an
- * operation, and after it what really happened (design: predict, plan, release, gather, score).
+ * Plans and learns the arrivals of a thread's agents: predicts each one's lead time before an operation, and feeds the
+ * observed delay back afterwards.
  */
 export class Arrivals {
   readonly #dispatcher: Dispatcher;
@@ -169,7 +170,7 @@ export class Arrivals {
   readonly #observation: Observation = { tMs: 0, weight: 1, queuedWork: 0, delayMs: 0 };
   readonly #calendar = new ReleaseCalendar(RELEASES_A_MS);
   readonly #allowance = new StallAllowance();
-  /** What the agents themselves say of it. */
+  /** The agents' self-reported timings. */
   readonly ownWord: OwnWord;
   #predictor: Predictor | undefined;
   #firstAgent = 0;
@@ -180,7 +181,7 @@ export class Arrivals {
     this.ownWord = new OwnWord(dispatcher);
   }
 
-  /** Takes up the estimates of this thread's agents, which an earlier incarnation may have learned. */
+  /** Opens the estimates of this thread's agents, including what an earlier incarnation learned. */
   begin(): void {
     const { plan, view } = this.#dispatcher;
     const { predictor, from, to } = openPredictor(plan, view, view.thread);
@@ -190,14 +191,14 @@ export class Arrivals {
     this.ownWord.begin(from, to);
   }
 
-  /** Whether anything is known of when this agent is READY. */
+  /** Whether the agent has any timing samples. */
   knows(agent: number): boolean {
     return (this.#predictor?.samples(agent - this.#firstAgent) ?? 1) > 0;
   }
 
   /**
-   * Plans one agent's copy: fills its row and returns when it is to be sent, ms of the mesh clock; Infinity
-   * when that would have been before the operation was made (spec 3.1 SKIP).
+   * Plans one agent's message: fills its row and returns the send time, ms of the mesh clock. Infinity (skip) if that
+   * time would be before the operation was created.
    */
   plan(part: Part, bit: number): number {
     const agent = part.firstAgent + bit;
@@ -209,8 +210,8 @@ export class Arrivals {
     part.row(bit, ROW_PROCESSING, view.registry.processingMs[agent]);
     part.row(bit, ROW_LEAD, leadMs);
     const availableMs = part.arrivalMs - part.createdMs;
-    // By its own lead alone, as main has planned T: for its thread's lateness it is sent earlier where it can be. Left
-    // out for that, all agents of the thread would be, and nothing would ever be seen of its lateness again.
+    // Decide by the agent's own lead, as main did when it chose T; the stall allowance only moves the send earlier.
+    // Skipping for the allowance would skip all of the thread's agents, and its lateness would never be measured again.
     if (ownMs > availableMs) {
       const isHeldUp =
         part.has(OperationFlag.EARLIEST) && waitsOnlyForWorker(view.registry, agent, availableMs);
@@ -237,7 +238,7 @@ export class Arrivals {
     );
   }
 
-  /** The agent's copy goes out: how far from its plan, and what waits before it. */
+  /** Records a send: its deviation from the plan, and the agent's queue at that moment. */
   released(part: Part, bit: number, nowMs: number): void {
     if (part.rows === undefined) return;
     const errorMs = nowMs - (part.arrivalMs - part.at(bit, ROW_LEAD));
@@ -246,18 +247,18 @@ export class Arrivals {
     if (part.loads !== undefined) part.loads[bit] = load.queuedWork;
   }
 
-  /** The agent is READY, or in CONFLICT: it has arrived. */
+  /** Records an arrival: the agent is READY or in CONFLICT. */
   arrived(part: Part, bit: number, nowMs: number): void {
     part.row(bit, ROW_READY_ERROR, nowMs - (part.arrivalMs || part.createdMs));
     if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, this.#dispatcher.turns.times.lastMs);
   }
 
-  /** The agent's time is over, with or without a turn: it would have taken at least as long as it has. */
+  /** The agent ran out of time, with or without a turn. The elapsed time is learned as a lower bound. */
   gaveUp(part: Part, bit: number, nowMs: number): void {
     if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, undefined);
   }
 
-  /** The part is over: how many of its agents were late, whoever's fault it was. */
+  /** Updates the stall allowance from the number of late agents in a finished part, whatever the cause. */
   closed(part: Part): void {
     const { rows, stride } = part;
     if (rows === undefined || part.arrivalMs === 0) return;
@@ -266,7 +267,7 @@ export class Arrivals {
     for (let at = 0; at < rows.length; at += stride) {
       if (Number.isNaN(rows[at + ROW_RELEASE_ERROR])) continue;
       all++;
-      // Also who is not READY yet.
+      // NaN (not READY yet) counts as late too.
       if (!(rows[at + ROW_READY_ERROR] <= 0)) late++;
     }
     const whole = this.#lastAgent - this.#firstAgent;
@@ -276,7 +277,7 @@ export class Arrivals {
   /** `turnMs` is the agent's own time in the turn, where it has completed one. */
   #learn(part: Part, bit: number, nowMs: number, turnMs: number | undefined): void {
     const releaseError = part.at(bit, ROW_RELEASE_ERROR);
-    // Sent by a predecessor, or never: nobody knows when.
+    // The send time is unknown: it was sent by a previous worker, or never.
     if (Number.isNaN(releaseError)) return;
     const sentMs = part.arrivalMs - part.at(bit, ROW_LEAD) + releaseError;
     const agent = part.firstAgent + bit;
@@ -291,8 +292,8 @@ export class Arrivals {
   }
 
   /**
-   * An agent that had been at work since `sinceMs` has finished the message in `slot`. Asked from outside, and
-   * begun without having waited, that tells as much of it as an operation does.
+   * Learns from the message in `slot`, whose turn began at `sinceMs`. An ask from outside that did not queue is as good
+   * a sample as an operation.
    */
   answered(agent: number, slot: number, sinceMs: number): void {
     const { view, nowMs } = this.#dispatcher;
@@ -303,7 +304,7 @@ export class Arrivals {
     const createdMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
     if (sinceMs - createdMs >= WAITED_MS) return;
     const behavior = this.#dispatcher.agents.cellOf(agent)?.behavior;
-    // Read again only where it has a weight: who was asked has it no more.
+    // The turn no longer has the message, so decode it again, but only if the behavior weighs messages.
     const message =
       behavior?.weigh && this.#dispatcher.inbox.decodeAt(words, view.custody.bytes, at);
     const waitedMs = nowMs - createdMs - this.#dispatcher.turns.times.lastMs;
@@ -311,7 +312,7 @@ export class Arrivals {
     this.observe(agent, nowMs - createdMs, weightOf(behavior, message), 0, waitedMs);
   }
 
-  /** How heavy the operation's payload is to this agent: as its caller says, else as the agent does. */
+  /** The payload's weight for this agent: the caller's value, else that of the behavior's `weigh`. */
   #weightAt(part: Part, agent: number): number {
     if (part.weight !== 1) return part.weight;
     const { agents, payloads, view } = this.#dispatcher;

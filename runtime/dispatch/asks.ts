@@ -3,22 +3,22 @@ import type { Answer } from "../../actors/result.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "./wheel.ts";
 
 const SLOTS = 1 << 20;
-/** Uses of a slot are counted from 1 to this and again from 1. */
+/** A slot's generation counts from 1 to this, and then wraps to 1. */
 const GENERATIONS = 0xfffff;
 
-/** What the table does for its thread when an ask is over, however it ended. */
+/** The thread's callbacks for the end of an ask, however it ended. */
 export interface AskEnd {
-  /** `edge` is what the ask put into the wait-for graph, −1 if nothing; `asker` its agent, −1 if none. */
+  /** `edge` is the ask's edge in the wait-for graph, −1 if none; `asker` is its agent, −1 if none. */
   onAskEnd(asker: number, edge: number): void;
-  /** Nothing was heard of `target` until the deadline of an ask of it. */
+  /** An ask to `target` reached its deadline without an answer. */
   onAskTimeout?(target: number, waitedMs: number): void;
   /** The deadline of an ask begun at `sinceMs`, which a debugger's pause may have moved, ms. */
   extendedDeadline?(sinceMs: number, deadlineMs: number): number;
 }
 
 /**
- * The asks of a thread that wait for their answers. Ids are numbers of the thread's incarnation, so that an
- * answer to an ask of a thread that died is recognised and ignored.
+ * The table of a thread's pending asks. Ids include the thread's epoch, so that an answer to an ask of a dead thread is
+ * recognised and ignored.
  */
 export class Asks implements TimerTarget {
   readonly #wheel: TimerWheel;
@@ -32,21 +32,21 @@ export class Asks implements TimerTarget {
   #deadlineMs = new Float64Array(256);
   #asker = new Int32Array(256);
   #edge = new Int32Array(256);
-  /** Who was asked; −1 when that is nobody's business. */
+  /** The target, for timeout reports; −1 if timeouts are not reported. */
   #target = new Int32Array(256);
   readonly #free: number[] = [];
-  /** By slot, for asks with a signal or an earlier end: lets go of these. */
+  /** Cleanup functions, by slot, for asks with a signal or an earlier expiry. */
   readonly #letGo = new Map<number, () => void>();
   #open = 0;
 
   constructor(wheel: TimerWheel, epoch: number, end: AskEnd) {
     this.#wheel = wheel;
     this.#end = end;
-    // Above 0 on main too, whose epoch is 0: an id of 0 says that no answer is wanted.
+    // Above 0 on main too, whose epoch is 0: id 0 means that no answer is wanted.
     this.#epochBase = (epoch + 1) * 2 ** 40;
   }
 
-  /** Asks that wait. */
+  /** Number of pending asks. */
   get size(): number {
     return this.#open;
   }
@@ -85,7 +85,7 @@ export class Asks implements TimerTarget {
     this.#atEnd(slot, () => signal.removeEventListener("abort", abort));
   }
 
-  /** The question expires before its asker gives up: unless its turn `hasBegun` by then, that is the deadline. */
+  /** For a TTL that ends before the timeout: expires the ask at `expiresMs`, unless its turn `hasBegun`. */
   expireAt(id: number, expiresMs: number, hasBegun: () => boolean): void {
     const slot = this.#slotOf(id);
     if (slot < 0) return;
@@ -96,7 +96,7 @@ export class Asks implements TimerTarget {
     this.#atEnd(slot, () => this.#wheel.cancel(timer));
   }
 
-  /** There will be no answer: as if the deadline of the ask had come. */
+  /** Resolves the ask as TRANSIT now, because no answer will come. */
   expire(id: number, nowMs: number): void {
     const slot = this.#slotOf(id);
     if (slot >= 0) this.#timeOut(slot, nowMs);
@@ -116,7 +116,7 @@ export class Asks implements TimerTarget {
     return slot < 0 ? -1 : this.#asker[slot];
   }
 
-  /** False when nobody waits for it any more. */
+  /** False if the ask is no longer pending. */
   resolve(id: number, answer: Answer): boolean {
     const slot = this.#slotOf(id);
     if (slot < 0) return false;
@@ -135,7 +135,7 @@ export class Asks implements TimerTarget {
     return true;
   }
 
-  /** The deadline of an ask: the outcome is unknown. */
+  /** An ask's deadline has come; its outcome is unknown. */
   onTimer(slot: number, nowMs: number): void {
     const deadlineMs = this.#deadlineMs[slot];
     const dueMs = this.#end.extendedDeadline?.(this.#startedMs[slot], deadlineMs) ?? deadlineMs;
@@ -153,7 +153,7 @@ export class Asks implements TimerTarget {
     resolve({ state: 0, waitedMs });
   }
 
-  /** Rejects all: the mesh stops. */
+  /** Rejects all pending asks, because the mesh is stopping. */
   abandon(): void {
     for (let slot = 0; slot < this.#resolve.length; slot++) {
       const reject = this.#reject[slot];
@@ -166,7 +166,7 @@ export class Asks implements TimerTarget {
   #slotOf(id: number): number {
     const rest = id - this.#epochBase;
     if (!(rest >= 0 && rest < 2 ** 40)) return -1;
-    // No remainder operator: of numbers beyond 32 bits it is a call into the C library.
+    // Avoid `%`: for numbers beyond 32 bits it is a call into the C library.
     const generation = Math.floor(rest / SLOTS);
     const slot = rest - generation * SLOTS;
     if (slot >= this.#resolve.length || this.#resolve[slot] === undefined) return -1;
@@ -195,7 +195,7 @@ export class Asks implements TimerTarget {
     this.#resolve.push(undefined);
     this.#reject.push(undefined);
     if (slot === this.#generation.length) this.#grow(slot * 2);
-    // No id is 0: that is how a request says that it wants no answer.
+    // No id may be 0, which marks a request that wants no answer.
     this.#generation[slot] = 1;
     return slot;
   }

@@ -1,13 +1,13 @@
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Part } from "./part.ts";
 
-/** Sectors' parts that are remembered after their end; the oldest is forgotten first. */
+/** Ended sector parts that are remembered; the oldest is evicted first. */
 const MAX_REMEMBERED = 10_000;
 
-/** How an agent stands with an operation; of one that failed, or was never asked, nothing is known. */
+/** An agent's outcome in an operation; NOTHING if it failed or was never asked. */
 const Standing = { NOTHING: 0, READY: 1, ACTED: 2, CONFLICT: 3 } as const;
 
-/** What all attempts of an operation have come to at the agents of one sector. */
+/** The outcomes of one sector's agents over all attempts of an operation. */
 export class Known {
   readonly #standings: Uint8Array;
 
@@ -15,7 +15,7 @@ export class Known {
     this.#standings = new Uint8Array(agents);
   }
 
-  /** An attempt has ended at agent `bit`, with +1, −1 or (it failed) 0. */
+  /** Records an attempt's outcome at agent `bit`: +1, −1, or 0 for a failure. */
   note(bit: number, trinary: number): void {
     const { NOTHING, READY, CONFLICT } = Standing;
     this.#standings[bit] = trinary === 1 ? READY : trinary === -1 ? CONFLICT : NOTHING;
@@ -25,7 +25,7 @@ export class Known {
     this.#standings[bit] = Standing.ACTED;
   }
 
-  /** Takes over what an attempt has come to so far. */
+  /** Merges an attempt's outcomes so far. */
   learn({ progress }: Part): void {
     for (let bit = 0; bit < this.#standings.length; bit++) {
       const trinary = progress.trinary(bit);
@@ -35,7 +35,7 @@ export class Known {
     }
   }
 
-  /** +1 or −1; 0 when the agent is to be asked. */
+  /** +1 or −1; 0 if the agent still has to be asked. */
   trinary(bit: number): -1 | 0 | 1 {
     const standing = this.#standings[bit];
     if (standing === Standing.NOTHING) return 0;
@@ -48,14 +48,13 @@ export class Known {
 }
 
 /**
- * Attempts of one operation at the sectors of this thread. An agent may end after the result was made, or in another
- * attempt than the one that goes on from it: what it did is known here by the number of the first attempt, and not done
- * again.
+ * Deduplicates retries of an operation at this thread's sectors. An agent may finish after the result was built, or
+ * while a retry is already running. Its outcome is kept under the first attempt's number, so the work is not repeated.
  */
 export class Attempts {
   readonly #known = new Map<string, Known>();
 
-  /** A later attempt begins, of which some of the `others` may be earlier ones that are still at work. */
+  /** Begins a retry. `others` may include earlier attempts that are still running. */
   begin(part: Part, others: Iterable<Part>): void {
     if (part.root === part.operation) return;
     const known = this.#of(part);
@@ -67,7 +66,7 @@ export class Attempts {
     part.known = known;
   }
 
-  /** A part has ended: when that was, or may have been, too late for its result, a later attempt has to know how. */
+  /** Remembers an ended part's outcomes for a retry, if they may have come too late for its result. */
   end(part: Part, nowMs: number): void {
     const isInTime = !part.late && !part.leavesOut && nowMs < part.closeMs;
     const isAllTold = isInTime && !part.has(OperationFlag.RELAYED);
@@ -78,7 +77,7 @@ export class Attempts {
   #of(part: Part): Known {
     const key = keyOf(part);
     const known = this.#known.get(key) ?? new Known(part.agents);
-    // Behind all others: it is the newest again.
+    // Reinsert, so that it becomes the newest entry.
     this.#known.delete(key);
     this.#known.set(key, known);
     const [oldest] = this.#known.keys();

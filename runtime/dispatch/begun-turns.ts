@@ -3,7 +3,7 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** Whether the turn of an agent of any thread is at the message `sequence` now. Reads shared memory only. */
+/** Whether an agent on any thread is handling the message `sequence` now. Reads shared memory only. */
 export function isAtMessage({ view, plan }: Dispatcher, agent: number, sequence: number): boolean {
   const { registry, placement } = view;
   if (registry.currentSinceMs[agent] > 0)

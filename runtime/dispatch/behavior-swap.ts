@@ -6,43 +6,43 @@ import type { Dispatcher } from "./dispatcher.ts";
 import { noteActs } from "./held-acts.ts";
 import type { SavedState } from "./requests.ts";
 
-/** An agent as it was before its module changed over. */
+/** An agent as it was before its module was reloaded. */
 interface Before {
-  /** Its incarnation of then; undefined when that was on a thread that has ended. */
+  /** Its incarnation at the time; undefined if that was on a thread that has ended. */
   readonly cell: AgentCell | undefined;
   readonly behavior: Behavior;
   readonly state: unknown;
-  /** What its version made of the state; undefined where it makes none. */
+  /** The old version's snapshot of the state; undefined if it takes none. */
   readonly snapshot: unknown;
   /** A snapshot was in custody. */
   readonly isSaved: boolean;
 }
 
-/** One that has changed over on this thread. */
+/** An agent that was switched on this thread. */
 interface Turned extends Before {
   readonly cell: AgentCell;
-  /** The last of its timers. */
+  /** Number of its last timer before the switch. */
   readonly timer: number;
 }
 
 /**
- * Changes the agents of a module over to another version between two turns, their states kept: by `snapshot` of the
- * one and `restore` of the other where they have them, else the state as it is. All of them or none.
+ * Switches a module's agents to another version between turns, all or none. States are converted with the old version's
+ * `snapshot` and the new version's `restore`, or kept as they are without those hooks.
  */
 export class BehaviorSwap {
   readonly #dispatcher: Dispatcher;
-  /** By agent, since the last change: to go back to. */
+  /** Rollback data for the latest switch, by agent. */
   readonly #before = new Map<number, Turned>();
-  /** Agents that are to be started again, or to go back after their turn. */
+  /** Agents whose rollback is pending until their restart or the end of their turn. */
   readonly #owed = new Map<number, Before>();
-  /** What the newer version writes the older one can read: it has all that this one wrote. */
+  /** The old version can read the new version's snapshots: they contain everything that its own did. */
   #isReadable = true;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
   }
 
-  /** Changes `agents` over; returns how many. Throws, with all as they were, when a state cannot be taken over. */
+  /** Switches `agents`; returns how many. If a state cannot be converted, undoes all switches and throws. */
   forward(agents: Iterable<number>, next: Behavior): number {
     this.#before.clear();
     this.#isReadable = true;
@@ -66,7 +66,7 @@ export class BehaviorSwap {
     return this.#before.size;
   }
 
-  /** What all were, where the older version cannot read what the newer one writes: for whoever follows this thread. */
+  /** The states from before the switch, for a replacement thread; empty if the old version can read the new ones. */
   get unreadable(): readonly SavedState[] {
     if (this.#isReadable) return [];
     const { checkpoints } = this.#dispatcher.agents;
@@ -76,8 +76,8 @@ export class BehaviorSwap {
   }
 
   /**
-   * Changes `agents` back to `old`: with what they have become, or else with what they were. A thread that began with
-   * the newer version knows that only by its predecessor's {@link unreadable}.
+   * Rolls `agents` back to `old`, with their current states if possible, else with those from before the switch. A
+   * thread that started with the new version has those only from its predecessor's {@link unreadable}.
    */
   back(agents: Iterable<number>, old: Behavior, unreadable: readonly SavedState[]): number {
     const befores = new Map<number, Before>(this.#before);
@@ -89,17 +89,17 @@ export class BehaviorSwap {
     return befores.size;
   }
 
-  /** The new version stays. */
+  /** Commits to the new version, and drops the rollback data. */
   settle(): void {
     this.#before.clear();
   }
 
-  /** Whether the agent is to begin with a state of before: {@link owed} has it. */
+  /** Whether the agent must start with its state from before the switch; see {@link owed}. */
   isOwed(agent: number): boolean {
     return this.#owed.has(agent);
   }
 
-  /** That state, once. */
+  /** Takes that state; call it once. */
   owed(cell: AgentCell): unknown {
     const before = this.#owed.get(cell.self) as Before;
     this.#owed.delete(cell.self);
@@ -108,7 +108,7 @@ export class BehaviorSwap {
     return cell.state;
   }
 
-  /** The turn of an agent has ended, or its `init`, that was to change over after it. */
+  /** Performs a switch that was deferred until the end of the agent's turn or `init`. */
   late(cell: AgentCell): void {
     const next = cell.extras?.nextBehavior;
     if (next === undefined || cell.extras === undefined) return;
@@ -124,7 +124,7 @@ export class BehaviorSwap {
       else this.#set(cell, next, converted(cell, next));
       cell.extras.timers?.replace(timer);
     } catch (error) {
-      // Not inside the turn that has just ended well.
+      // Fail outside the turn, which has just succeeded.
       this.#dispatcher.standstill.whenGoing(() =>
         queueMicrotask(() => {
           if (cell.alive) this.#dispatcher.agents.fail(cell, error);
@@ -134,7 +134,7 @@ export class BehaviorSwap {
     this.#cleanUp(cell, { behavior, state });
   }
 
-  /** Calls `cleanup` for the state that an agent had, if `restore` has made another in its place. */
+  /** Calls `cleanup` for an agent's previous state, if `restore` has replaced it. */
   #cleanUp(cell: AgentCell, { behavior, state }: Pick<Before, "behavior" | "state">): void {
     if (Object.is(cell.state, state)) return;
     this.#dispatcher.agents.farewells.cleanUp(cell, behavior, state, { reason: "reloaded" });
@@ -178,7 +178,7 @@ export class BehaviorSwap {
     else this.#owed.set(agent, before);
   }
 
-  /** Whether what the agent has become is of no use: it has begun anew since, or the older version cannot read it. */
+  /** Whether the current state is unusable for a rollback: it was reinitialized, or the old version cannot read it. */
   #isSpoilt(cell: AgentCell, before: Before): boolean {
     if (!this.#isReadable) return true;
     return cell !== before.cell && !this.#continues(cell.self, cell, before);
@@ -191,7 +191,7 @@ export class BehaviorSwap {
     return checkpoints.has(agent) && checkpoints.survivesFailure(cell.behavior);
   }
 
-  /** The agent is to begin with what it was; so it is in custody, too, should the thread die before. */
+  /** Marks the agent to start with its earlier state, and saves that in custody in case the thread dies first. */
   #owe(agent: number, before: Before): void {
     this.#owed.set(agent, before);
     const { snapshot, isSaved } = before;
@@ -200,7 +200,7 @@ export class BehaviorSwap {
       checkpoints.adoptStates(agent, agent + 1, [[agent, snapshot]]);
   }
 
-  /** Has an agent go back to `old` with what it has become; where `old` cannot read that, with what it was `before`. */
+  /** Rolls an agent back to `old` with its current state, or with that of `before` if `old` cannot read it. */
   #return(cell: AgentCell, old: Behavior, before: Before | undefined): void {
     const timer = cell.extras?.timers?.last ?? 0;
     let state: unknown;
@@ -216,7 +216,7 @@ export class BehaviorSwap {
     if (before !== undefined) this.#save(cell, before);
   }
 
-  /** What is in custody is of the newer version, or went with an incarnation that has failed. */
+  /** Saves a snapshot again: the one in custody is the new version's, or was deleted with a failed incarnation. */
   #save(cell: AgentCell, { isSaved }: Before): void {
     const { agents } = this.#dispatcher;
     const isWanted = isSaved || agents.checkpoints.has(cell.self);
@@ -232,21 +232,21 @@ export class BehaviorSwap {
   }
 }
 
-/** The state of `cell` as another version has it. */
+/** Converts the state of `cell` for another version. */
 function converted(cell: AgentCell, next: Behavior): unknown {
   const { behavior, state } = cell;
   if (behavior.snapshot === undefined || next.restore === undefined) return state;
   return next.restore(structuredClone(behavior.snapshot(state)), cell.context);
 }
 
-/** What the agent was. */
+/** The agent's state from before the switch. */
 function kept({ behavior, state, snapshot }: Before, cell: AgentCell): unknown {
   return snapshot === undefined || behavior.restore === undefined
     ? state
     : behavior.restore(structuredClone(snapshot), cell.context);
 }
 
-/** Whether all that `part` says is in `whole` as well, which may say more. */
+/** Whether `whole` contains everything in `part`; it may have more properties. */
 function holds(whole: unknown, part: unknown): boolean {
   if (isDeepStrictEqual(whole, part)) return true;
   if (!isPlain(whole) || !isPlain(part)) return false;

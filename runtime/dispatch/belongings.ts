@@ -15,13 +15,13 @@ import type { AgentCell } from "./cell.ts";
 import { CellTimers } from "./cell-timers.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** Where a behavior is to be had in another process: the index of an agent module, and the name of its export. */
+/** Locates a behavior in another process: the index of an agent module, and the name of its export. */
 export interface Origin {
   readonly module: number;
   readonly name: string;
 }
 
-/** The behaviors that the mesh's agent modules export, and where; and by place, `module name`. */
+/** The behaviors that the mesh's agent modules export, mapped to their origins and back (key: `module name`). */
 export interface Breeds {
   readonly origins: ReadonlyMap<Behavior, Origin>;
   readonly behaviors: ReadonlyMap<string, Behavior>;
@@ -35,15 +35,15 @@ export function breedKey({ module, name }: Origin): string {
 }
 
 /**
- * Timers, children and death watches of a thread's agents: they live in its heap, and stand in custody only while the
- * thread stands still. There main finds them for a cut; and whoever begins with them, the first of a mesh that starts
- * from a cut or the successor of one that died while it stood, gives them back to their agents.
+ * Saves the timers, children and death watches of a thread's agents. They normally live in the thread's heap, and are
+ * copied to custody only while it is frozen. Main reads them there for a cut. They are restored by the first worker of
+ * a mesh that starts from a cut, or by the replacement of a worker that died while frozen.
  */
 export class Belongings {
   readonly #dispatcher: Dispatcher;
-  /** What spawned children can be made of elsewhere. */
+  /** The behaviors from which spawned children can be recreated in another process. */
   breeds: Breeds = NO_BREEDS;
-  /** Slots of what is kept, or was found. */
+  /** Custody slots that were saved or adopted. */
   #slots: number[] = [];
   readonly #timers = new Map<number, TimerBelonging[]>();
   readonly #children = new Map<number, ChildBelonging>();
@@ -53,20 +53,20 @@ export class Belongings {
     this.#dispatcher = dispatcher;
   }
 
-  /** Keeps a copy of everything, parents before their children; what cannot be kept is counted for main. */
+  /** Copies everything to custody, parents before their children. What cannot be saved is counted for main. */
   keep(): void {
     const { agents, view } = this.#dispatcher;
     this.letGo();
     let unkept = 0;
     const unborn = new Set<number>();
     const cells = [...agents.living()];
-    // Children come behind all others, each behind its parent.
+    // Children are appended during the loop, so each comes after its parent.
     for (let i = 0; i < cells.length; i++) {
       const cell = cells[i];
       unkept += this.#keepTimers(cell);
       for (const child of agents.childrenOf(cell.self).toReversed()) {
         const born = agents.cellOf(child);
-        // The open turn has not happened: it will spawn its children again.
+        // The open turn will be repeated, and will spawn its children again.
         if (born === undefined || born.bornIn === cell.turn) unborn.add(child);
         else if (this.#keepChild(born)) cells.push(born);
         else unkept++;
@@ -79,7 +79,7 @@ export class Belongings {
     this.#dispatcher.touch();
   }
 
-  /** How many timers of the agent could not be kept. */
+  /** Saves an agent's timers; returns how many could not be saved. */
   #keepTimers(cell: AgentCell): number {
     const waiting = cell.extras?.timers?.waiting() ?? [];
     const { codec, nowMs } = this.#dispatcher;
@@ -108,7 +108,7 @@ export class Belongings {
     return true;
   }
 
-  /** Gives the copies' room back: the thread goes on, or has given all to its agents. */
+  /** Frees the copies, after a thaw or once everything is restored. */
   letGo(): void {
     for (const slot of this.#slots) this.#dispatcher.giveBack(slot);
     this.#slots = [];
@@ -143,12 +143,12 @@ export class Belongings {
     }
   }
 
-  /** Whether a spawned child that was found is to live on. */
+  /** Whether a spawned child was saved and is to be restored. */
   brings(child: number): boolean {
     return this.#children.has(child);
   }
 
-  /** The children that were found, each behind its parent and its elder siblings. */
+  /** The saved children, each after its parent and its older siblings. */
   get children(): Iterable<ChildBelonging> {
     return this.#children.values();
   }
@@ -158,7 +158,7 @@ export class Belongings {
     return this.breeds.behaviors.get(breedKey(child));
   }
 
-  /** The agent has begun: it gets its timers, unless it has started timers of its own. */
+  /** Restores the timers of an agent that has started, unless it has started timers of its own. */
   onReady(cell: AgentCell): void {
     if (this.#timers.size === 0) return;
     const timers = this.#timers.get(cell.self);
@@ -178,15 +178,15 @@ export class Belongings {
     }
   }
 
-  /** Another node has had these agents since: what was found of them is void. */
+  /** Discards the saved timers of these agents, because another node has run them since. */
   forget(from: number, to: number): void {
     if (this.#timers.size === 0) return;
     for (let agent = from; agent < to; agent++) this.#timers.delete(agent);
   }
 
   /**
-   * All agents have begun: watches are asked for again, and nothing is left over but timers of agents that are still to
-   * come to this node.
+   * Called when all agents have started: restores the watches and discards the rest, except the timers of agents that
+   * may still move to this node.
    */
   settle(): void {
     const { agents, view } = this.#dispatcher;

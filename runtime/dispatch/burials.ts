@@ -21,12 +21,12 @@ import type { Dispatcher } from "./dispatcher.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
 import { doubleAt, type Header, writeHeader } from "./header.ts";
 
-/** Bytes of stored dead letters that may wait for room on the lane to main; more are listed after the next start. */
+/** Bytes of stored dead letters that may wait for space on the lane to main; more are listed after the next start. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
 const CARRIED = FrameFlag.NOTHING | FrameFlag.NUMBER;
 
-/** Why an ask came back, by dead-letter code. */
+/** The reason given to a rejected ask, by dead-letter code. */
 const REFUSALS: Readonly<Record<number, string>> = {
   [DeadLetterCode.MAILBOX_FULL]: "its mailbox is full",
   [DeadLetterCode.DROPPED_OLDEST]: "it made room in its mailbox for newer messages",
@@ -42,12 +42,12 @@ const REFUSALS: Readonly<Record<number, string>> = {
   [DeadLetterCode.UNDECODABLE]: "the message could not be decoded",
 };
 
-/** The end of messages that nobody will handle: counted, sent to main's dead letters, refused to whoever asked. */
+/** Counts undeliverable messages, routes them to main's dead letters and rejects their asks. */
 export class Burials {
   readonly #dispatcher: Dispatcher;
-  /** Dead letters, by reason, that could not be sent to main for want of room. */
+  /** Counts, by reason, of dead letters that could not be sent to main because the lane was full. */
   readonly #unlisted = new Map<number, number>();
-  /** Frames of stored dead letters that wait for that room: main must list every one of them. */
+  /** Frames of stored dead letters that wait for space on that lane: main must list every one of them. */
   readonly #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
 
@@ -55,7 +55,7 @@ export class Burials {
     this.#dispatcher = dispatcher;
   }
 
-  /** Ends a message in custody that will not be handled: a dead letter, and a refusal to whoever asked. */
+  /** Dead-letters a message in custody, and rejects it if it is an ask. */
   bury(slot: number, code: number): void {
     const { view, ledger, trust } = this.#dispatcher;
     const { words, doubles, bytes } = view.custody;
@@ -68,12 +68,12 @@ export class Burials {
           FrameFlag.REFUSED,
           REFUSALS[code] ?? "it was refused",
         );
-      // Of another node: main remembers it until it hears of its end, and no answer tells it.
+      // An ask from another node: main tracks it until it ends, and no answer will tell it, so request a receipt.
       else if (doubles[(at >>> 1) + FRAME_OPERATION_F64] >= GATEWAY_IDS)
         words[at + FRAME_TYPE] |= FrameFlag.RECEIPT << 16;
     }
     ledger.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
-    // What the end of the mesh cuts off is not over: a durable message is there at the next start.
+    // A durable message that a shutdown cuts off stays in the journal for the next start.
     if (code === DeadLetterCode.MESH_STOPPING) words[at + FRAME_TYPE] &= ~(FrameFlag.DURABLE << 16);
     const mark = this.#markOf(words, doubles, at, code);
     this.#sendDeadLetter(words, doubles, bytes, at, code, mark !== undefined);
@@ -82,8 +82,8 @@ export class Burials {
   }
 
   /**
-   * Ends a message that never got into custody; its payload stands in the codec's scratch. `isJournaled` says that the
-   * journal has the message, or the turn that will send it again.
+   * Dead-letters a message that never reached custody; its payload is in the codec's scratch buffer. `isJournaled` says
+   * that the journal has the message, or the turn that will send it again.
    */
   buryUnsent(header: Header, length: number, code: number, isJournaled = false): void {
     const { ledger, codec } = this.#dispatcher;
@@ -92,7 +92,7 @@ export class Burials {
     const bytes = new Uint8Array(words.buffer);
     writeHeader(words, doubles, 0, FRAME_BYTES + length, header);
     if (length > 0) codec.copyTo({ words, bytes }, FRAME_DATA, length);
-    // It was never accepted by another thread: this one accepts and buries it, so that the sums hold.
+    // No thread accepted it, so count it as sent and accepted here to keep the totals balanced.
     ledger.counts[Count.SENT]++;
     ledger.counts[Count.ACCEPTED]++;
     ledger.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
@@ -103,12 +103,12 @@ export class Burials {
     this.#dispatcher.touch();
   }
 
-  /** Stored dead letters that main has not been told of yet. */
+  /** Stored dead letters that have not been sent to main yet. */
   get waiting(): number {
     return this.#waiting.length;
   }
 
-  /** Sends those to main, as far as there is room. */
+  /** Sends those to main while the lane has space. */
   retry(): void {
     const lane = this.#dispatcher.view.lanes.bulkTo[0];
     let sent = 0;
@@ -123,7 +123,7 @@ export class Burials {
     this.#waiting.splice(0, sent);
   }
 
-  /** What makes the journal keep a durable message as a dead letter; undefined for any other message. */
+  /** The mark that makes the journal keep a durable message as a dead letter; undefined for any other message. */
   #markOf(
     words: Int32Array,
     doubles: Float64Array,
@@ -138,7 +138,10 @@ export class Burials {
     return { origin, sequence, code, atMs: nowMs };
   }
 
-  /** Sends a copy of a frame to main's dead letters. Without room there a stored one waits, and another is only counted. */
+  /**
+   * Sends a copy of a frame to main's dead letters. If the lane is full, a stored letter waits and any other is only
+   * counted.
+   */
   #sendDeadLetter(
     words: Int32Array,
     doubles: Float64Array,
@@ -159,7 +162,7 @@ export class Burials {
       source: words[at + FRAME_SOURCE],
       operation: code + (this.#unlisted.get(code) ?? 0) * 16,
       sequence,
-      // A stored letter is named by its origin, for which main needs the place more than for its age.
+      // A stored letter is identified by its origin, which takes this field instead of the creation time.
       createdMs: doubles[(at >>> 1) + (isStored ? FRAME_OPERATION_F64 : 4)],
       deadlineMs: this.#dispatcher.nowMs,
       release: doubleAt(words, at, 6),

@@ -8,7 +8,7 @@ import type { TimerId, TimerTarget } from "./wheel.ts";
 interface Entry {
   id: TimerId;
   readonly message: unknown;
-  /** 0 for once. */
+  /** 0 for a one-shot timer. */
   readonly periodMs: number;
   dueMs: number;
   /** The turn that started it ({@link AgentCell.turn}); NaN when none did. */
@@ -16,14 +16,14 @@ interface Entry {
 }
 
 /**
- * A turn of an agent that waits. Many do at once: it is its own timer and its own place in the list of its agent's
- * sleeps, and made of nothing else.
+ * One pending `sleep`. Many exist at once, so each is a single object that is both the timer target and a node in its
+ * agent's list of sleeps.
  */
 class Sleep implements TimerTarget {
   next: Sleep | undefined = undefined;
   previous: Sleep | undefined = undefined;
   readonly #timers: CellTimers;
-  /** It rejects too, with a promise that is rejected: what is not kept need not be copied by the collector. */
+  /** Also rejects, by resolving with a rejected promise: not keeping `reject` saves the collector copying it. */
   readonly #resolve: (over: Promise<never> | undefined) => void;
   #id: TimerId = 0;
 
@@ -41,20 +41,20 @@ class Sleep implements TimerTarget {
     this.#resolve(data === LATE ? Promise.reject(deadlineError()) : undefined);
   }
 
-  /** Ends it before its time. */
+  /** Rejects the sleep early. */
   end(error: Error, { wheel }: Dispatcher): void {
     wheel.cancel(this.#id);
     this.#resolve(Promise.reject(error));
   }
 }
 
-/** What the wheel is to say to a sleep that ends with the deadline of its message. */
+/** Timer data of a sleep that ends at its message's deadline. */
 const LATE = 1;
 
 /** The timers of one incarnation; all end with it. */
 export class CellTimers implements Timers<unknown>, TimerTarget {
   readonly #cell: AgentCell;
-  /** Made with the first of them: most agents that wait do nothing but sleep. */
+  /** Created with the first timer: most agents that wait only sleep. */
   #entries: Map<number, Entry> | undefined = undefined;
   #firstSleep: Sleep | undefined = undefined;
   #key = 0;
@@ -75,7 +75,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   sleep(delayMs: number): Promise<void> {
     const delay = duration("delayMs", delayMs, 0);
     const leftMs = this.#cell.deadlineMs - this.#cell.clock.nowMs();
-    // Nobody waits beyond the message's deadline: a sleep that would is over there, as a failure to make it.
+    // A sleep that would outlast the message's deadline rejects at the deadline.
     const late = leftMs < delay;
     return new Promise<undefined>((resolve) => {
       const sleep = new Sleep(this, resolve);
@@ -87,7 +87,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     });
   }
 
-  /** A sleep is over: it leaves the list, and its turn goes on. */
+  /** Unlinks a finished sleep; its turn continues. */
   awake(sleep: Sleep): void {
     if (sleep.previous === undefined) this.#firstSleep = sleep.next;
     else sleep.previous.next = sleep.next;
@@ -96,43 +96,43 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     dispatcher.view.control[CONTROL_RESUMED] = self + 1;
   }
 
-  /** Whether this incarnation has started timers, waiting still or not. */
+  /** Whether this incarnation has ever started a timer. */
   get begun(): boolean {
     return this.#key > 0;
   }
 
-  /** What waits, in the order in which it was started; but not what the open turn has started: it will come again. */
+  /** Pending timers in start order, except those of the open turn, which will be repeated. */
   waiting(): readonly { message: unknown; periodMs: number; dueMs: number }[] {
     return [...(this.#entries?.values() ?? [])].filter(({ turn }) => turn !== this.#cell.turn);
   }
 
-  /** Goes on with a timer of an incarnation that has ended elsewhere, which knows its message to be encodable. */
+  /** Restores a saved timer; its message is already known to be encodable. */
   resume(leftMs: number, periodMs: number, message: unknown): void {
     this.#start(Math.max(0, leftMs), periodMs, message);
   }
 
-  /** As it is now, and refused now: when it is due nobody is there to hear that it cannot be sent. */
+  /** Copies and validates the message now: when the timer fires, no caller is left to get the error. */
   #copyOf(message: unknown): unknown {
     return this.#cell.dispatcher.answers.copyOf(message, "message");
   }
 
-  /** The number of the one that was started last; 0 before the first. */
+  /** The number of the latest timer; 0 before the first. */
   get last(): number {
     return this.#key;
   }
 
-  /** Ends those that were started after `last`. */
+  /** Cancels the timers that were started after `last`. */
   endAfter(last: number): void {
     for (const key of this.#entries?.keys() ?? []) if (key > last) this.#cancel(key);
   }
 
-  /** Should any have been started after `last`, they take the place of all before. */
+  /** If any timer was started after `last`, cancels all timers up to `last`. */
   replace(last: number): void {
     if (this.#key === last) return;
     for (const key of this.#entries?.keys() ?? []) if (key <= last) this.#cancel(key);
   }
 
-  /** Ends all; sleepers are woken with an error. */
+  /** Cancels all timers, and rejects pending sleeps with `error`. */
   end(error: Error): void {
     const { dispatcher } = this.#cell;
     for (const entry of this.#entries?.values() ?? []) dispatcher.wheel.cancel(entry.id);
@@ -149,7 +149,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     if (entry.periodMs === 0) {
       this.#entries?.delete(key);
     } else {
-      // From the due time, not from now, so that a period does not drift; but a sleep is not made up for.
+      // Count from the due time, so that the period does not drift; missed periods are skipped.
       entry.dueMs = Math.max(entry.dueMs + entry.periodMs, dispatcher.nowMs);
       entry.id = dispatcher.wheel.schedule(entry.dueMs, this, key);
     }

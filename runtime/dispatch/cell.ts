@@ -33,11 +33,11 @@ import type { TurnSends } from "./turn-sends.ts";
 /** Default of `ask`'s timeout, ms. */
 export const DEFAULT_ASK_MS = 5000;
 
-/** What only some agents need, so that all others do without: made when first used. */
+/** Fields that few agents need; allocated on first use. */
 export interface CellExtras {
   timers?: CellTimers;
   controller?: AbortController | undefined;
-  /** Ends the wait of `signal` for the message's deadline. */
+  /** The timer that aborts `signal` at the message's deadline. */
   deadlineTimer?: number;
   stash?: number[];
   log?: Log;
@@ -47,11 +47,11 @@ export interface CellExtras {
   stopping?: boolean;
   measured?: { rttMs: number; processingMs: number } | undefined;
   waitsFor?: string | undefined;
-  /** What the last turn waited for until its message's time was over; absent once another one has ended in time. */
+  /** What the last turn was waiting for when its message timed out; cleared when a later turn ends in time. */
   waitedFor?: string | undefined;
   /** What the open turn has sent durably. */
   sends?: TurnSends | undefined;
-  /** The version that the agent changes over to when the current turn is over. */
+  /** The version that the agent switches to when the current turn is over. */
   nextBehavior?: Behavior;
   effects?: TurnEffects | undefined;
 }
@@ -68,8 +68,8 @@ export interface TurnEffects {
 const NO_DESK = "tokens are passed on by the keys of the mesh, which this thread cannot ask for";
 
 /**
- * Clears what is of one turn alone. Not by `delete`, which makes a table of an object, and only what is there, for
- * it would have to grow: of each suspended turn the collector copies whatever its agent has.
+ * Clears the per-turn fields. Avoids `delete`, which puts an object into dictionary mode, and writes only existing
+ * fields, so that the object does not grow: the collector copies it for every suspended turn.
  */
 export function forgetTurn(extras: CellExtras): void {
   if (extras.deadlineTimer !== undefined) extras.deadlineTimer = 0;
@@ -81,7 +81,7 @@ export function forgetTurn(extras: CellExtras): void {
   if (extras.waitedFor !== undefined) extras.waitedFor = undefined;
 }
 
-/** Characters of what a turn says it waits for. */
+/** Maximum length of a `waitsFor` text, characters. */
 const MAX_WAITS_FOR = 200;
 
 /**
@@ -89,7 +89,7 @@ const MAX_WAITS_FOR = 200;
  * sees. A restart makes a new cell, so a stale continuation of the old incarnation is recognised and refused.
  */
 export class AgentCell implements ActorContext {
-  /** Its row. For an agent of the topology that is its ref too. */
+  /** Its registry row, which for a topology agent is also its ref. */
   readonly self: ActorRef;
   /** What the behavior's hooks are given: the cell itself, unless it is a spawned child. */
   readonly context: ActorContext;
@@ -98,17 +98,17 @@ export class AgentCell implements ActorContext {
   state: unknown = undefined;
   /** Slot of the message of the current turn; 0 between turns. */
   slot = 0;
-  /** A turn is suspended: awaiting a promise, or its sends wait for room. */
+  /** A turn is suspended: it awaits a promise, or its sends wait for capacity. */
   busy = false;
   alive = true;
   sendsWaiting = 0;
-  /** Sends of its turn that wait and are in this heap alone. */
+  /** Waiting sends of its turn that exist only in this heap, not in custody. */
   sendsLoose = 0;
-  /** Who spawned it; −1 for agents of the topology. */
+  /** The agent that spawned it; −1 for topology agents. */
   parent = -1;
   /** The turn of its parent in which it was spawned; NaN when none ran. */
   bornIn: number = Number.NaN;
-  /** The behavior that it began with, whatever it has become. */
+  /** The behavior that it started with, before any `become`. */
   readonly origin: Behavior;
   extras: CellExtras | undefined = undefined;
 
@@ -130,7 +130,7 @@ export class AgentCell implements ActorContext {
     return addressOf(this.dispatcher.view.topology, this.self);
   }
 
-  /** By whose keys it speaks: its own, or those of the agent that spawned it, or its parent, and so on. */
+  /** The agent whose keys identify it: itself, or for a spawned child its topmost ancestor. */
   get identity(): number {
     let identity = this.self;
     for (
@@ -152,7 +152,7 @@ export class AgentCell implements ActorContext {
 
   get random(): Random {
     const { more, dispatcher, self } = this;
-    // Its own, so that what an agent draws depends on no other's draws; another one for each incarnation.
+    // One generator per agent and incarnation, so that its values do not depend on other agents' draws.
     more.random ??= seededRandom(
       dispatcher.plan.seed +
         self * 0x9e3779b1 +
@@ -204,18 +204,18 @@ export class AgentCell implements ActorContext {
     return more.controller.signal;
   }
 
-  /** What tells the open turn from others of this agent; NaN, which is like nothing, between turns. */
+  /** Identifies the open turn among this agent's turns. NaN, which equals nothing, between turns. */
   get turn(): number {
     if (this.slot === 0) return Number.NaN;
     const { doubles } = this.dispatcher.view.custody;
     const sequence = doubles[((this.slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64];
-    // Of an operation an agent may have two turns: receive and act.
+    // An operation can give an agent two turns: receive and act.
     const { operations } = this.dispatcher;
     const acts = operations.has(this.slot) && operations.isActing(this.slot, this.self);
     return acts ? -sequence : sequence;
   }
 
-  /** Of the current message, ms of the mesh clock; Infinity when it has none. */
+  /** The current message's deadline, ms of the mesh clock; Infinity if it has none. */
   get deadlineMs(): number {
     if (this.slot === 0) return Number.POSITIVE_INFINITY;
     return deadlineOf(this.dispatcher.view, this.slot);
@@ -348,14 +348,14 @@ export function resolveRef(dispatcher: Dispatcher, target: number | string): num
   return typeof target === "number" ? target : refOf(topology, registry, row);
 }
 
-/** Leads, coordinators and the orchestrator are the mesh's own: no user's message is for them. */
+/** Leads, coordinators and the orchestrator are runtime roles, and take no user messages. */
 function takesMessages(topology: Topology, index: number): boolean {
   return index < topology.agents || index >= topology.spawnBase;
 }
 
 /**
- * Opens and sends an ask of an agent, or (without a cell) of the world outside. `onOpen` hears its number, by which the
- * agent's worker knows it. `tag` is that of the target's ref, if it was named by one.
+ * Registers and sends an ask from an agent, or (without a cell) from outside the mesh. `onOpen` gets the ask's id, by
+ * which the target's worker knows it. `tag` is that of the target's ref, if the target was given as a ref.
  */
 export function openAsk(
   dispatcher: Dispatcher,
@@ -378,7 +378,7 @@ export function openAsk(
     sent = enclosed;
   }
   let edge = -1;
-  // Nobody waits for the child that has the row of one that has ended.
+  // If the target child has ended, add no wait edge to the new child in its row.
   const hasEnded =
     target >= view.topology.spawnBase &&
     tag !== undefined &&
@@ -396,7 +396,7 @@ export function openAsk(
   }
   const { nowMs } = dispatcher;
   const deadlineMs = deadlineAfter(nowMs, options?.timeoutMs ?? DEFAULT_ASK_MS);
-  // With a time to live of its own the message may die before its asker gives up.
+  // With a TTL, the message may expire before the ask times out.
   const messageDeadlineMs = earlier(deadlineMs, deadlineAfter(nowMs, options?.ttlMs));
   return new Promise((resolveAnswer, rejectAnswer) => {
     const waiting = cell === undefined ? -1 : asker;
@@ -426,7 +426,7 @@ export function openAsk(
   });
 }
 
-/** The earlier of two deadlines, of which 0 is never. */
+/** The earlier of two deadlines, where 0 means never. */
 function earlier(a: number, b: number): number {
   if (a === 0) return b;
   return b === 0 ? a : Math.min(a, b);

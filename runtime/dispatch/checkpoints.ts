@@ -12,8 +12,8 @@ import type { SavedState } from "./requests.ts";
 export class SnapshotError extends MeshError {}
 
 /**
- * Snapshots of the agents that offer them, in custody. One is taken as part of each turn and becomes true
- * with the turn's cycle, so a successor finds the state and the messages that made it in step.
+ * Keeps agents' snapshots in custody. A snapshot is taken in each turn and commits with that turn's cycle, so a
+ * replacement worker finds states and messages consistent with each other.
  */
 export class Checkpoints {
   readonly #dispatcher: Dispatcher;
@@ -26,7 +26,7 @@ export class Checkpoints {
     this.#slots = new Int32Array(dispatcher.view.topology.rows);
   }
 
-  /** What they take of custody. */
+  /** Words of custody that the snapshots use. */
   get words(): number {
     return this.#words;
   }
@@ -69,7 +69,7 @@ export class Checkpoints {
     return this.#write(cell.self, cell.behavior.snapshot?.(cell.state));
   }
 
-  /** Makes a prepared snapshot the agent's newest; `durably` says that what made it is promised by the journal. */
+  /** Makes a prepared snapshot the agent's newest. `durably`: the turn that produced it was a durable one. */
   commit(agent: number, slot: number, durably: boolean): void {
     const { view, ledger, journal } = this.#dispatcher;
     if (slot !== this.#slots[agent]) {
@@ -115,13 +115,13 @@ export class Checkpoints {
     return this.#store(agent, length);
   }
 
-  /** Copies `length` bytes of the codec's scratch into custody. */
+  /** Copies `length` bytes of the codec's scratch buffer into custody. */
   #store(agent: number, length: number): number {
     const { codec, view } = this.#dispatcher;
     const { custody } = view;
     const slot = custody.allocate(FRAME_BYTES + length, true);
     if (slot === FULL) {
-      // A turn that has only read needs no room.
+      // A turn that left the state unchanged needs no space.
       if (this.has(agent) && this.#equalsScratch(agent, length)) return this.#slots[agent];
       const problem =
         `(${length} bytes) does not fit: the worker's ${custody.bytes.length} bytes of shared memory ` +
@@ -152,13 +152,13 @@ export class Checkpoints {
     return custody.bytes.subarray(from, from + custody.words[slot + SLOT_AUX]);
   }
 
-  /** Makes a copy of what {@link bytesOf} gave the agent's snapshot again. Throws SnapshotError when custody is full. */
+  /** Reinstates a copy of {@link bytesOf} as the agent's snapshot. Throws SnapshotError when custody is full. */
   putBack(agent: number, bytes: Uint8Array): void {
     this.#dispatcher.codec.adopt(bytes, bytes.length);
     this.commit(agent, this.#store(agent, bytes.length), true);
   }
 
-  /** The states of those of a range that can be given to another node: what their snapshots say. */
+  /** The decoded snapshots of the agents [from, to), for a handoff to another node. */
   statesOf(from: number, to: number): SavedState[] {
     const states: SavedState[] = [];
     for (let agent = from; agent < to; agent++)
@@ -166,14 +166,14 @@ export class Checkpoints {
     return states;
   }
 
-  /** Takes over from another node what its agents of a range were; nothing else counts for these any more. */
+  /** Replaces all snapshots of the agents [from, to) with the states that another node handed off. */
   adoptStates(from: number, to: number, states: readonly SavedState[]): { adopted: number } {
     for (let agent = from; agent < to; agent++) this.forget(agent);
     for (const [agent, snapshot] of states) this.commit(agent, this.#write(agent, snapshot), true);
     return { adopted: states.length };
   }
 
-  /** The state that the newest snapshot makes. */
+  /** Restores the state from the newest snapshot. */
   restore(cell: AgentCell): unknown {
     return cell.behavior.restore?.(this.#snapshotOf(cell.self), cell.context);
   }
@@ -197,7 +197,7 @@ export class Checkpoints {
     this.#dispatcher.journal?.ended(agent);
   }
 
-  /** Gives the snapshot's place back; to the journal it counts. */
+  /** Frees the snapshot's custody slot; the journal keeps its copy. */
   leave(agent: number): void {
     if (!this.has(agent)) return;
     const slot = this.#slots[agent];

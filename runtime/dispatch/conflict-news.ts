@@ -12,7 +12,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { causationIdOf } from "../plan/message-id.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** A turn that ended in CONFLICT, as its shard tells it to main. */
+/** A shard's report to main of a turn that ended in CONFLICT. */
 export interface ConflictNewsItem {
   readonly atMs: number;
   readonly detail: ConflictDetail;
@@ -24,32 +24,32 @@ export interface ConflictNewsItem {
   readonly createdMs: number;
   readonly lamport: number;
   readonly causationId?: string;
-  /** `messageId` of the operation that the message was of. */
+  /** `messageId` of the operation that the message belonged to. */
   readonly operationId?: string;
   /** What the operation required, by name. */
   readonly requires?: readonly string[];
   readonly message?: unknown;
   /** Why details or message are missing. */
   readonly missing?: string;
-  /** Who it is of, where that is an agent of another thread: then its sender's thread tells, in the sender's name. */
+  /** The agent in conflict, if it is on another thread. The report is then sent in the sender's name. */
   readonly agent?: number;
-  /** Conflicts before this one that could not be told at all. */
+  /** Earlier conflicts that could not be reported at all. */
   readonly unnamed?: number;
 }
 
-/** Whose conflict it is that was told in the name of `teller`: of others it tells only what they lack. */
+/** The agent that a report from `teller` is about. Only a capability mismatch may name another agent. */
 export function agentInConflict(news: unknown, teller: number): number {
   const { agent, detail } = news as Partial<ConflictNewsItem>;
   return agent !== undefined && detail?.type === "CAPABILITY_MISMATCH" ? agent : teller;
 }
 
-/** Longest text that is kept of a detail that cannot be told as it is. */
+/** Maximum length of the error text for a message that cannot be decoded. */
 const MAX_TEXT = 200;
 
 /**
- * Tells main of conflicts: one frame each, made visible by the very commit that completes the turn, so that a worker's
- * death loses neither or both. Only when nobody has room any more is a conflict merely counted, and the count goes
- * with the next one that is told.
+ * Reports conflicts to main, one frame each. The frame is published by the commit that completes the turn, so a
+ * worker's death loses both or neither. If all buffers are full, a conflict is only counted, and the count is sent with
+ * the next report.
  */
 export class ConflictNews {
   readonly #dispatcher: Dispatcher;
@@ -59,12 +59,12 @@ export class ConflictNews {
     this.#dispatcher = dispatcher;
   }
 
-  /** The agent's turn with the message in `slot` has ended in this conflict. */
+  /** Reports that the agent's turn for the message in `slot` ended in this conflict. */
   note(agent: number, slot: number, detail: ConflictDetail): void {
     this.#record(agent, this.#factsOf(agent, slot, detail), this.#messageOf(slot));
   }
 
-  /** A message was refused before it was sent: `agent` is who was to get it. */
+  /** Reports a message that was refused before it was sent; `agent` is its target. */
   unsent(
     agent: number,
     source: number,
@@ -79,7 +79,7 @@ export class ConflictNews {
     this.#record(agent, { atMs: nowMs, detail, via, ...whose }, { message });
   }
 
-  /** The runtime itself has found that something is wrong with an agent, outside of any turn. */
+  /** Reports a conflict that the runtime found in an agent, outside any turn. */
   found(agent: number, detail: ConflictDetail): void {
     const { orchestrator } = this.#dispatcher.view.topology;
     this.unsent(agent, orchestrator, "tell", undefined, detail);
@@ -91,7 +91,7 @@ export class ConflictNews {
     message: { readonly message: unknown } | { readonly missing: string },
   ): void {
     const { type } = facts.detail;
-    // The whole story first; then what of it can be encoded and is short enough.
+    // Try the full report first, then drop the parts that are too long or cannot be encoded.
     const told =
       this.#tell(agent, { ...facts, ...message }) ??
       this.#tell(agent, { ...facts, missing: "the message is too long to go with its conflict" }) ??
@@ -100,7 +100,7 @@ export class ConflictNews {
     else this.#unnamed++;
   }
 
-  /** Whether it was told; undefined when it cannot be as it is. */
+  /** Whether the report was sent; undefined if it is too long or cannot be encoded. */
   #tell(agent: number, item: ConflictNewsItem): boolean | undefined {
     const { outbox, ports, view } = this.#dispatcher;
     try {
@@ -151,7 +151,7 @@ export class ConflictNews {
       const { messageId, causationId, requiresCapabilities } = facts;
       return { messageId, causationId, requires: requiresCapabilities };
     } catch {
-      // The payload is not what was sent, and the names travel with it.
+      // The payload is corrupted, and the ids are part of it.
       const { operation } = operations.partIn(slot) ?? { operation: agent };
       return { messageId: `operation ${operation}`, causationId: "", requires: [] };
     }

@@ -2,13 +2,13 @@ import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /**
- * The contexts that this thread's agents have loaded (spec 6.1 CONTEXT_CORRUPTION): hashed when an agent is first
- * ready, and looked at again at each heartbeat and each start. Whose hash differs is restarted; should it
- * differ then too, what it is loaded from is not what it was, and the agent is quarantined.
+ * Detects CONTEXT_CORRUPTION in this thread's agents. A context is hashed when its agent is first ready, and checked at
+ * each heartbeat and each start. On a mismatch the agent is restarted. If the hash still differs, the context's source
+ * has changed, and the agent is quarantined.
  */
 export class Contexts {
   readonly #dispatcher: Dispatcher;
-  /** Loaded again, and not yet found whole. */
+  /** Agents that were restarted for a mismatch and have not passed the check since. */
   readonly #reloading = new Set<number>();
 
   constructor(dispatcher: Dispatcher) {
@@ -16,8 +16,8 @@ export class Contexts {
   }
 
   /**
-   * Whether the context of an agent is the one that it first had; of one without a context it is. If not, the agent
-   * has been started again or quarantined when this returns.
+   * Whether an agent's context matches its first hash; true for an agent without a context. If false, the agent has
+   * been restarted or quarantined.
    */
   isWhole(cell: AgentCell): boolean {
     if (cell.behavior.context === undefined) return true;
@@ -33,7 +33,7 @@ export class Contexts {
     return false;
   }
 
-  /** An operator starts the agent again: whatever it loads now is what it is to have. */
+  /** Drops the reference hash at an operator's restart, so that the next loaded context becomes the reference. */
   forget(agent: number): void {
     this.#dispatcher.view.registry.contextHash[agent] = 0;
     this.#reloading.delete(agent);
@@ -52,7 +52,7 @@ export class Contexts {
     agents.restart(agent);
   }
 
-  /** FNV-1a over the encoded context; never 0, which is none. A context that cannot be encoded is no context. */
+  /** FNV-1a of the encoded context; never 0, which means no hash. Throws if the context cannot be encoded. */
   #hashOf(cell: AgentCell): number {
     const { codec } = this.#dispatcher;
     const length = codec.encode(cell.behavior.context?.(cell.state), "context");

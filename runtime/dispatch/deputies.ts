@@ -6,9 +6,9 @@ import type { Part } from "./part.ts";
 import { SectorReports } from "./sector-reports.ts";
 
 /**
- * This thread as backup coordinator of sectors whose own thread is away: it says at the end of each operation how
- * the sector stands, from the progress in custody, so that the operation ends in time and whoever was READY
- * counts. It stops when the seat is another's, as it is once the successor is up.
+ * Acts as backup coordinator for sectors whose own thread is down. At the end of each operation it reports the sector's
+ * progress from custody, so that the operation ends on time and READY agents count. It stops once the role has another
+ * holder, as it does when the replacement worker is up.
  */
 export class Deputies {
   readonly #dispatcher: Dispatcher;
@@ -20,7 +20,7 @@ export class Deputies {
     this.#heldActs = new HeldActs(dispatcher);
   }
 
-  /** Looks after the operations in the custody of `thread`, for those of its sectors that are this thread's now. */
+  /** Takes over the operations in the custody of `thread`, for the sectors whose role this thread now holds. */
   assume(thread: number): void {
     const { view, plan, wheel } = this.#dispatcher;
     const estate = new Estate(plan, view.topology, thread);

@@ -53,16 +53,16 @@ import { valuePolicy } from "./value-policy.ts";
 import { TimerWheel } from "./wheel.ts";
 
 /**
- * Timers fired in a cycle. Those who are predicted to be READY at one moment wake at one moment, thousands of them;
- * without a bound the releases of those who are quick, due just then, would wait until all have gone on.
+ * Timers fired per cycle. Thousands of agents that aim for the same T wake at once; without a limit they would delay
+ * the releases of fast agents, which are due at that moment.
  */
 const TIMERS_A_CYCLE = 32;
 /** Resolution of the wheel of releases. */
 const RELEASE_TICKS_A_MS = 4;
 
 /**
- * Places at which a thread may die and leave memory in a state of its own: a frame has just been taken into custody,
- * a handler has returned and nothing of its turn is committed, and the steps of a commit.
+ * Points at which a thread's death leaves shared memory in a distinct state: after a frame is taken into custody, after
+ * a handler returns but before its commit, and at each step of a commit.
  */
 export type Failpoint =
   | "frame-taken"
@@ -72,30 +72,30 @@ export type Failpoint =
   | "commit-done"
   | "commit-published";
 
-/** What a thread needs from outside: time, chance, a log, and on main the sink. */
+/** A thread's dependencies: clock, randomness, log, and on main the sink. */
 export interface ThreadPorts {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly sink?: MainSink;
-  /** What it signs with, where its mesh has trust. */
+  /** The signing session, if signing is on. */
   readonly session?: Session | undefined;
-  /** Asks main itself; absent on main, and where there is nobody to ask. */
+  /** Calls the main thread; absent on main, and where there is no such channel. */
   readonly call?: (request: unknown) => Promise<unknown>;
-  /** Hears of each message that an agent receives; nobody does unless asked to. */
+  /** Called with each message that an agent receives; absent unless requested. */
   readonly overhear?: ((actor: string, message: unknown) => void) | undefined;
   /** Gets the warning about this thread's first lossy conversion of a value. */
   readonly warn?: ((text: string) => void) | undefined;
   /** Calls `then` when no promise can continue without the event loop. Without it, the next cycle counts as that. */
   readonly afterMicrotasks?: ((then: () => void) => void) | undefined;
-  /** Called at each failpoint; what it throws ends the cycle there and then. Nobody has one but the simulator. */
+  /** Called at each failpoint; a throw ends the cycle at that point. Only the simulator sets it. */
   readonly failpoint?: (point: Failpoint) => void;
 }
 
 /**
- * The duty cycle of a thread: take frames over from the lanes, fire due timers, give agents their turns,
- * and commit. It waits for nothing and knows no threads or event loop (that is `shard.ts`), so the
- * same cycle runs in a worker, on main and in one simulated thread.
+ * The duty cycle of a thread: drain the lanes, fire due timers, run agents' turns, and commit. It never blocks and
+ * knows nothing of threads or the event loop (see `shard.ts`), so the same cycle runs in a worker, on main and in the
+ * simulator.
  */
 export class Dispatcher implements FrameReader, GuardedReader {
   readonly plan: MeshPlan;
@@ -104,7 +104,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
   readonly epoch: number;
   readonly codec: PayloadCodec;
   readonly wheel: TimerWheel;
-  /** Timers of coordinated acts, which a quarter of a millisecond late would be late. */
+  /** Timers of timed operations, which need quarter-millisecond resolution. */
   readonly releases: TimerWheel;
   readonly ledger: Ledger;
   readonly mailboxes: Mailboxes;
@@ -126,21 +126,21 @@ export class Dispatcher implements FrameReader, GuardedReader {
   readonly heart: Heart;
   readonly roles: Roles;
   readonly deputies: Deputies;
-  /** Undefined on a mesh without a data folder. */
+  /** Undefined on a mesh without a data directory. */
   readonly journal: ThreadJournal | undefined;
-  /** Undefined where nothing is signed. */
+  /** Undefined when signing is off. */
   readonly trust: ThreadTrust | undefined;
   readonly runQueue: RunQueue;
   readonly standstill: Standstill;
   readonly spans: Spans;
   readonly conflicts: ConflictNews;
-  /** On main, where the mesh has other nodes: the way to them. */
+  /** The route to other nodes; set only on main in a multi-node mesh. */
   gateway: Gateway | undefined;
   readonly admittance: Admittance;
   readonly suspicions: Suspicions;
   /** Logs when this worker falls behind. Undefined on main, whose pauses the watchdog logs. */
   readonly stalls: StallLog | undefined;
-  /** This thread's Lamport clock: turns and sends advance it, and so does what others send. */
+  /** This thread's Lamport clock, advanced by turns, sends and incoming frames. */
   lamport: number;
   /** The mesh clock as of the current turn or cycle, ms. */
   nowMs: number;
@@ -149,7 +149,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
   #inCycle = false;
   #lane!: InLane;
   #laneIndex = 0;
-  /** Slots whose use ended in the open cycle; given back after its commit. */
+  /** Slots whose use ended in the open cycle; freed after its commit. */
   #done = new Int32Array(256);
   #doneCount = 0;
   #touched = false;
@@ -227,14 +227,14 @@ export class Dispatcher implements FrameReader, GuardedReader {
     if (!this.#isBehind) stalls?.caughtUp(this.nowMs);
     stalls?.busy(this.nowMs);
     let work = 0;
-    // What awaiting handlers sent between the cycles goes first: the reader can begin while this thread drains.
+    // Publish what awaiting handlers sent between cycles first, so that readers can begin while this thread drains.
     if (this.outbox.dirty) {
       this.commit();
       work++;
     }
     const frames = this.drainLanes();
     work += frames;
-    // An order is in no custody: a turn that ends this thread must not undo it.
+    // Control requests are not kept in custody, so commit before a turn can kill this thread and undo them.
     if (this.#lastOrderCycle === this.ledger.cycle) this.commit();
     work += this.operations.passGates();
     work += this.releases.advance(this.nowMs);
@@ -255,7 +255,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     return work > 0;
   }
 
-  /** Goes on with an incoming lane (its place in the list) where a predecessor got to. */
+  /** Resumes the incoming lane at `index` from the position that the previous worker reached. */
   resumeLane(index: number, accepted: number): void {
     this.#lane = this.view.lanes.incoming[index];
     this.#laneIndex = index;
@@ -263,7 +263,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.#lane.ring.recoverConsumer(accepted);
   }
 
-  /** Takes over what is on the lanes, within bounds; returns how many frames. */
+  /** Takes a bounded number of frames from each lane; returns how many in all. */
   drainLanes(): number {
     const { lanes, threadDoubles } = this.view;
     const { incoming } = lanes;
@@ -283,7 +283,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     return drained;
   }
 
-  /** True when a cycle would find something to do. Called between lying down and sleeping. */
+  /** True if a cycle would find work. Called after the thread announces that it will sleep, and before it does. */
   get busy(): boolean {
     if (this.standstill.busy) return true;
     if (this.standstill.stands) return false;
@@ -297,7 +297,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     );
   }
 
-  /** Makes all that happened since the last commit true at once, and visible to others. See `custody.ts`. */
+  /** Atomically commits everything since the last commit, and publishes it to other threads. See `custody.ts`. */
   commit(): void {
     const { ledger, view, journal, ports } = this;
     ports.failpoint?.("commit-begun");
@@ -321,14 +321,14 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.#doneCount = 0;
   }
 
-  /** Says that something happened that the cycle must commit. */
+  /** Marks the cycle as needing a commit. */
   touch(): void {
     this.#touched = true;
   }
 
   /**
-   * Commits between cycles. For a handler that goes on after an `await` and sends much: its readers need not
-   * wait until it pauses. Within a cycle, where turns end as a whole, it does nothing.
+   * Commits between cycles, so that the readers of a handler that sends a lot after an `await` need not wait until it
+   * yields. Does nothing within a cycle, where turns commit as a whole.
    */
   commitBetweenCycles(): void {
     if (!this.#inCycle) this.commit();
@@ -340,20 +340,20 @@ export class Dispatcher implements FrameReader, GuardedReader {
   }
 
   /**
-   * Brings {@link nowMs} up to date for what is sent outside of a cycle or in the middle of a turn, where it
-   * may be old; between turns and just after a cycle it is not, and reading the clock costs 50 ns.
+   * Refreshes {@link nowMs} if it may be stale: for sends outside a cycle or in the middle of a turn. Between turns and
+   * just after a cycle it is current, and reading the clock costs 50 ns.
    */
   readClock(): void {
     if (this.clockStale) this.nowMs = this.ports.clock.nowMs();
   }
 
-  /** The time of this moment, which is that of the cycle from now on: for records that are held against each other. */
+  /** Reads the clock and updates {@link nowMs}; for timestamps that are compared with each other. */
   thisMoment(): number {
     this.nowMs = this.ports.clock.nowMs();
     return this.nowMs;
   }
 
-  /** Ends the use of a message slot, as of the open cycle; `handled` says that a turn did. */
+  /** Marks a message as finished in the open cycle; `handled` says that a turn handled it. */
   finish(slot: number, handled: boolean): void {
     this.journal?.finished(slot, handled);
     acknowledge(this, slot);
@@ -362,7 +362,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.giveBack(slot);
   }
 
-  /** Gives a slot back after the commit; its stamp stays until then. */
+  /** Frees a slot after the commit; its stamp stays until then. */
   giveBack(slot: number): void {
     if (this.#doneCount === this.#done.length) {
       const larger = new Int32Array(this.#done.length * 2);
@@ -383,7 +383,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     return this.onVerified(ring, word, end);
   }
 
-  /** Takes a frame that nobody has to verify any more. */
+  /** Handles a frame that is verified or needs no verification. */
   onVerified(ring: FrameMemory, word: number, end: number): boolean {
     const { words } = ring;
     const kind = frameKind(words[word + FRAME_TYPE]);
@@ -430,7 +430,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     return true;
   }
 
-  /** Frames were not let in: the lane's guard has counted why. */
+  /** Frames were refused; the lane's guard has already counted the reason. */
   onRefused(refusal: Refusal, frames: number): void {
     this.onCorrupt(this.#lane.ring, `${refusal} (${frames} frames)`);
   }
@@ -445,7 +445,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     );
   }
 
-  /** Copies a frame into a new custody slot; FULL when there is no room. */
+  /** Copies a frame into a new custody slot; FULL when there is no space. */
   takeIntoCustody(
     source: Int32Array,
     word: number,

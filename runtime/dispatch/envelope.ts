@@ -18,8 +18,8 @@ import { causationIdOf, messageIdOf } from "../plan/message-id.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /**
- * What an agent is told of the message in `slot`. What is asked for seldom is looked up only then, by accessors of the
- * class: of its own an object has them at twenty times the price.
+ * The envelope of the message in `slot`. Rarely used fields are getters on the class, because defining accessors on
+ * each object costs twenty times as much.
  */
 export class SlotEnvelope implements Envelope {
   readonly sender: Envelope["sender"];

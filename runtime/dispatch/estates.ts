@@ -13,8 +13,8 @@ import type { MeshPlan } from "../plan/memory.ts";
 import { Part } from "./part.ts";
 
 /**
- * What another thread holds in custody of operations, read without its help: it may be dead, hang, or be too
- * late. Only what it has committed counts, so what is read is what its successor will go on from.
+ * Reads the operations in another thread's custody without its help, because it may be dead, hung or late. Only
+ * committed progress is read, which is what its replacement will continue from.
  *
  * Arrival times are lost with the thread, so these agents have an outcome but no arrival.
  */
@@ -31,7 +31,7 @@ export class Estate {
     this.#custody = new Custody(plan.memory.custody[thread]);
   }
 
-  /** The thread's parts of operations, as they stand. */
+  /** The thread's current parts of operations. */
   parts(): Part[] {
     const { words } = this.#custody;
     const committed = this.#committed;
@@ -43,7 +43,7 @@ export class Estate {
       .map((slot) => this.#part(slot, committed));
   }
 
-  /** The same part as it stands now; undefined when it is over, so that its slot is another's or nobody's. */
+  /** Rereads a part; undefined if it has ended and its slot is free or reused. */
   again(part: Part): Part | undefined {
     const { words, doubles } = this.#custody;
     const at = part.slot + SLOT_FRAME;

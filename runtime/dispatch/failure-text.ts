@@ -17,7 +17,7 @@ const MARGIN = 24;
 
 /** The payload for a turn that failed, within `maxBytes`. `thrown` is undefined when no error caused it. */
 export function failureText(reason: string, thrown: unknown, maxBytes: number): string {
-  // A character takes up to three bytes, and the details need half of the room.
+  // A character takes up to three bytes, and the details need half of the space.
   const length = Math.min(MAX_REASON, Math.floor(maxBytes / 6));
   const short = reason.slice(0, length).replaceAll(/[\0\p{Surrogate}]/gu, "\ufffd");
   if (thrown === undefined) return short;

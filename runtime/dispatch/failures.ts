@@ -10,32 +10,32 @@ import type { EndReason } from "./agents.ts";
 import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** An incident as a shard tells it: main makes the address of its subject, off the path of a restart. */
+/** An incident as a shard reports it. Main formats the subject's address, to keep that off the restart path. */
 export interface ShardIncident extends Omit<Incident, "subject"> {
   /** Index of an agent, or of a lead for its cluster; with the decision `continue`, of the thread. */
   readonly subject: number;
-  /** Turns that the subject had ended by then: one more shows that it has recovered. */
+  /** Turns that the subject had completed by then: one more shows that it has recovered. */
   readonly handled?: number;
 }
 
 /** Failed restores that a thread logs as errors; all of them are incidents. */
 const LOGGED_RESTORES = 10;
-/** First lines of a failure that are kept. */
+/** Characters of a failure's text that are kept. */
 const MAX_ERROR_TEXT = 500;
-/** Of an incident's exception, bytes. */
+/** Maximum size of an incident's exception, bytes. */
 const MAX_EXCEPTION_BYTES = 4096;
 /** Encoded bytes of an incident at most, without its text and exception. */
 const INCIDENT_BYTES = 300;
 /** Incidents that may wait for main before stray errors are no longer added: a frozen thread reports nothing. */
 const MAX_WAITING_STRAYS = 1_000;
 
-/** What an incident says of an error, besides its text. */
+/** The error fields of an incident, other than its text. */
 type Thrown = Pick<Incident, "exception" | "isStartFailure">;
 
 /**
- * What happens when an agent fails: its supervisor decides, this carries it out and tells main. A cluster
- * lead supervises its agents, a coordinator its leads, a parent the children that it spawned. Supervisors
- * are made when first needed: most agents never fail.
+ * The supervision tree: when an agent fails, asks its supervisor, carries out the decision and reports to main. A
+ * cluster lead supervises its agents, a coordinator its leads, and a parent its spawned children. Supervisors are
+ * created on demand, because most agents never fail.
  */
 export class Failures {
   readonly #dispatcher: Dispatcher;
@@ -43,7 +43,7 @@ export class Failures {
   readonly #coordinators = new Map<number, Supervisor>();
   readonly #parents = new Map<number, Supervisor>();
   readonly #silences = new Silences();
-  /** What main is told as soon as no agent waits for its turn: crashing agents answer first, and then are news. */
+  /** Incidents to report once no agent waits for a turn, so that answers go out before reports. */
   #unreported: ShardIncident[] = [];
   readonly #agentSpecs: readonly ChildSpec[];
   readonly #leadSpecs: readonly ChildSpec[];
@@ -83,7 +83,7 @@ export class Failures {
     this.#dispatcher.nudge();
   }
 
-  /** The exception and the text of an incident each get half of the room that a frame has. */
+  /** The exception and the text of an incident each get half of a frame's space. */
   #describe(error: unknown): ErrorDetails {
     const room = (this.#dispatcher.plan.maxPayloadBytes - INCIDENT_BYTES) / 2;
     return describeError(error, Math.min(MAX_EXCEPTION_BYTES, room));
@@ -115,7 +115,7 @@ export class Failures {
     if (cell?.alive === true) this.#end(cell, "killed", BY_OPERATOR, undefined);
   }
 
-  /** Keeps an agent from work for what was found out about it, until an operator restarts it. */
+  /** Quarantines an agent for a detected fault, until an operator restarts it. */
   quarantine(agent: number, text: string, failure: FailureClass): void {
     const { view, agents } = this.#dispatcher;
     const cluster = clusterOf(view.topology, agent);
@@ -125,14 +125,14 @@ export class Failures {
     this.found(agent, text, "quarantine", failure, true);
   }
 
-  /** An ask of this thread was not answered, although it could have been. */
+  /** Records an ask from this thread that the agent could have answered and did not. */
   silent(agent: number): void {
     const { registry } = this.#dispatcher.view;
     if (this.#silences.note(agent, registry.handled[agent]) === "escalated")
       this.found(agent, "3 asks on end were not answered", "escalate", "TRANSIENT_NETWORK", true);
   }
 
-  /** Tells main what was found out about an agent. */
+  /** Queues an incident for main about a fault detected in an agent. */
   found(
     subject: number,
     text: string,
@@ -155,12 +155,12 @@ export class Failures {
     this.#dispatcher.touch();
   }
 
-  /** The agent stopped of its own will. */
+  /** The agent stopped itself. */
   ended(cell: AgentCell): void {
     this.#end(cell, "stopped", "stopped by itself", undefined);
   }
 
-  /** The operator starts the agent again: its supervisor counts it as running, with a clean record. */
+  /** Clears an agent's failure record at an operator's restart; its supervisor counts it as running. */
   forgive(agent: number): void {
     const { topology } = this.#dispatcher.view;
     const cluster = clusterOf(topology, agent);
@@ -173,22 +173,22 @@ export class Failures {
     this.#coordinators.get(sector)?.release(cluster - sector * topology.clustersPerSector);
   }
 
-  /** Who leads the cluster, or for whom, has changed: the next decision about its agents is of a clean record. */
+  /** Resets a cluster's restart counts, because its lead or its adoption has changed. */
   forgetLead(cluster: number): void {
     this.#leads.delete(cluster);
   }
 
-  /** The same of a sector's coordinator. */
+  /** Resets a sector's restart counts, because its coordinator has changed. */
   forgetCoordinator(sector: number): void {
     this.#coordinators.delete(sector);
   }
 
-  /** Tells main what became of a role. */
+  /** Reports a role change to main. */
   note(subject: number, text: string, decision: "promote" | "adopt"): void {
     this.#report(subject, text, decision, 0);
   }
 
-  /** `reason` is what watchers hear if no restart follows; of the supervisor a kill is a failure. */
+  /** `reason` is what watchers get if no restart follows. The supervisor treats a kill as a failure. */
   #end(cell: AgentCell, reason: EndReason, text: string, error: unknown, thrown?: Thrown): void {
     if (!cell.alive) return;
     const { nowMs, view, agents } = this.#dispatcher;
@@ -212,7 +212,7 @@ export class Failures {
     else this.#carryOut(decision, first, agent, reason, () => this.#leads.get(cluster) === lead);
   }
 
-  /** A spawned child: its parent is its supervisor, and hears of it. */
+  /** Ends a spawned child. Its parent is its supervisor, and gets a signal. */
   #endChild(
     cell: AgentCell,
     reason: EndReason,
@@ -256,7 +256,7 @@ export class Failures {
     this.#carryOut(decision, child, child, reason, always);
   }
 
-  /** `isInForce` says whether who has decided still has the say when the time of a delayed restart has come. */
+  /** `isInForce` says whether the deciding supervisor still holds its role when a delayed restart is due. */
   #carryOut(
     decision: RestartDecision,
     first: number,
@@ -296,7 +296,7 @@ export class Failures {
   #restartLater(agents: readonly number[]): void {
     const { state } = this.#dispatcher.view.registry;
     for (const agent of agents) {
-      // Whoever was restarted, stopped or quarantined meanwhile is left alone.
+      // Skip agents that were restarted, stopped or quarantined meanwhile.
       if (state[agent] === OFFLINE) this.#dispatcher.agents.restart(agent);
     }
   }
@@ -331,8 +331,8 @@ export class Failures {
   }
 
   /**
-   * The cluster has failed for good. Who was the last straw is kept from work; the others go on in the care of
-   * another lead of the sector. Without one the cluster is quarantined: beyond the sector stand people.
+   * The cluster has failed permanently. The agent that failed last is quarantined, and another lead of the sector
+   * adopts the others. Without such a lead the whole cluster is quarantined, and left to an operator.
    */
   #giveUp(cluster: number, ended: number, reason: EndReason): void {
     const { agents, roles } = this.#dispatcher;
@@ -359,7 +359,7 @@ export class Failures {
     if (known !== undefined) return known;
     const isGuest = this.#dispatcher.view.seats.adopterOf(cluster) >= 0;
     const lead = this.#made(this.#leads, cluster, this.#agentSpecs, isGuest);
-    // A lead made by a successor: whom its predecessor had ended is not brought back by a sibling's end.
+    // On a replacement worker: a sibling's restart must not revive agents that the previous lead had ended.
     const { registry, topology } = this.#dispatcher.view;
     for (let child = 0; child < topology.agentsPerCluster; child++) {
       if (isOver(registry.state[cluster * topology.agentsPerCluster + child]))
@@ -381,7 +381,7 @@ export class Failures {
     const known = map.get(key);
     if (known !== undefined) return known;
     const { plan, ports } = this.#dispatcher;
-    // A guest never takes its host along.
+    // An adopted agent never escalates to its adopter.
     const supervision: Supervision = ofGuests
       ? { ...plan.supervision, whenExceeded: "quarantine" }
       : plan.supervision;
@@ -416,12 +416,12 @@ export class Failures {
     this.#dispatcher.touch();
   }
 
-  /** True when main has not heard of all incidents. */
+  /** True if there are incidents that main has not been sent. */
   get hasNews(): boolean {
     return this.#unreported.length > 0;
   }
 
-  /** Tells main of the incidents since the last report, many in one frame. */
+  /** Sends the incidents since the last report to main, many per frame. */
   report(): void {
     const { outbox, plan } = this.#dispatcher;
     let batch: ShardIncident[] = [];

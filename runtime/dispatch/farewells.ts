@@ -10,16 +10,16 @@ const HOOK_MS = 5_000;
 /** Calls the hooks of agents that end, `stopped` and `cleanup`. What they throw is logged, and is not a failure. */
 export class Farewells {
   readonly #dispatcher: Dispatcher;
-  /** What those that are asynchronous still do. */
+  /** Asynchronous hooks that are still running. */
   readonly #open = new Set<Promise<void>>();
-  /** By incarnation: its last hook that is not through. */
+  /** The latest unfinished hook of each incarnation. */
   readonly #pending = new WeakMap<AgentCell, Promise<void>>();
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
   }
 
-  /** Calls `stopped` of an agent that lives. */
+  /** Calls `stopped` for a live agent. */
   bid(cell: AgentCell): void {
     const { behavior, state, context } = cell;
     if (behavior.stopped === undefined) return;
@@ -38,12 +38,12 @@ export class Farewells {
     this.#keep(cell, before === undefined ? call() : before.then(call));
   }
 
-  /** Resolves when the hooks of an incarnation are through or have had their time; undefined when none runs. */
+  /** Resolves when an incarnation's hooks have finished or timed out; undefined if none is running. */
   pendingOf(cell: AgentCell | undefined): Promise<void> | undefined {
     return cell === undefined || this.#open.size === 0 ? undefined : this.#pending.get(cell);
   }
 
-  /** Resolves when all are through. */
+  /** Resolves when all hooks have finished or timed out. */
   async through(): Promise<void> {
     await Promise.all(this.#open);
   }

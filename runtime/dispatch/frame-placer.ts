@@ -25,13 +25,13 @@ ROOTS[FrameKind.CONFLICT] = "conflict";
 /** A control request may be this much longer than a message, so that it can carry the largest snapshot, bytes. */
 const REQUEST_BYTES = 256;
 
-/** What stands behind the header of a frame that is placed: in the codec's scratch, unless it is said where. */
+/** The source of a frame's payload. The default is the codec's scratch buffer. */
 export interface FrameBody {
   /** Copies its first `length` bytes to `word`. */
   copyTo(to: WordMemory, word: number, length: number): void;
 }
 
-/** Writes frames where they will be read: into this thread's custody, or into the lane of the target's. */
+/** Writes frames where they will be read: into this thread's custody, or into the lane to the target's thread. */
 export class FramePlacer {
   readonly #dispatcher: Dispatcher;
 
@@ -40,8 +40,8 @@ export class FramePlacer {
   }
 
   /**
-   * Encodes a message into the codec's scratch and says so in the header; returns its length, bytes. `isOwn`:
-   * it is a record of the runtime's, which the value mode does not apply to.
+   * Encodes a message into the codec's scratch buffer and fills in the header; returns the length, bytes. `isOwn`: the
+   * message is a runtime record, to which the value mode does not apply.
    */
   encode(header: Header, message: unknown, isDurable = false, isOwn = false): number {
     header.release = 0;
@@ -60,14 +60,15 @@ export class FramePlacer {
     const { maxPayloadBytes } = plan;
     header.flags = 0;
     const isEnclosed = message instanceof EnclosedMessage;
-    // What a turn has sent durably is known by its bytes, wherever its target is, or itself, when it is repeated.
+    // A repeated turn recognises its durable sends by their bytes, so these must not depend on where the target or the
+    // sender runs.
     const isKeyed = isDurable ? plan.hasNodes === true : !isEnclosed && this.#isAway(header.target);
     const root = ROOTS[header.kind];
     if (isKeyed)
       header.payload = isDurable
         ? codec.encodeKeyed(message, root)
         : codec.encodeDescribed(message, root);
-    // Also one that is too long only for its keys.
+    // Also falls back if the message is too long only because of its keys.
     if (!isKeyed || header.payload > maxPayloadBytes)
       header.payload = isOwn ? codec.encodeForwarded(message) : codec.encode(message, root);
     else if (!isEnclosed) header.flags = FrameFlag.KEYED;
@@ -78,8 +79,8 @@ export class FramePlacer {
   }
 
   /**
-   * Puts what the message's turn has `sent`, and the name, behind the payload of `length` bytes in the codec's scratch;
-   * returns the length of all.
+   * Appends the turn's `sent` digests and the origin id to the payload of `length` bytes in the codec's scratch buffer;
+   * returns the total length.
    */
   name(header: Header, length: number, name: FirstName, sent: readonly number[] = []): number {
     header.flags |= FrameFlag.NAMED;
@@ -89,13 +90,13 @@ export class FramePlacer {
     return codec.append(whole, bytesOfFirstName(name));
   }
 
-  /** Whether an agent is another node's: to the threads of this one it lives on main. */
+  /** Whether an agent runs on another node. To this node's threads, such agents are placed on main. */
   #isAway(target: number): boolean {
     const { placement, topology } = this.#dispatcher.view;
     return placement[target] === 0 && sectorOf(topology, target) >= 0;
   }
 
-  /** Writes the header and the `length` bytes of the body. False when there is no room. */
+  /** Writes the header and `length` bytes of the body. False when there is no space. */
   place(header: Header, length: number, body: FrameBody = this.#dispatcher.codec): boolean {
     const { view, ledger } = this.#dispatcher;
     const thread = view.placement[header.target];
@@ -125,7 +126,7 @@ export class FramePlacer {
     return true;
   }
 
-  /** Writes the header with these words straight into main's lane; false when there is no room. */
+  /** Writes the header and these words directly into main's lane; false when there is no space. */
   placeWords(header: Header, words: Int32Array, length: number): boolean {
     const { lanes } = this.#dispatcher.view;
     const lane = lanes.bulkTo[0];

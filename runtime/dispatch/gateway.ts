@@ -15,24 +15,24 @@ import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /**
- * Main's way to the agents of other nodes: to this node's threads they live on main, which hands what comes for them to
- * the gateway. What other nodes send comes in here too, as if main sent it.
+ * Main's route to agents on other nodes. To this node's threads they are placed on main, which hands their messages to
+ * the gateway. Messages from other nodes enter here too, as if main had sent them.
  */
 export interface Gateway {
   readonly departures: DepartureQueue;
   /** Takes charge of a message in main's custody; false when its target is no agent, lead or coordinator. */
   take(slot: number): boolean;
-  /** An ANSWER frame; false when it is for main itself. */
+  /** Handles an ANSWER frame; false if it is for main itself. */
   answered(ring: FrameMemory, word: number): boolean;
   /** A message that came from another node with this receipt is finished. */
   finished(receipt: number): void;
 }
 
-/** Messages for which main has no custody yet, and those behind them, by urgency. */
+/** Outbound messages that do not fit in main's custody yet, and those behind them; one queue per urgency. */
 export interface DepartureQueue {
-  /** Whether some wait: no other must overtake them. */
+  /** Whether messages are waiting, which later ones must not overtake. */
   holdsBack(urgent: boolean): boolean;
-  /** Copies the message at `word`, to be offered to `take` until that takes it. False when too many wait. */
+  /** Copies the message at `word`, and offers it to `take` until that accepts it. False if the queue is full. */
   keep(
     memory: FrameMemory,
     word: number,
@@ -41,17 +41,17 @@ export interface DepartureQueue {
   ): boolean;
 }
 
-/** Receipts and asks of the gateway are numbered from here, so that no ask of a thread has such a number. */
+/** The gateway's receipts and asks are numbered from here, so that they never collide with a thread's ask ids. */
 export const GATEWAY_IDS: number = 2 ** 52;
 
-/** In the word of a frame's type. */
+/** Flags, shifted to their position in a frame's type word. */
 const RECEIPT = FrameFlag.RECEIPT << 16;
 const TRACED = FrameFlag.TRACED << 16;
 const NAMED = FrameFlag.NAMED << 16;
 
 /**
- * Tells main that a message is finished, where it has a receipt, in the cycle in which it is: one does not become true
- * without the other.
+ * Acknowledges a finished message to main, if it has a receipt. This happens in the cycle that finishes the message, so
+ * the two commit together.
  */
 export function acknowledge({ view, gateway, receipts }: Dispatcher, slot: number): void {
   const { words, doubles } = view.custody;
@@ -63,8 +63,8 @@ export function acknowledge({ view, gateway, receipts }: Dispatcher, slot: numbe
 }
 
 /**
- * Sends a message in custody on to where its target lives by now, and lets go of it here. False when there is no room
- * on the way.
+ * Forwards a message in custody to the thread that now hosts its target, and releases it here. False if the lane is
+ * full.
  */
 export function sendOn(dispatcher: Dispatcher, slot: number): boolean {
   const { view, outbox, ledger } = dispatcher;
@@ -89,13 +89,13 @@ export function sendOn(dispatcher: Dispatcher, slot: number): boolean {
   outbox.dirty = true;
   ledger.counts[Count.SENT]++;
   ledger.counts[Count.HANDLED]++;
-  // Its end is for whoever has it next.
+  // The next holder acknowledges the message and finishes it in the journal.
   words[at + FRAME_TYPE] = type & ~((FrameFlag.RECEIPT | FrameFlag.DURABLE) << 16);
   dispatcher.finish(slot, true);
   return true;
 }
 
-/** What stands behind the payload of a message whose turn was open here and had sent something durably. */
+/** The trailer for a message whose turn was open here and had made durable sends: their digests and the origin id. */
 function trailOf({ view, sends, plan }: Dispatcher, slot: number): Uint8Array | undefined {
   const sent = sends.notedOf(slot);
   if (sent.length === 0) return undefined;

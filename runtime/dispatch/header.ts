@@ -26,11 +26,11 @@ export interface Header {
   deadlineMs: number;
   release: number;
   payload: number;
-  /** OPERATION: of the payload. ASK: the asker's edge in the wait graph + 1. */
+  /** OPERATION: the payload's hash. ASK: the asker's edge in the wait graph + 1. */
   hash: number;
 }
 
-/** Urgent frames (priority 3) travel on a lane of their own, and wait in a queue of their own. */
+/** 1 for urgent frames (priority 3), which have a separate lane and a separate queue; else 0. */
 export function urgency(priority: number): number {
   return (priority & 3) === 3 ? 1 : 0;
 }
@@ -73,8 +73,8 @@ export function doubleAt(words: Int32Array, word: number, field: number): number
 }
 
 /**
- * A header to be filled in again and again, all zeros. Its doubles begin as such: at the first deadline in a field that
- * had only whole numbers, V8 would throw away all the code that sends, and compile it again.
+ * A reusable header, all zeros. Its double fields start as NaN so that V8 stores them as doubles. Otherwise the first
+ * fractional deadline would deoptimize all the code that sends.
  */
 export function emptyHeader(): Header {
   const header = {

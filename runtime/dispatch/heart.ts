@@ -19,31 +19,30 @@ import { Unanswered } from "./unanswered.ts";
 import type { TimerTarget } from "./wheel.ts";
 
 /**
- * Parts of the heartbeat period over which the clusters are spread. A wake costs a sleeping thread as much as a
- * thousand heartbeats, so there are few: with 5 s, one each 250 ms.
+ * Slices of the heartbeat period over which the clusters are spread. Waking a thread costs as much as a thousand
+ * heartbeats, so there are few: with a 5 s period, one every 250 ms.
  */
 const PARTS = 20;
 
-/** In a mesh that saves its strength agents are probed in one round of heartbeats in so many: each 30 s. */
+/** While the mode suspends background work, agents are probed once in this many rounds: every 30 s by default. */
 const SPARSE_ROUNDS = 6;
 
 const rowFloats = new Float32Array(3);
 const rowWords = new Int32Array(rowFloats.buffer);
 
 /**
- * The heartbeats of this thread's agents (spec 4.1): once a period a lead looks at its rows, refreshes them
- * and folds them into its summary; after the last cluster of a sector the coordinator folds those. Clusters
- * are spread over the period so that no moment has more than its share.
+ * The heartbeats of this thread's agents. Once a period each lead refreshes its rows and folds them into its summary;
+ * after a sector's last cluster, the coordinator folds those summaries. Clusters are spread evenly over the period.
  */
 export class Heart implements TimerTarget {
   readonly #dispatcher: Dispatcher;
-  /** Of agents whose probes tell what time it is there. */
+  /** Clock offsets of agents whose probes report the remote time. */
   readonly #clocks = new Map<number, ClockOffset>();
   #firstCluster = 0;
   #clusters = 0;
   #next = 0;
   #startMs = 0;
-  /** Clusters that have beaten since the start. */
+  /** Cluster heartbeats since the start. */
   #beaten = 0;
   readonly #unanswered: Unanswered;
 
@@ -58,7 +57,7 @@ export class Heart implements TimerTarget {
     this.#clusters = clusters;
     this.#startMs = this.#dispatcher.nowMs;
     for (let i = 0; i < clusters; i++) {
-      // Before anyone counts on when they will be READY.
+      // Probe first, before any prediction relies on these agents.
       this.#probe(firstCluster + i);
       this.#fold(firstCluster + i);
     }
@@ -68,7 +67,7 @@ export class Heart implements TimerTarget {
   onTimer(_data: number, nowMs: number): void {
     const { heartbeatMs } = this.#dispatcher.plan;
     const due = Math.floor(((nowMs - this.#startMs) / heartbeatMs) * this.#clusters);
-    // After a long stop one full round says all there is to say.
+    // After a long pause, one full round is enough to catch up.
     if (due - this.#beaten > this.#clusters) this.#beaten = due - this.#clusters;
     while (this.#beaten < due) {
       this.#beat(this.#firstCluster + this.#next);
@@ -78,7 +77,7 @@ export class Heart implements TimerTarget {
     this.#schedule();
   }
 
-  /** Probes and folds a cluster whose agents have just been started, before it is its turn. */
+  /** Probes and folds a cluster whose agents have just started, ahead of its regular heartbeat. */
   refresh(cluster: number): void {
     this.#probe(cluster);
     const { view, nowMs } = this.#dispatcher;
@@ -113,13 +112,13 @@ export class Heart implements TimerTarget {
     }
   }
 
-  /** Agents that stand for something elsewhere are asked how far away it is; contexts are looked at. */
+  /** Probes a cluster's remote agents and checks its agents' contexts. */
   #probe(cluster: number): void {
     const { view, agents } = this.#dispatcher;
     const { agentsPerCluster } = view.topology;
     const from = cluster * agentsPerCluster;
     const round = Math.floor(this.#beaten / Math.max(1, this.#clusters));
-    // Measuring is background work; that they are there at all is looked at all the same.
+    // Probing is background work, but liveness is still checked, less often.
     const isDue = MODES[view.routes.mode].limits.background || round % SPARSE_ROUNDS === 0;
     for (let agent = from; agent < from + agentsPerCluster; agent++) {
       const cell = agents.cellOf(agent);
@@ -131,7 +130,7 @@ export class Heart implements TimerTarget {
     }
   }
 
-  /** Asks one agent, if it stands for something elsewhere and is up. */
+  /** Probes one agent, if it has a `probe` and is up. */
   probe(agent: number): void {
     const cell = this.#dispatcher.agents.cellOf(agent);
     if (cell?.alive === true) this.#ask(cell);
@@ -174,7 +173,7 @@ export class Heart implements TimerTarget {
     this.#dispatcher.arrivals.ownWord.probed(agent, probe);
   }
 
-  /** Of the exchange only its round trip and the other clock are known: it was received half way. */
+  /** Only the round trip and the remote time are known, so assume that the probe arrived halfway. */
   #observeClock(agent: number, { rttMs = 0 }: Probe, clockMs: number, sentMs: number): void {
     let clock = this.#clocks.get(agent);
     if (clock === undefined) {
@@ -184,23 +183,23 @@ export class Heart implements TimerTarget {
     clock.observe(sentMs, clockMs, clockMs, sentMs + rttMs);
   }
 
-  /** The clock of what the agent stands for less the mesh's, ms; 0 while nothing is known of it. */
+  /** The remote system's clock minus the mesh's, ms; 0 while unknown. */
   clockOffsetMs(agent: number): number {
     return this.#clocks.get(agent)?.reading?.offsetMs ?? 0;
   }
 
-  /** What is believed of that clock; undefined while nothing is known of it. */
+  /** The current estimate of that clock; undefined while unknown. */
   clockReading(agent: number): ClockReading | undefined {
     return this.#clocks.get(agent)?.reading;
   }
 
-  /** A HEARTBEAT of one agent elsewhere. */
+  /** Handles a HEARTBEAT frame of one remote agent. */
   onHeartbeat(ring: FrameMemory, word: number): void {
     this.#row(ring.words, word + HEARTBEAT_ROW, ring.words[word + FRAME_SOURCE]);
     this.#count(1, ring, word);
   }
 
-  /** HEARTBEATS of a cluster's agents elsewhere. */
+  /** Handles a HEARTBEATS frame of a cluster's remote agents. */
   onHeartbeats(ring: FrameMemory, word: number): void {
     const rows = ring.words[word + HEARTBEATS_COUNT];
     const first = ring.words[word + FRAME_SOURCE];

@@ -3,17 +3,17 @@ import { FLAG_ACTS, type Registry } from "../../coordination/registry.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Part } from "./part.ts";
 
-/** How long after T those may begin to act at least who were READY by the deadline, ms. */
+/** Minimum time after T in which agents that were READY by the deadline may begin to act, ms. */
 const LEEWAY_MS = 100;
 
-/** Notes whether an agent of this behavior has something to do at T, for who speaks for its thread or node. */
+/** Records in the registry whether an agent has an `act`, for backups that report for its thread or node. */
 export function noteActs({ flags }: Registry, agent: number, { act }: Behavior): void {
   flags[agent] = act === undefined ? flags[agent] & ~FLAG_ACTS : flags[agent] | FLAG_ACTS;
 }
 
 /**
- * What agents that are READY have yet to do at T. They have a moment for it however short the window is; who does not
- * get to it by then, for its thread hangs or stands still, never acts, and is TRANSIT.
+ * The pending `act` turns of READY agents. They get a minimum time however short the window is. An agent that cannot
+ * begin by then, because its thread hangs or is frozen, never acts and counts as TRANSIT.
  */
 export class HeldActs {
   readonly #dispatcher: Dispatcher;
@@ -22,7 +22,7 @@ export class HeldActs {
     this.#dispatcher = dispatcher;
   }
 
-  /** Whether an agent that holds, of this thread or another, has something to do at T. */
+  /** Whether an agent, on any thread, has an `act`. */
   has(agent: number): boolean {
     const { view, agents } = this.#dispatcher;
     const cell = agents.cellOf(agent);
@@ -30,27 +30,27 @@ export class HeldActs {
     return (view.registry.flags[agent] & FLAG_ACTS) !== 0;
   }
 
-  /** Whether agent `bit`, which holds, may still begin. */
+  /** Whether the holding agent `bit` may still begin to act. */
   mayBegin(part: Part, bit: number): boolean {
     return !part.closed && !part.isLeftOut(bit) && this.#dispatcher.nowMs < this.endMs(part);
   }
 
-  /** When that is over, ms of the mesh clock. */
+  /** The latest time to begin acting, ms of the mesh clock. */
   endMs({ arrivalMs, deadlineMs }: Part): number {
     return Math.max(deadlineMs, arrivalMs + LEEWAY_MS);
   }
 
-  /** Whether there are some who have yet to begin, and may. */
+  /** Whether any agent has yet to begin acting, and still may. */
   areDue(part: Part): boolean {
     return part.holding > 0 && this.#dispatcher.nowMs < this.endMs(part) && this.#waiting(part) > 0;
   }
 
-  /** Leaves out those who have not begun; of another thread's part all that have not acted. */
+  /** Leaves out agents that have not begun to act; for another thread's part, all that have not acted. */
   giveUp(part: Part): void {
     if (part.holds) this.#waiting(part, (bit) => part.leaveOut(bit));
   }
 
-  /** How many hold and are not at it. */
+  /** Counts the holding agents whose `act` is not running. */
   #waiting(part: Part, each?: (bit: number) => void): number {
     const { agents } = this.#dispatcher;
     let count = 0;

@@ -2,17 +2,17 @@ import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 
-/** So many agents are looked at, from one to whom it waits for; those of a longer ring wait for a deadline. */
+/** Maximum number of wait edges to follow. Agents in a longer cycle wait for a deadline. */
 const LONGEST = 256;
 
 /**
- * Turns that are not over before all that they sent has found room, and where they hold one another: agents that fill
- * each other's mailboxes, none of which takes the turn that would make room. One message beyond the bound lets them all
- * go on. Who waits for whom stands in the registry, where the agents of other threads see it, and `why`.
+ * Tracks turns that are blocked until their sends fit, and detects deadlocks among them: agents that fill each other's
+ * mailboxes, so that none can take the turn that would free space. Letting one message exceed the limit unblocks them
+ * all. The wait edges are in the registry, where other threads and `why` can read them.
  */
 export class HeldTurns {
   readonly #dispatcher: Dispatcher;
-  /** All that they sent has found room since {@link end}. */
+  /** Agents whose sends have all gone out since the last {@link end}. */
   readonly #free: AgentCell[] = [];
 
   constructor(dispatcher: Dispatcher) {
@@ -20,8 +20,8 @@ export class HeldTurns {
   }
 
   /**
-   * Notes whose room an agent waits for, also behind another one's message. Of several that are in its way one is
-   * enough.
+   * Records whose mailbox an agent waits for, even behind another agent's message. One edge is enough if there are
+   * several.
    */
   readonly note = ({ cell, header }: Pick<WaitingSend, "cell" | "header">): void => {
     const { waitsOn } = this.#dispatcher.view.registry;
@@ -29,12 +29,12 @@ export class HeldTurns {
   };
 
   /**
-   * Whether `target` waits, over others or not, for `agent`, or for somebody else in a ring, whose message may stand
-   * behind that of `agent`. Nobody but who lets one pass ends that.
+   * Whether `target` waits, directly or not, for `agent` or on another cycle, whose message may be queued behind that
+   * of `agent`. Only letting a message through resolves either case.
    */
   isRing(agent: number, target: number): boolean {
     const { waitsOn } = this.#dispatcher.view.registry;
-    // Brent's way to find a cycle: it is compared with one further on each time.
+    // Brent's cycle detection: the mark moves ahead at doubling intervals.
     let mark = target;
     let next = waitsOn[target];
     for (let steps = 1, until = 1; steps < LONGEST && next >= 0; steps++) {
@@ -48,20 +48,20 @@ export class HeldTurns {
     return false;
   }
 
-  /** One of its sends, to `target`, waits no more. */
+  /** One of the agent's sends, to `target`, has stopped waiting. */
   release(cell: AgentCell, target: number): void {
     this.withdraw(cell, target);
     if (cell.sendsWaiting === 0) this.#free.push(cell);
   }
 
-  /** The same for a turn that is ending anyway. */
+  /** Like {@link release}, for a turn that is ending anyway. */
   withdraw(cell: AgentCell, target: number): void {
     const { waitsOn } = this.#dispatcher.view.registry;
     if (waitsOn[cell.self] === target) waitsOn[cell.self] = -1;
     cell.sendsWaiting--;
   }
 
-  /** Ends the turns that nothing holds any more; these may send too. */
+  /** Completes the turns that are no longer blocked; they may send further messages. */
   end(): void {
     for (const cell of this.#free.splice(0)) this.#dispatcher.turns.onSendsDone(cell);
   }

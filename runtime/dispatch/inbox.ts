@@ -29,24 +29,24 @@ import type { Dispatcher } from "./dispatcher.ts";
 import { type DepartureQueue, sendOn } from "./gateway.ts";
 import { doubleAt } from "./header.ts";
 
-/** Asks that were withdrawn before they came are waited for so long, ms. */
+/** How long an ask that was withdrawn before it arrived is remembered, ms. */
 const ON_LANE_MS = 10_000;
-/** What found no room on its way to another node is tried again after this time, ms. */
+/** Delay before retrying a forwarded message that found its lane full, ms. */
 const ROOM_MS = 1;
 
 /**
- * Of the custody that agents' states leave, what messages may take when more comes by way of main, and from agents of
- * other workers. Those of one worker have the rest for what they tell each other.
+ * Shares of the custody not used by states that messages may fill before the worker stops accepting from main, and from
+ * other workers. The rest is reserved for messages between its own agents.
  */
 const MOST_BY_MAIN = 5 / 8;
 const MOST_BY_OTHERS = 6 / 8;
 
-/** Where messages come in: from lanes and from agents of the same thread, into custody and a mailbox. */
+/** Receives messages from lanes and from agents of this thread, into custody and then a mailbox. */
 export class Inbox {
   readonly #dispatcher: Dispatcher;
-  /** Asks from outside that nobody waits for, and that may still be on their lane. */
+  /** Withdrawn asks from outside that may still be on their lane. */
   readonly #withdrawn = new Set<number>();
-  /** Messages for agents that live elsewhere by now, for which there was no room on the way. */
+  /** Messages for agents that have moved, waiting for space on the lane. */
   #leaving: number[] = [];
 
   constructor(dispatcher: Dispatcher) {
@@ -97,23 +97,23 @@ export class Inbox {
   }
 
   /**
-   * Whether more may come in. An agent that finds no memory for what it passes on takes no turn, and without turns no
-   * memory is given back. So what is under way goes before what is new.
+   * Whether to accept more from this lane. An agent without memory for its sends takes no turn, and without turns no
+   * memory is freed. So work in progress has precedence over new messages.
    */
   #hasRoomFor({ id }: InLane): boolean {
     const { view, agents, outbox } = this.#dispatcher;
-    // Main keeps what it has no custody for: see `departures.ts`.
+    // Main buffers what does not fit in its custody: see `departures.ts`.
     if (view.thread === 0) return true;
     const share = id >>> 1 === 0 ? MOST_BY_MAIN : MOST_BY_OTHERS;
     return view.custody.hasShareLeft(share, agents.checkpoints.words, outbox.holdingBytes >>> 2);
   }
 
-  /** Takes a message over whose sender is not trusted, and buries it. False leaves it there: custody is full. */
+  /** Takes a message from an untrusted sender and dead-letters it. False leaves it on the lane: custody is full. */
   refuse(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
     const { view, ledger, burials } = this.#dispatcher;
     const { words } = ring;
     const target = words[word + FRAME_TARGET];
-    // It is there for this cycle only, and what stands behind it is not to wait for it.
+    // Allocated as urgent: it is held for this cycle only, and must not block the messages behind it.
     const slot = this.#dispatcher.takeIntoCustody(words, word, target, lane.id, end, true);
     if (slot === FULL) return false;
     view.custody.stamp(slot, SlotState.QUEUED, 0);
@@ -133,7 +133,7 @@ export class Inbox {
     this.deliver(slot);
   }
 
-  /** Puts a message in custody into its agent's mailbox, or wherever the agent's state and bounds send it. */
+  /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it as state and limits demand. */
   deliver(slot: number): void {
     const { view, mailboxes, runQueue, plan, burials, agents, aborts } = this.#dispatcher;
     const { words } = view.custody;
@@ -167,12 +167,11 @@ export class Inbox {
       burials.bury(slot, agents.stoppedCode);
       return;
     }
-    // Also whose place is vacant: it never had an agent, or has none any more.
-    // One of the topology that is about to start has a mailbox already.
+    // A vacant place has no cell either. A topology agent that is about to start already has a mailbox.
     const isHere = view.placement[agent] === view.thread;
     const starts = isHere && state === NOT_STARTED && agent < view.topology.agents;
     if (cell === undefined && !starts) {
-      // Or it lives elsewhere by now, where main knows the way to.
+      // An agent that has moved is reached through main.
       if (isHere) burials.bury(slot, DeadLetterCode.UNKNOWN_ACTOR);
       else this.passOn(slot);
       return;
@@ -194,16 +193,16 @@ export class Inbox {
         }
         burials.bury(oldest, DeadLetterCode.DROPPED_OLDEST);
       }
-      // "block" and "reject" are decided at the sender, which sees this mailbox's depth in the registry;
-      // what was on its way then is taken, at most a lane of it.
+      // "block" and "reject" are decided at the sender, which sees this mailbox's depth in the registry. Messages that
+      // were already in transit are accepted: at most a lane's worth.
     }
-    // Before all that waits: its turn was open, and is to find the state that it had found.
+    // A message whose turn was open goes first, so that the repeated turn sees the same state.
     if (this.#dispatcher.sends.isOpen(agent, slot)) mailboxes.pushFront(agent, 3, slot, bytes);
     else mailboxes.push(agent, priority, slot, bytes);
     if (cell !== undefined && !cell.busy && cell.alive) runQueue.push(agent);
   }
 
-  /** Sends a message on to where its agent lives by now, behind those that wait for room there. */
+  /** Forwards a message to its agent's current host, behind those that already wait for space. */
   passOn(slot: number): void {
     if (this.#leaving.length === 0 && sendOn(this.#dispatcher, slot)) return;
     this.#leaving.push(slot);
@@ -215,13 +214,13 @@ export class Inbox {
   #passOnAgain(): void {
     const leaving = this.#leaving;
     this.#leaving = [];
-    // By now it may have come home.
+    // The agent may have moved back meanwhile.
     for (const slot of leaving) this.deliver(slot);
   }
 
   /**
-   * Ends those asks of an agent's mailbox that nobody waits for any more; the others keep their order. Those that are
-   * not there may still be on their lane, for orders overtake them: they end when they come.
+   * Expires these asks in an agent's mailbox; other messages keep their order. Control requests overtake messages, so
+   * an ask that is not found may still be on its lane, and expires when it arrives.
    */
   withdraw(agent: number, asks: ReadonlySet<number>): void {
     const { mailboxes, view, burials, wheel, nowMs } = this.#dispatcher;
@@ -249,7 +248,7 @@ export class Inbox {
     wheel.schedule(nowMs + ON_LANE_MS, { onTimer: forget }, 0);
   }
 
-  /** The oldest message of the lowest priority not above `priority`, never one that many agents share. */
+  /** The oldest message of the lowest priority not above `priority`; never an operation, which agents share. */
   #oldestDroppable(agent: number, priority: number): number {
     const { mailboxes, view } = this.#dispatcher;
     for (let p = 0; p <= priority; p++) {
@@ -262,18 +261,18 @@ export class Inbox {
     return EMPTY;
   }
 
-  /** Decodes the message of a slot in this thread's custody. Throws when the bytes are no msgpack. */
+  /** Decodes the message of a slot in this thread's custody. Throws if the bytes are not valid msgpack. */
   decodeSlot(slot: number): unknown {
     const { custody } = this.#dispatcher.view;
     return this.decodeAt(custody.words, custody.bytes, slot + SLOT_FRAME);
   }
 
-  /** Decodes the message of the frame at `word`: what its sender said. */
+  /** Decodes the message of the frame at `word`, without any capability wrapper. */
   decodeAt(words: Int32Array, bytes: Uint8Array, word: number): unknown {
     return EnclosedMessage.contentOf(this.decodeWhole(words, bytes, word));
   }
 
-  /** The same with what it requires and brings, an {@link EnclosedMessage}, where it does. */
+  /** Like {@link decodeAt}, but keeps an {@link EnclosedMessage} wrapper with its capabilities and token. */
   decodeWhole(words: Int32Array, bytes: Uint8Array, word: number): unknown {
     const flags = frameFlags(words[word + FRAME_TYPE]);
     if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
@@ -297,7 +296,7 @@ function isForEarlierChild({ custody, registry }: ThreadView, slot: number): boo
   return stamp !== 0 && stamp - 1 !== registry.childTag[words[at + FRAME_TARGET]];
 }
 
-/** Number of an ask from outside; 0 when the slot has none. Those of agents are numbered by their own threads. */
+/** The id of an ask from outside; 0 for any other message. Agents' asks are numbered by their own threads. */
 export function outsideAsk({ custody, topology }: ThreadView, slot: number): number {
   const { words, doubles } = custody;
   const at = slot + SLOT_FRAME;

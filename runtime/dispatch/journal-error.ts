@@ -8,7 +8,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
   EIO: "the disk reports an error",
 };
 
-/** Why nothing durable can be promised: the system's error with this positive number. */
+/** The error for a journal that cannot be written; `errno` is the positive system error number. */
 export function diskError(errno: number): MeshError {
   return new MeshError(
     "MESH_JOURNAL_DISK",
@@ -16,7 +16,7 @@ export function diskError(errno: number): MeshError {
   );
 }
 
-/** Why a stop could not save everything: the system's error with this positive number, or 0 when there was none. */
+/** The error for a stop that could not save everything; `errno` is the positive system error number, or 0. */
 export function unsavedError(errno: number): MeshError {
   const reason = errno === 0 ? "its writer did not finish" : reasonOf(errno);
   return new MeshError(

@@ -7,7 +7,7 @@ export function journalBytes(threads: number, capacityBytes: number): number {
   return JOURNAL_CONTROL_WORDS * 4 + threads * ringBytes(capacityBytes);
 }
 
-/** What the writer shares with all threads. */
+/** The control words that the journal's writer shares with all threads. */
 export function journalControl(plan: JournalPlan): Int32Array {
   return new Int32Array(plan.memory, 0, JOURNAL_CONTROL_WORDS);
 }

@@ -2,11 +2,11 @@ import type { Registry } from "../../coordination/registry.ts";
 import { boundsAcrossNodes, hasRoom, type MailboxBounds } from "../../mailbox/overflow.ts";
 import type { DeferredLoad } from "./deferred-sends.ts";
 
-/** Messages, and the share of a mailbox's room, for which one look at it is trusted. */
+/** One reading of a mailbox is reused for at most this many messages, and this share of its free capacity. */
 const TRUSTED_MESSAGES = 32;
 const TRUSTED_SHARE = 1 / 16;
 
-/** Where the agents are, what they hold, and the thread that asks. */
+/** The agents' placement and queue sizes, and the thread that asks. */
 export interface Mailboxes {
   readonly thread: number;
   readonly placement: Readonly<Uint8Array>;
@@ -14,13 +14,13 @@ export interface Mailboxes {
 }
 
 /**
- * Whether mailboxes have room, as a sender sees it. Those of other threads have owners that write depth and bytes
- * for every message, so each look takes a cache line away from one core and has it fetched back: one that
- * found much room is trusted for a few messages to the same mailbox, within the cycle.
+ * Checks mailbox capacity at the sender. Another thread writes its mailboxes' depth and bytes for every message, so
+ * each read moves a cache line between cores. A reading that found much free capacity is therefore reused for a few
+ * messages to the same mailbox within the cycle.
  */
 export class MailboxRoom {
   readonly #bounds: MailboxBounds;
-  /** Of those that live on main, which are other nodes'. */
+  /** Limits for agents that are placed on main, which are those of other nodes. */
   readonly #boundsOnMain: MailboxBounds;
   readonly #thread: number;
   readonly #placement: Readonly<Uint8Array>;
@@ -52,7 +52,7 @@ export class MailboxRoom {
     return this.#look(target, bytes, cycle);
   }
 
-  /** The same, exactly, when `ahead` more is going to arrive before it. */
+  /** Like {@link has}, without the cache, and counting `ahead` as already queued. */
   hasBehind(target: number, bytes: number, ahead: Readonly<DeferredLoad>): boolean {
     const depth = this.#depth[target] + ahead.messages;
     return hasRoom(this.#boundsOf(target), depth, this.#heldBytes[target] + ahead.bytes, bytes);

@@ -17,7 +17,7 @@ export interface MainSink {
   onIncidents(incidents: readonly unknown[]): void;
   onDeadLetter(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void;
   onConflict(agent: number, news: unknown): void;
-  /** An ask of main was not answered within `waitedMs`, its deadline. */
+  /** An ask from main timed out after `waitedMs`. */
   onSilence?(agent: number, waitedMs: number): void;
 }
 

@@ -12,7 +12,7 @@ import type { Dispatcher } from "./dispatcher.ts";
 import { REQUEST_MS, type ShardRequests } from "./shard-requests.ts";
 import { Takeovers } from "./takeovers.ts";
 
-/** The roles as main reads them, whether or not their threads answer. */
+/** Implements `mesh.roles` from shared memory, so reading works even if a worker does not answer. */
 export class MeshRoles implements Roles {
   readonly #dispatcher: Dispatcher;
   readonly #requests: ShardRequests;

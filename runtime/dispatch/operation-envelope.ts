@@ -13,7 +13,7 @@ import type { Dispatcher } from "./dispatcher.ts";
 import type { Part } from "./part.ts";
 import { hexOf } from "./shared-payloads.ts";
 
-/** What one agent is told of an operation: read while its turn runs, for the frame may be gone after it. */
+/** One agent's envelope for an operation. Read it during the turn, because the frame may be freed afterwards. */
 export class PartEnvelope implements OperationEnvelope {
   readonly id: string;
   readonly verb: Verb;

@@ -23,15 +23,15 @@ import type { TimerTarget } from "./wheel.ts";
 const BITS = 2 ** 24;
 
 /**
- * Operations at the sectors of this thread: what their coordinators do. The frame stays in custody, once,
- * until the last agent is done; agents are planned from their own rows, each gets a reference to it in its
- * mailbox at its own time, and the coordinator's bitmaps (`sector-coordinator.ts`) tell who is done.
+ * The sector coordinators of this thread, which run each sector's part of an operation. One copy of the frame stays in
+ * custody until the last agent is done. Each agent is planned from its own row, and gets a reference to the frame in
+ * its mailbox at its own send time. Bitmaps (`sector-coordinator.ts`) track which agents are done.
  *
- *   frame ─▶ gate open? ─▶ plan ─▶ release ─▶ turn ─▶ READY ─▶ hold until T ─▶ act ─▶ report
+ * frame ─▶ gate open? ─▶ plan ─▶ release ─▶ turn ─▶ READY ─▶ hold until T ─▶ act ─▶ report
  */
 export class Operations implements TimerTarget {
   readonly #dispatcher: Dispatcher;
-  /** The memory that its parts stand in. */
+  /** The custody slots of the parts. */
   readonly slots: PartSlots;
   readonly #reports: SectorReports;
   readonly #standIns: StandIns;
@@ -54,12 +54,12 @@ export class Operations implements TimerTarget {
     this.#standings = new Standings(dispatcher);
   }
 
-  /** Operations that are not finished at some agent of this thread. */
+  /** Number of unfinished parts on this thread. */
   get size(): number {
     return this.#parts.size;
   }
 
-  /** Takes the sector's part up: confirms it, and starts it as soon as its gate is open. */
+  /** Begins a sector's part: confirms it, and starts it as soon as its gate is open. */
   begin(slot: number): void {
     const { view, wheel } = this.#dispatcher;
     const part = new Part(view, slot);
@@ -92,7 +92,7 @@ export class Operations implements TimerTarget {
 
   #start(part: Part): void {
     if (this.isOpen(part)) {
-      // Whoever is refused at once would end it before the others are planned.
+      // Keep the part open, or an agent that is refused at once would end it before the others are planned.
       part.open++;
       for (let bit = 0; bit < part.agents; bit++) if (part.addresses(bit)) this.#take(part, bit);
       part.open--;
@@ -106,12 +106,12 @@ export class Operations implements TimerTarget {
     this.#settle(part);
   }
 
-  /** Plans one agent's copy, or sends it at once where nothing is to be planned. */
+  /** Schedules one agent's message, or sends it immediately if there is no T. */
   #take(part: Part, bit: number): void {
     const { view, arrivals, heart, nowMs, releases } = this.#dispatcher;
     const agent = part.firstAgent + bit;
     const { progress } = part;
-    // What a dead thread had done, and committed, is not done again.
+    // Work that a dead thread had committed is not repeated.
     if (progress.isDone(bit)) {
       if (part.holds && progress.isHolding(bit)) this.#hold(part, bit);
       return;
@@ -123,7 +123,7 @@ export class Operations implements TimerTarget {
       return;
     }
     part.waitFor(bit);
-    // It may be busy with something else by now: its outcome is there all the same.
+    // Reuse the outcome of an earlier attempt, even if the agent is busy with something else now.
     if (this.#recall(part, bit)) return;
     if (!part.suits(view.registry, agent)) {
       part.standing++;
@@ -158,9 +158,9 @@ export class Operations implements TimerTarget {
     const bit = data % BITS;
     const { registry, routes } = this.#dispatcher.view;
     const state = registry.state[part.firstAgent + bit];
-    // Its circuit has opened, or its keys were revoked, since it was chosen: nothing new goes there.
+    // Skip an agent whose breaker has opened, or whose keys were revoked, since it was selected.
     const isShut = part.priority < 3 && (routes.marks[part.firstAgent + bit] & SKIP_MARKS) !== 0;
-    // The agents of a sector that has left stop here, and go on at its next node.
+    // The agents of a sector that has moved are stopped here and continue on its next node, so they are not skipped.
     if (isShut || (isOver(state) && !part.hasLeft)) this.#noteSkipped(part, bit);
     if (isShut || part.hasLeft || isOver(state) || !this.isOpen(part)) {
       part.waitNoMoreFor(bit);
@@ -199,36 +199,36 @@ export class Operations implements TimerTarget {
     return this.#parts.has(slot);
   }
 
-  /** Whether the agent's turn of the operation is its act: it was READY before. */
+  /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
   isActing(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
     return part.isActing(agent - part.firstAgent);
   }
 
-  /** Whether the agent was READY in time and may still act, though no other turn of the operation begins any more. */
+  /** Whether the agent was READY in time and may still act, after the deadline for other turns. */
   mayAct(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     return part.isHolding(bit) && this.#heldActs.mayBegin(part, bit);
   }
 
-  /** What the agent is told of the operation that its turn is of. */
+  /** The operation envelope for the agent's turn. */
   envelopeOf(slot: number, agent: number): OperationEnvelope {
     const part = this.#partOf(slot);
     return new PartEnvelope(this.#dispatcher, part, agent, this.isActing(slot, agent));
   }
 
-  /** Whether its turns only look, so that the agent's state need not be saved. */
+  /** Whether the operation is read-only, so that the agent's state need not be saved. */
   onlyLooks(slot: number): boolean {
     return this.#partOf(slot).has(OperationFlag.LOOKS);
   }
 
-  /** Whether what becomes of it is promised to outlive the process. */
+  /** Whether the operation's outcomes are journaled. */
   isJournaled(slot: number): boolean {
     return this.#partOf(slot).has(OperationFlag.JOURNALED);
   }
 
-  /** Tells main what the agent says, where somebody wants to know. Throws when it cannot be encoded. */
+  /** Sends the agent's answer or conflict to main, if it is wanted. Throws if it cannot be encoded. */
   respond(slot: number, agent: number, result: Result): void {
     const respondent = this.respondentOf(slot, agent, result);
     if (respondent < 0) return;
@@ -242,19 +242,19 @@ export class Operations implements TimerTarget {
     const bit = agent - part.firstAgent;
     const whose = part.standIns.get(bit)?.straggler ?? bit;
     const isActing = part.isActing(bit);
-    // Whoever was first counts, and not what a stand-in finds wrong.
+    // Only the first outcome counts, and never the conflict of a hedging agent.
     if (!part.waitsFor(whose) && !isActing) return -1;
     if (result.state === -1) return whose === bit ? agent : -1;
     return part.has(OperationFlag.ANSWERS) && !isActing ? part.firstAgent + whose : -1;
   }
 
-  /** Whether the agent's turn is on behalf of another one. */
+  /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
   isStandIn(slot: number, agent: number): boolean {
     const part = this.#parts.get(slot);
     return part?.standIns.has(agent - part.firstAgent) === true;
   }
 
-  /** True when there is no turn: what it is for was done elsewhere, or it is to act and was aborted since T. */
+  /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted after T. */
   isKnown(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
@@ -271,7 +271,7 @@ export class Operations implements TimerTarget {
       part.holding--;
       this.#standings.acted(part, bit);
     } else if (!part.waitsFor(bit) || !this.#recall(part, bit)) {
-      // To be asked, or a stand-in has done it in this attempt.
+      // The agent still has to be asked, or a hedging agent has done its work in this attempt.
       return false;
     }
     part.standing--;
@@ -279,12 +279,12 @@ export class Operations implements TimerTarget {
     return true;
   }
 
-  /** Settles an agent that is waited for as another attempt has left it; false when that does not say how. */
+  /** Settles a pending agent with its outcome from another attempt; false if there is none. */
   #recall(part: Part, bit: number): boolean {
     const { known } = part;
     const trinary = known?.trinary(bit) ?? 0;
     if (trinary === 0) return false;
-    // Before it is noted anew that it was READY.
+    // Read it first: settling records the agent as merely READY again.
     const hasActed = known?.hasActed(bit) === true;
     this.#settleAs(part, bit, trinary);
     if (hasActed) this.#standings.acted(part, bit);
@@ -304,7 +304,7 @@ export class Operations implements TimerTarget {
       return;
     }
     if (part.progress.isDone(bit) && !part.isHolding(bit)) {
-      // A stand-in was faster.
+      // A hedging agent was faster.
       this.#settle(part);
       return;
     }
@@ -326,7 +326,7 @@ export class Operations implements TimerTarget {
     this.#settle(part);
   }
 
-  /** A stand-in's turn has ended; only what it has done counts, when nothing of it is left to do. */
+  /** A hedged turn has ended. Only READY counts, and only once its `act` is done too. */
   #stoodIn(part: Part, peer: number, standIn: StandIn, trinary: number): void {
     const { straggler } = standIn;
     const counts = trinary === 1 && part.waitsFor(straggler);
@@ -340,14 +340,14 @@ export class Operations implements TimerTarget {
     this.#settle(part);
   }
 
-  /** The agent is done without a turn of its own: somebody else was, or it was in another attempt. */
+  /** Settles an agent without a turn: a hedging agent or another attempt did the work. */
   #settleAs(part: Part, bit: number, trinary: number): void {
     this.#done(part, bit, trinary);
     part.row(bit, ROW_READY_ERROR, this.#dispatcher.nowMs - (part.arrivalMs || part.createdMs));
     this.#standings.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
   }
 
-  /** The outcome of an agent is there, in time or not. */
+  /** Records an agent's outcome, whether on time or late. */
   #done(part: Part, bit: number, trinary: number): void {
     if (part.closed) part.late = true;
     else if (part.isOverdue) part.leaveOut(bit);
@@ -355,7 +355,7 @@ export class Operations implements TimerTarget {
     part.waitNoMoreFor(bit);
   }
 
-  /** The message could not be given to the agent: what it carries is not what was sent, or is gone. */
+  /** The message could not be delivered to the agent, because its payload is corrupted or gone. */
   refuse(slot: number, agent: number, error: unknown): void {
     if (!(error instanceof HashMismatchError)) {
       this.note(slot, agent, 0);
@@ -374,7 +374,7 @@ export class Operations implements TimerTarget {
 
   #hold(part: Part, bit: number): void {
     part.holding++;
-    // Not by the clock: T may have come without its timer, which lets all act who hold by then.
+    // Use the flag, not the clock: if T has passed but its timer has not fired, the timer will run this act.
     if (part.arrived) this.#act(part, bit);
   }
 
@@ -383,7 +383,7 @@ export class Operations implements TimerTarget {
     const agent = part.firstAgent + bit;
     const { view } = this.#dispatcher;
     const acts = this.#heldActs.has(agent);
-    // Aborted since; or the agent takes no turn any more, and would keep the operation open for good.
+    // Do not act if aborted, or if the agent takes no more turns and would keep the operation open forever.
     const isInVain = !this.isOpen(part) || isOver(view.registry.state[agent]);
     if (acts && !isInVain) {
       this.enqueue(part, agent, 3);
@@ -394,7 +394,7 @@ export class Operations implements TimerTarget {
     else if (acts) part.leaveOut(bit);
   }
 
-  /** T: who holds acts, and main hears how the sector stands. */
+  /** At T: holding agents act, and the sector reports its progress to main. */
   #arrive(slot: number): void {
     const part = this.#partOf(slot);
     part.arrivalTimer = 0;
@@ -407,7 +407,9 @@ export class Operations implements TimerTarget {
     if (!part.closed) this.#reports.send(part, 0);
   }
 
-  /** It left a mailbox without a turn, or its turn gave up: expired, or the agent is gone, or `goesOn` elsewhere. */
+  /**
+   * The message left a mailbox without a turn, or its turn gave up: it expired, or the agent ended or moved (`goesOn`).
+   */
   skip(slot: number, agent: number, goesOn = false): void {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
@@ -427,12 +429,12 @@ export class Operations implements TimerTarget {
     this.#settle(part);
   }
 
-  /** Another node has the sector from now on, and goes on from what this one says of its parts. */
+  /** The sector moves to another node, which continues from this node's reports of its parts. */
   leave(sector: number): void {
     this.#leave((part) => part.sector === sector);
   }
 
-  /** The mesh ends: its next start goes on with what is in the journal, as after a crash. */
+  /** At shutdown: leaves journaled parts to the next start, which resumes them as after a crash. */
   leaveToJournal(): void {
     this.#leave((part) => part.has(OperationFlag.JOURNALED));
   }
@@ -446,7 +448,7 @@ export class Operations implements TimerTarget {
     }
   }
 
-  /** The operation's end: the sector says what it knows, and what is still open is TRANSIT. */
+  /** The operation's close time: the sector sends its final report, and unfinished agents are TRANSIT. */
   onTimer(slot: number): void {
     const part = this.#parts.get(slot);
     if (part === undefined) return;
@@ -458,7 +460,7 @@ export class Operations implements TimerTarget {
     } else this.#close(part);
   }
 
-  /** It was aborted before T, and waits for that no more; who is at work ends their turn for nobody. */
+  /** Cancels a part that was aborted before T. Running turns finish, but their outcomes are ignored. */
   #callOff(part: Part): void {
     for (const timer of part.releases) this.#dispatcher.releases.cancel(timer);
     part.scheduled = 0;

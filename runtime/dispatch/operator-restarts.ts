@@ -24,7 +24,7 @@ export interface RestartReply {
 /** Restarts whose copies are kept. */
 const MAX_RESETS = 100;
 
-/** Restarts that an operator has ordered, and the copies that undo them. */
+/** Carries out operators' restarts, and keeps the state copies for undoing them. */
 export class OperatorRestarts {
   readonly #dispatcher: Dispatcher;
   /** Encoded snapshots by reset id and agent, the oldest reset first. */
@@ -35,7 +35,7 @@ export class OperatorRestarts {
     this.#dispatcher = dispatcher;
   }
 
-  /** A promise when some agents take time to start; a start that fails is the supervisor's business. */
+  /** Returns a promise if some agents start asynchronously. A failed start is left to the supervisor. */
   carryOut(request: RestartRequest): RestartReply | Promise<RestartReply> {
     const { agents, view, journal } = this.#dispatcher;
     const { from, to, verb, resetId } = request;
@@ -68,7 +68,7 @@ export class OperatorRestarts {
     return copies;
   }
 
-  /** False when the agent has no stored state. That of a child is not stored. */
+  /** False if the agent has no stored state. A child's state is never stored. */
   #copy(agent: number, copies: Map<number, Uint8Array>): boolean {
     const { agents, view, journal } = this.#dispatcher;
     if (journal === undefined || agent >= view.topology.agents || !agents.checkpoints.has(agent))
@@ -89,7 +89,7 @@ export class OperatorRestarts {
     }
   }
 
-  /** Clusters that restart as a whole have leads of their own again. */
+  /** Ends the adoption of clusters that restart as a whole. */
   #bringHome(from: number, to: number): void {
     const { roles, view } = this.#dispatcher;
     const { agentsPerCluster, agents } = view.topology;

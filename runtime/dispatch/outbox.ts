@@ -24,20 +24,20 @@ import type { TurnSends } from "./turn-sends.ts";
 import type { TimerId, TimerTarget } from "./wheel.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
-/** What became of one attempt to send. */
+/** The outcome of one attempt to send. */
 type Sent = "sent" | "full" | "no-room" | "dropped" | "rejected";
 
-/** Answers that a thread lets wait, bytes; beyond these an answer is replaced by a refusal. */
+/** Limit on a thread's waiting answers, bytes. Beyond it, an answer is replaced by a refusal. */
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
 const NO_ROOM_TO_ANSWER = "its answer found no room: too many answers wait for the asker's thread";
 
-/** A backlog of up to this many sends is tried again in each cycle. */
+/** A backlog of up to this many sends is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;
 
 /**
- * Where messages go out: encoded once, straight into the target's lane or, on the same thread, into custody. Nothing
- * becomes visible before the cycle's commit. What finds no room waits here, in order and within bounds, and the turn
- * that sent it is not over before it went: that is the backpressure.
+ * Sends messages: each is encoded once, straight into the target's lane or, on the same thread, into custody. Nothing
+ * is visible before the cycle's commit. A message that does not fit waits in an ordered, bounded backlog, and its turn
+ * does not complete until it is sent: that is the backpressure.
  */
 export class Outbox implements TimerTarget {
   /** Something was claimed on a lane that the cycle must publish. */
@@ -47,9 +47,9 @@ export class Outbox implements TimerTarget {
   readonly #dispatcher: Dispatcher;
   readonly #backlog: SendBacklog;
   /**
-   * Answers, reports, incidents and requests that wait. Nobody waits for these with a receipt, so they are never
-   * refused; each is the consequence of something that is bounded itself: an open ask, an operation's sector, a
-   * restart. They must not wait behind messages: a full mailbox may wait for the very answer.
+   * Waiting answers, reports, incidents and requests. They have no receipt, so they are never refused; each results
+   * from something that is itself bounded: an open ask, an operation's sector, a restart. They must not queue behind
+   * messages, because a full mailbox may be waiting for that very answer.
    */
   readonly #posts: SendBacklog;
   readonly #deferred = new DeferredSends();
@@ -60,7 +60,7 @@ export class Outbox implements TimerTarget {
   readonly #frames: FramePlacer;
   readonly #staged: StagedSends;
   readonly #heldTurns: HeldTurns;
-  /** The asks in the backlog, by the number of their message. */
+  /** The asks in the backlog, by sequence number. */
   readonly #waitingAsks = new Map<number, WaitingSend>();
   readonly #header: Header = emptyHeader();
   /** Unique on this thread over all its incarnations. */
@@ -118,7 +118,7 @@ export class Outbox implements TimerTarget {
     );
   }
 
-  /** Sends an ask whose id is open in the table; returns the number of its message. */
+  /** Sends an ask whose id is open in the table; returns its sequence number. */
   ask(
     source: number,
     target: number,
@@ -147,7 +147,7 @@ export class Outbox implements TimerTarget {
     return sequence;
   }
 
-  /** Asks an agent for a sign of life, by way of its mailbox; the answer comes to the ask `id` of this thread. */
+  /** Sends a liveness probe through an agent's mailbox; the answer settles this thread's ask `id`. */
   probe(target: number, id: number, deadlineMs: number): void {
     const { orchestrator } = this.#dispatcher.view.topology;
     this.#flags = FrameFlag.PROBE;
@@ -158,7 +158,7 @@ export class Outbox implements TimerTarget {
     }
   }
 
-  /** Has an ask expire instead of being sent, if it still waits here for room; false when it has gone. */
+  /** Expires an ask that is still in the backlog; false if it has already been sent. */
   expireAsk(sequence: number): boolean {
     const entry = this.#waitingAsks.get(sequence);
     if (entry !== undefined) entry.barred = DeadLetterCode.EXPIRED;
@@ -171,14 +171,14 @@ export class Outbox implements TimerTarget {
     asks.reject(id, new UndeliverableError(addressOf(view.topology, target), why));
   }
 
-  /** Tells an actor of a death (see {@link Signal}). */
+  /** Sends an actor a {@link Signal}. */
   signal(source: number, target: number, signal: unknown, tag?: number): void {
     this.#dispatch(FrameKind.SIGNAL, source, target, signal, 3, 0, 0, undefined, tag);
   }
 
   /**
    * A message for a spawned child carries the `tag` of the child's ref, by default that of the row's present child. The
-   * receiver checks it, because the row may be reused while the message is on its way.
+   * receiver checks it, because the row may be reused while the message is in transit.
    */
   #dispatch(
     kind: number,
@@ -213,7 +213,7 @@ export class Outbox implements TimerTarget {
         : this.#offer(length);
     switch (sent) {
       case "sent": {
-        // Before a commit: the note of what was sent must be true with it.
+        // Before any commit: the record of the send must commit together with the message.
         const sentReceipt = this.#marks.receipt(this.#header);
         if (++this.unseen >= framesACommit(this.#dispatcher.trust))
           this.#dispatcher.commitBetweenCycles();
@@ -289,7 +289,7 @@ export class Outbox implements TimerTarget {
     for (const turn of this.#deferred.turns) if (!turn.isSettled) this.flush(turn);
   }
 
-  /** Sends what a turn has deferred. What finds no room waits like any other send. */
+  /** Sends what a turn has deferred. Messages that do not fit wait like any other send. */
   flush(turn: TurnSends): void {
     if (this.#deferred.length > 0) for (const entry of this.#deferred.take(turn)) this.#send(entry);
   }
@@ -323,7 +323,7 @@ export class Outbox implements TimerTarget {
     }
   }
 
-  /** Makes the prepared message a dead letter. A durable one may have to wait for room in the journal first. */
+  /** Dead-letters the prepared message. A durable one may first have to wait for space in the journal. */
   #drop(length: number, code: number, cell: AgentCell | undefined): Receipt {
     const { burials, journal } = this.#dispatcher;
     // A replay that meets the same obstacle: the stored letter stays, and there must not be two.
@@ -335,7 +335,7 @@ export class Outbox implements TimerTarget {
     return DROPPED;
   }
 
-  /** Fills the header and the codec's scratch; returns the payload's length. */
+  /** Fills the header and the codec's scratch buffer; returns the payload's length. */
   #prepare(
     kind: number,
     source: number,
@@ -363,14 +363,14 @@ export class Outbox implements TimerTarget {
     return length;
   }
 
-  /** Tries to place the prepared message: bounds of the target's mailbox first, then room on the way. */
+  /** Tries to place the prepared message: checks the mailbox limits first, then the space in the lane or custody. */
   #offer(length: number, isStaged = false): Sent {
     return (
       this.#overflow(this.#header, length) ?? (this.#place(length, isStaged) ? "sent" : "full")
     );
   }
 
-  /** What the overflow policy makes of a message whose mailbox is full; undefined when it may go. */
+  /** Applies the overflow policy if the mailbox is full; undefined if the message may be sent. */
   #overflow(
     { kind, priority, target }: Header,
     length: number,
@@ -391,13 +391,13 @@ export class Outbox implements TimerTarget {
     return policy === "block" ? "no-room" : undefined;
   }
 
-  /** Writes the prepared frame where it will be read; what was staged the journal has. False when there is no room. */
+  /** Writes the prepared frame to its lane or custody; false if full. A staged frame is already journaled. */
   #place(length: number, isStaged = false): boolean {
     if (isStaged || !isDurable(this.#header)) return this.#frames.place(this.#header, length);
     return this.#marks.place(this.#header, length, () => this.#frames.place(this.#header, length));
   }
 
-  /** Places what has no mailbox bound to respect (answers, incidents, control), or lets it wait. */
+  /** Places or queues a frame that is exempt from mailbox limits (answers, incidents, control). */
   #post(length: number): void {
     if (!this.#tryPost(length)) this.#postLater(length);
   }
@@ -415,7 +415,7 @@ export class Outbox implements TimerTarget {
 
   #wait(length: number, cell: AgentCell | undefined, barred?: number): Receipt {
     const receipt = new WaitingReceipt();
-    // The turn of an agent that fills its own mailbox must end for that to become emptier: nothing holds it.
+    // Never block a turn on the agent's own mailbox, which can only drain once that turn ends.
     const held = cell?.self === this.#header.target ? undefined : cell;
     if (this.#backlog.isFull(length)) return REJECTED;
     const { codec } = this.#dispatcher;
@@ -435,19 +435,19 @@ export class Outbox implements TimerTarget {
     return this.#dispatcher.journal?.writeAhead;
   }
 
-  /** Hands a durable message from outside to the journal if its mailbox has room; false when it has to wait. */
+  /** Hands a durable message from outside to the journal if its mailbox has capacity; false if it has to wait. */
   #handOver(entry: WaitingSend): boolean {
     if (this.#held || this.#overflow(entry.header, entry.length) !== undefined) return false;
     return this.#writeAhead?.write(entry) === true;
   }
 
-  /** Mailboxes do not tell when they have room again, so what waits is tried again after a ms. */
+  /** Mailboxes do not signal free capacity, so the backlog is polled, by default after 1 ms. */
   retrySoon(afterMs = 1): void {
     if (this.#retryTimer !== 0 || this.#held) return;
     this.#retryTimer = this.#dispatcher.wheel.schedule(this.#dispatcher.nowMs + afterMs, this, 0);
   }
 
-  /** To go through a long backlog takes longer than that: half of the time is left to turns, which make the room. */
+  /** A long backlog takes over 1 ms to scan, so back off to leave time for the turns that free capacity. */
   onTimer(): void {
     const { clock } = this.#dispatcher.ports;
     const beganMs = clock.nowMs();
@@ -456,7 +456,7 @@ export class Outbox implements TimerTarget {
     if (this.waiting > 0) this.retrySoon(1 + 2 * (clock.nowMs() - beganMs));
   }
 
-  /** Tries again what waits, as part of a cycle; a long backlog only by the timer. Returns how many went. */
+  /** Retries the backlog as part of a cycle; a long one is left to the timer. Returns how many were sent. */
   retry(): number {
     const { waiting } = this;
     if (waiting === 0) return 0;
@@ -503,7 +503,7 @@ export class Outbox implements TimerTarget {
     this.#heldTurns.end();
   }
 
-  /** Tries a waiting message again; true when it waits no more, whatever became of it. */
+  /** Retries a waiting message; true if it has left the backlog, whatever the outcome. */
   #retryOne(entry: WaitingSend): boolean {
     const { header, ahead, length } = entry;
     if (ahead === "writing" || ahead === "rejected") return ahead === "rejected";
@@ -528,7 +528,7 @@ export class Outbox implements TimerTarget {
     return true;
   }
 
-  /** Makes the waiting message that was taken up a dead letter; false when the journal has no room for it yet. */
+  /** Dead-letters a waiting message after `#takeUp`; false if the journal has no space for it yet. */
   #dropWaiting(entry: WaitingSend, code: number): boolean {
     const { burials, journal } = this.#dispatcher;
     const { header, length, slot, replaces } = entry;
@@ -547,7 +547,7 @@ export class Outbox implements TimerTarget {
     this.#staged.release(entry);
   }
 
-  /** A message whose target waits in a ring of agents that wait for each other's room passes the bound. */
+  /** Retries a send. It may exceed the mailbox limit if its target is in a cycle of agents blocked on each other. */
   #offerAgain(entry: WaitingSend): Sent {
     const { header, sender, length, slot } = entry;
     if (entry.isAdmitted === true) return this.#place(length) ? "sent" : "full";
@@ -566,8 +566,8 @@ export class Outbox implements TimerTarget {
   }
 
   /**
-   * Sends the answer to an ask of another thread; `priority` has the trinary state, `flag` why there is none, `beganMs`
-   * when the turn began where the asker wants to know, else 0.
+   * Sends the answer to an ask from another thread. `priority` includes the trinary state, `flag` says why there is no
+   * answer, and `beganMs` is the start of the turn if the asker wants it, else 0.
    */
   sendAnswer(
     agent: number,
@@ -585,53 +585,53 @@ export class Outbox implements TimerTarget {
       this.#postLater(length);
       return;
     }
-    // The asker hears of it at once: better than memory without a bound, or an answer that never comes.
+    // Refuse immediately: that is better than unbounded memory, or an answer that never comes.
     const none = answerPriority(priority & 3, 0);
     const refusal = this.#prepare(FrameKind.ANSWER, agent, asker, NO_ROOM_TO_ANSWER, none, id, 0);
     this.#header.flags |= FrameFlag.REFUSED;
     this.#postLater(refusal);
   }
 
-  /** Tells main of failures and their consequences. Waits in the backlog when there is no room. */
+  /** Reports incidents to main. They wait in the backlog if the lane is full. */
   incidents(incidents: readonly unknown[]): void {
     const main = this.#dispatcher.view.topology.orchestrator;
     this.#post(this.#prepare(FrameKind.INCIDENT, main, main, incidents, 0, 0, 0, true));
   }
 
-  /** Asks the thread of `target` to do something to it: see `requests.ts`. Main asks, or an agent of this thread. */
+  /** Sends a control request (see `requests.ts`) to the thread of `target`, from main or from a local agent. */
   control(target: number, id: number, request: unknown, asker?: number): void {
     const source = asker ?? this.#dispatcher.view.topology.orchestrator;
     this.#post(this.#prepare(FrameKind.CONTROL, source, target, request, 3, id, 0, true));
   }
 
-  /** Answers such a request. */
+  /** Answers a control request. */
   replyControl(target: number, asker: number, id: number, value: unknown): void {
     const priority = answerPriority(3, 1);
     this.#post(this.#prepare(FrameKind.ANSWER, target, asker, value, priority, id, 0, true));
   }
 
-  /** Tells main what an agent answers to an operation. Throws when it cannot be encoded, or is too long. */
+  /** Sends main an agent's answer to an operation. Throws if it cannot be encoded or is too long. */
   respond(agent: number, operation: number, trinary: number, value: unknown): void {
     const main = this.#dispatcher.view.topology.orchestrator;
     const priority = answerPriority(1, trinary);
     const length = this.#prepare(FrameKind.RESPONSE, agent, main, value, priority, operation, 0);
     if (this.#tryPost(length)) return;
-    // As with answers: memory has a bound, and the outcome itself is told by the sector's report.
+    // Dropped when the backlog is full, to bound memory; the sector's report still carries the outcome.
     if (!this.#posts.isFull(length)) this.#postLater(length);
   }
 
-  /** Tells main of a turn that ended in CONFLICT. False for want of memory; throws as {@link respond} does. */
+  /** Reports a CONFLICT turn to main. False if the backlog is full; throws as {@link respond} does. */
   conflict(agent: number, news: unknown): boolean {
     const main = this.#dispatcher.view.topology.orchestrator;
     const length = this.#prepare(FrameKind.CONFLICT, agent, main, news, 1, 0, 0);
     if (this.#tryPost(length)) return true;
-    // A flood of conflicts leaves three quarters of the room to answers.
+    // A flood of conflicts must leave three quarters of the backlog to answers.
     if (this.#posts.isFull(length + 0.75 * MAX_ANSWER_BYTES)) return false;
     this.#postLater(length);
     return true;
   }
 
-  /** Tells main something that is words already, behind all that this thread has told it before. */
+  /** Sends main a payload of raw words, in order after this thread's earlier posts. */
   postWords(
     kind: number,
     source: number,
@@ -652,12 +652,12 @@ export class Outbox implements TimerTarget {
     this.#postLater(length * 4);
   }
 
-  /** From now on messages wait here, within bounds, whether or not there is room: the mesh is frozen. */
+  /** Holds all further messages in the bounded backlog, because the mesh is frozen. */
   hold(): void {
     this.#held = true;
   }
 
-  /** Lets them go again, in order, with deadlines that are `stoodMs` later. */
+  /** Releases the held messages in order, with their deadlines extended by `stoodMs`. */
   letGo(stoodMs: number): void {
     this.#held = false;
     const outside = this.#dispatcher.view.topology.orchestrator;
@@ -672,13 +672,13 @@ export class Outbox implements TimerTarget {
     return this.#backlog.holdingBytes;
   }
 
-  /** Sends that wait for room, or for the outcome of their turn. */
+  /** Sends that wait for capacity, or for the outcome of their turn. */
   get waiting(): number {
     const { burials } = this.#dispatcher;
     return this.#backlog.length + this.#posts.length + this.#deferred.length + burials.waiting;
   }
 
-  /** Gives up the messages that still wait for room: the mesh stops, and they are dead letters. */
+  /** At shutdown: dead-letters the messages that are still waiting. */
   abandon(): void {
     const { burials } = this.#dispatcher;
     this.#backlog.retry((entry) => {
@@ -700,12 +700,12 @@ export class Outbox implements TimerTarget {
     });
   }
 
-  /** Keeps what a turn that ends has sent and what waits in custody; false when it cannot. See {@link StagedSends}. */
+  /** Saves an ending turn's waiting sends in custody; false if it cannot. See {@link StagedSends}. */
   stage(cell: AgentCell): boolean {
     return this.#staged.stage(this.#backlog.entries, cell);
   }
 
-  /** For a successor: what turns had sent that had ended, and what waited for room. */
+  /** On a replacement worker: requeues the waiting sends that completed turns had staged. */
   adopt(slots: readonly number[]): void {
     for (const slot of slots) {
       const { header, bytes } = this.#staged.adopt(slot);
@@ -715,7 +715,7 @@ export class Outbox implements TimerTarget {
     if (slots.length > 0) this.retrySoon();
   }
 
-  /** The next number of this thread's messages. */
+  /** The next sequence number of this thread's messages. */
   nextSequence(): number {
     return ++this.#sequence;
   }

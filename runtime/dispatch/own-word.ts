@@ -9,15 +9,15 @@ import { longestStallMs } from "./stalls.ts";
 /** A measurement is dropped when the thread was stalled for more than this share of it. */
 const MOST_STALLED = 1 / 4;
 
-/** What an agent says of the other side: round trip and work, ms; what it does not know is not a number. */
+/** An agent's measurements of its remote system, ms: round trip and processing. Unknown ones are undefined. */
 export interface OwnTimes {
   readonly rttMs?: number | undefined;
   readonly processingMs?: number | undefined;
 }
 
 /**
- * What this thread's agents say of their own timing, and how far it counts (spec 9.2 timing_attack): not at all while
- * the weights are locked, and for when an agent is READY only where the mesh has not measured that itself.
+ * Handles agents' self-reported timings, and limits their influence as a defence against timing attacks. They are
+ * ignored while the weights are locked, and feed arrival prediction only where the mesh has no measurement of its own.
  */
 export class OwnWord {
   readonly #dispatcher: Dispatcher;
@@ -29,14 +29,14 @@ export class OwnWord {
     this.#dispatcher = dispatcher;
   }
 
-  /** Begins to follow this thread's agents, with nothing known of them. */
+  /** Starts tracking the agents [from, to), with no history. */
   begin(from: number, to: number): void {
     this.#firstAgent = from;
     this.#agents = to - from;
     this.#reports = new SelfReports(this.#agents);
   }
 
-  /** The answer to a probe. */
+  /** Records the result of a probe. */
   probed(agent: number, { rttMs, processingMs }: Probe): void {
     if (this.#isInflated(agent, { rttMs, processingMs })) return;
     const delayMs = (rttMs ?? 0) / 2 + (processingMs ?? 0);
@@ -47,7 +47,7 @@ export class OwnWord {
       this.#dispatcher.arrivals.observe(agent, delayMs, 1, 0);
   }
 
-  /** What was measured of the other side during a turn. */
+  /** Records what an agent measured of its remote system during a turn. */
   turned(agent: number, times: OwnTimes): void {
     if (!this.#isInflated(agent, times)) this.#counts(times, agent);
   }
@@ -65,13 +65,13 @@ export class OwnWord {
     return longestStallMs(threads, nowMs - tookMs, nowMs) > MOST_STALLED * tookMs;
   }
 
-  /** The mesh has measured, by its own clock, how long after it was sent to an agent that was free was READY, ms. */
+  /** Records the mesh's own measurement of an idle agent: the time from sending to READY, ms. */
   seen(agent: number, of: "operation" | "ask", delayMs: number): void {
     const place = agent - this.#firstAgent;
     if (this.#isOurs(place)) this.#reports.see(place, of, delayMs, this.#dispatcher.nowMs);
   }
 
-  /** Takes the times into the agent's row; false when its word does not count. */
+  /** Writes the times to the agent's row; false if self-reports are being ignored. */
   #counts({ rttMs, processingMs }: OwnTimes, agent: number): boolean {
     const { registry, routes } = this.#dispatcher.view;
     if (routes.areWeightsLocked) return false;

@@ -3,19 +3,19 @@ import { GateState } from "../../supervisors/wave-gate.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Part } from "./part.ts";
 
-/** What a thread's parts of operations have to know of their gates: when they open, and that they were aborted. */
+/** Tracks the gates of a thread's operation parts: when they open, and whether an operation was aborted. */
 export class PartGates {
   readonly #dispatcher: Dispatcher;
-  /** Parts whose gate has not opened yet; one may have ended, and another operation have its slot. */
+  /** Parts whose gate has not opened yet. One may have ended already, and its slot been reused. */
   #waiting: Part[] = [];
-  /** Operations that were aborted by the last look. */
+  /** The count of aborted operations as of the last check. */
   #cancellations = 0;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
   }
 
-  /** Confirms that the sector has its part; true when that waits for others. */
+  /** Confirms that the sector has its part; true if the part must wait for other sectors. */
   confirm(part: Part): boolean {
     if (part.gate < 0 || !part.has(OperationFlag.WAVE)) return false;
     const { view, nowMs } = this.#dispatcher;
@@ -25,12 +25,12 @@ export class PartGates {
     return true;
   }
 
-  /** False when it was aborted, or its gate has never opened: nothing more of it goes to agents. */
+  /** False if the operation was aborted or its gate never opened: no more of its messages go to agents. */
   isOpen(part: Part): boolean {
     return this.#dispatcher.view.gates.of(part) === GateState.OPEN;
   }
 
-  /** True when a gate has opened, or will not, or something was aborted since the last look. */
+  /** True if a gate has opened or failed, or an operation was aborted, since the last check. */
   get hasNews(): boolean {
     const { gates } = this.#dispatcher.view;
     if (gates.cancellations !== this.#cancellations) return true;
@@ -38,7 +38,7 @@ export class PartGates {
     return false;
   }
 
-  /** Parts that wait for their gate no more. */
+  /** Removes and returns the parts whose gate is no longer waiting. */
   passed(): readonly Part[] {
     const { gates } = this.#dispatcher.view;
     const passed = this.#waiting.filter((part) => gates.of(part) !== GateState.WAITING);
@@ -46,7 +46,7 @@ export class PartGates {
     return passed;
   }
 
-  /** Those of `parts` that were aborted before their T, if anything was since the last look. */
+  /** Those of `parts` that were aborted before their T; empty if nothing was aborted since the last check. */
   calledOff(parts: Iterable<Part>): readonly Part[] {
     const { gates } = this.#dispatcher.view;
     const { cancellations } = gates;

@@ -7,7 +7,7 @@ import { progressWords, SectorProgress } from "../../supervisors/sector-coordina
 import type { Dispatcher } from "./dispatcher.ts";
 import { operationBytes } from "./part.ts";
 
-/** Where sectors' parts of operations stand in custody: the frame, and behind it how far its agents are. */
+/** The custody slots of sector parts: each holds the operation's frame, followed by its agents' progress. */
 export class PartSlots {
   readonly #dispatcher: Dispatcher;
 
@@ -15,7 +15,7 @@ export class PartSlots {
     this.#dispatcher = dispatcher;
   }
 
-  /** Copies the frame into custody with room for the progress behind it; FULL when there is none. */
+  /** Copies the frame into custody with space for the progress after it; FULL if it does not fit. */
   take(ring: FrameMemory, word: number, end: number, lane: InLane): number {
     const { custody, topology } = this.#dispatcher.view;
     const length = operationBytes(topology.agentsPerSector);
@@ -40,13 +40,13 @@ export class PartSlots {
     return new SectorProgress(custody.words, custody.doubles, at, topology.agentsPerSector);
   }
 
-  /** For a successor: the agent died of it too often and is counted as failed. */
+  /** On a replacement worker: counts the agent as failed, because this operation killed its worker too often. */
   exclude(slot: number, agent: number): void {
     const { topology } = this.#dispatcher.view;
     this.#progressOf(slot).note(agent % topology.agentsPerSector, 0, this.#dispatcher.ledger.cycle);
   }
 
-  /** For a successor: what an uncommitted cycle noted did not happen. */
+  /** On a replacement worker: discards the progress of an uncommitted cycle. */
   recover(slot: number, committedCycle: number): void {
     this.#progressOf(slot).recover(committedCycle);
   }
