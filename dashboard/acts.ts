@@ -1,4 +1,4 @@
-/** The buttons that change the mesh. Each says first what it would do, and does it on a yes. */
+/** The buttons that change the mesh. Each shows its effect and asks for confirmation first. */
 import { ask } from "./ask-dialog.ts";
 import { byId, element, fill } from "./dom.ts";
 import type { Status } from "./model.ts";
@@ -8,15 +8,13 @@ import { count, milliseconds, share } from "./words.ts";
 const VERBS = ["sync", "observe", "orient", "decide", "act", "record"];
 const STRATEGIES = ["wave", "parallel", "priority-first"];
 
-/** What the buttons need to know. */
+/** The dependencies of the buttons. */
 export interface ActsContext {
   readonly session: Session;
   readonly status: () => Status | undefined;
 }
 
-/**
- * Shows the buttons whose commands this mesh has; what it gives shows, by a status, the one that there is use for now.
- */
+/** Shows the buttons for this mesh's commands. Returns a function that shows Freeze or Thaw to match a status. */
 export function openActs(
   commands: readonly CommandEntry[],
   context: ActsContext,
@@ -87,7 +85,7 @@ function askCascade({ session }: ActsContext): void {
   });
 }
 
-/** What a dry run of a command says, in a line that fills itself when it is known. */
+/** A line that is filled in with the result of a command's dry run when that arrives. */
 export function radiusOf(
   session: Session,
   command: string,
@@ -98,7 +96,7 @@ export function radiusOf(
     (data) => {
       line.textContent = sentenceOfRadius(data as Partial<Radius>);
     },
-    // Not every command can be run dry; what it does is said above.
+    // Not every command has a dry run; the text above already describes its effect.
     () => line.remove(),
   );
   return line;

@@ -1,4 +1,4 @@
-/** From what a user types into the search box to an address of the mesh. */
+/** Parses the text of the search box into an address of the mesh. */
 import type { MeshSize } from "./layout.ts";
 
 /** An address, or why the text is not one. */

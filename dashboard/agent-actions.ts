@@ -35,7 +35,7 @@ export class AgentActions {
   show(address: string, routes: readonly AvoidedRoute[]): void {
     const restart = byId("agent-restart");
     const route = byId("agent-route");
-    // `route allow` only takes back the operator's own entry for exactly this address.
+    // `route allow` removes only the operator's own entry for exactly this address.
     const isAvoided = routes.some(
       ({ target, capability, conflictId }) =>
         target === address && capability === undefined && conflictId === undefined,

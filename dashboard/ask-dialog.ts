@@ -1,20 +1,20 @@
-/** One question before something is done: what it will do, and then a yes. */
+/** The confirmation dialog: shows what an action will do, and runs it when confirmed. */
 import { byId, type Content, fill } from "./dom.ts";
 
-/** What is asked. */
+/** The contents of a confirmation dialog. */
 export interface Question {
   readonly title: string;
   readonly confirm: string;
-  /** It cannot be taken back, or it stops the mesh. */
+  /** True if the action cannot be undone, or stops the mesh. */
   readonly danger?: boolean;
   readonly body: readonly Content[];
-  /** The page itself shows what comes of it: the question goes away at once, and comes back if it fails. */
+  /** True if the page itself shows the result. The dialog then closes at once, and reopens on failure. */
   readonly isSeen?: boolean;
-  /** Does it; what it gives is shown in place of the question. */
+  /** Runs the action. The returned text replaces the question. */
   readonly act: () => Promise<string>;
 }
 
-/** Asks, and does it on a yes; one question at a time. */
+/** Shows the dialog and runs the action on confirmation. Only one dialog is open at a time. */
 export function ask({ title, confirm, danger = false, isSeen = false, body, act }: Question): void {
   const dialog = byId<HTMLDialogElement>("dialog");
   const button = byId<HTMLButtonElement>("dialog-confirm");
@@ -47,7 +47,7 @@ export function ask({ title, confirm, danger = false, isSeen = false, body, act 
     button.focus();
   };
   dialog.showModal();
-  // The way out first: nothing is done by a key that was meant for something else.
+  // Focus Cancel, so that a stray key press cannot confirm.
   cancel.focus();
 }
 

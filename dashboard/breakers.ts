@@ -1,13 +1,13 @@
-/** The circuit breakers as cells: what the command lists as not CLOSED, laid over the clusters that it covers. */
+/** The circuit breaker view: maps the breakers that are not CLOSED onto the cells of the clusters they cover. */
 import { type Circuit, layCircuits } from "./circuits.ts";
 import type { MeshSize } from "./layout.ts";
 import type { CommandEntry, Session } from "./session.ts";
 
-/** Commands that list circuits, whichever this mesh has. */
+/** Commands that list breakers; the first one that this mesh has is used. */
 const NAMES = ["circuits", "breakers"];
 const REFRESH_MS = 1_000;
 
-/** Asks for the circuits while they are shown. */
+/** Polls the breakers while they are shown. */
 export class Breakers {
   readonly #session: Session;
   readonly #command: string | undefined;
@@ -34,7 +34,7 @@ export class Breakers {
     return this.#command !== undefined;
   }
 
-  /** Asks now and then again, until {@link stop}. */
+  /** Polls immediately and then periodically, until {@link stop}. */
   start(): void {
     this.stop();
     if (this.#command === undefined) return;

@@ -1,7 +1,7 @@
-/** Circuit breakers as bytes of cells: 0 closed, 1 half-open, 2 open. */
+/** Circuit breaker states as cell bytes: 0 closed, 1 half-open, 2 open. */
 import { clustersOf, type MeshSize } from "./layout.ts";
 
-/** A circuit as a command lists it. */
+/** A circuit breaker as a command lists it. */
 export interface Circuit {
   readonly target?: string;
   readonly address?: string;
@@ -10,7 +10,7 @@ export interface Circuit {
 
 const CODES: Readonly<Record<string, number>> = { CLOSED: 0, HALF_OPEN: 1, OPEN: 2 };
 
-/** Writes the state of the strictest circuit that covers each agent. */
+/** Writes, for each agent, the state of the strictest breaker that covers it. */
 export function layCircuits(
   circuits: readonly Circuit[],
   size: MeshSize,

@@ -1,9 +1,9 @@
-/** The arguments of a command by what they mean: its schema says what they are called. */
+/** Builds a command's arguments, taking their names from its schema. */
 import type { CommandEntry } from "./session.ts";
 
 const IDS = ["id", "item", "itemId", "conflict", "conflictId"];
 
-/** Arguments for `action` on the thing of this id; undefined when the command has no such action. */
+/** The arguments for running `action` on the item `id`; undefined when the command has no such action. */
 export function argumentsFor(
   command: CommandEntry,
   action: string,

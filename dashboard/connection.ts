@@ -1,4 +1,4 @@
-/** The live feed of this page: one WebSocket, opened again when it is lost, quiet while nobody looks. */
+/** The page's live feed: one WebSocket that reconnects when it is lost and pauses while the page is hidden. */
 import {
   applyFrame,
   CELL_COLUMNS,
@@ -11,11 +11,11 @@ import {
   TOKEN_PROTOCOL_PREFIX,
 } from "./wire.ts";
 
-/** Waits before the next try, ms: doubled each time. */
+/** Reconnect delay, ms; it doubles each time. */
 const FIRST_WAIT_MS = 500;
 const LONGEST_WAIT_MS = 10_000;
 
-/** What the page does with what it hears. */
+/** Receives the feed's events. */
 export interface FeedListener {
   message(message: FeedMessage): void;
   /** The cells of `column` have changed. */
@@ -43,7 +43,7 @@ export class Connection {
     this.#open();
   }
 
-  /** Has cells of another column sent. */
+  /** Switches the feed to another column. */
   show(column: CellColumnName): void {
     if (column === this.#column) return;
     this.#column = column;
@@ -53,7 +53,7 @@ export class Connection {
   #open(): void {
     const url = new URL("/v1/feed", location.href);
     url.protocol = url.protocol.replace("http", "ws");
-    // Whoever is logged in has no token: the browser sends their cookie.
+    // A logged-in user has no token; the browser sends the session cookie.
     const token = this.#token === "" ? [] : [TOKEN_PROTOCOL_PREFIX + this.#token];
     const protocols = [FEED_PROTOCOL, ...token];
     const socket = new WebSocket(url, protocols);
@@ -84,10 +84,10 @@ export class Connection {
 
   #onFrame(frame: Uint8Array): void {
     const column = CELL_COLUMNS[frame[1]];
-    // Of the column that was shown before: it was on its way.
+    // Ignore frames of the previous column that were still in transit.
     if (frame.length < FRAME_HEAD || column !== this.#column) return;
     if (!applyFrame(frame, this.#cells, this.#sequence)) {
-      // A frame is missing: whoever asks for a column gets a whole one.
+      // A frame is missing. Requesting the column again gets a full frame.
       this.#ask({ column });
       return;
     }

@@ -1,13 +1,13 @@
-/** Authenticators, by the browser's WebAuthn: what the server asks as JSON, and what they answer as JSON. */
+/** WebAuthn calls, converting between the server's JSON and the browser's binary formats. */
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** Whether this browser has them here: over http only for localhost. */
+/** Whether WebAuthn is available on this page. Over plain HTTP it works only on localhost. */
 export function hasAuthenticators(): boolean {
   return typeof PublicKeyCredential !== "undefined" && isSecureContext;
 }
 
-/** Has an authenticator make a key for these options. */
+/** Asks an authenticator to create a credential with the server's options. */
 export async function createCredential(options: unknown): Promise<Json> {
   const asked = options as Json & { readonly user: Json; readonly excludeCredentials?: Json[] };
   const publicKey = {
@@ -24,7 +24,7 @@ export async function createCredential(options: unknown): Promise<Json> {
   });
 }
 
-/** Has an authenticator sign for these options. */
+/** Asks an authenticator to sign the server's challenge. */
 export async function signWith(options: unknown): Promise<Json> {
   const asked = options as Json & { readonly allowCredentials?: Json[] };
   const publicKey = {
@@ -41,7 +41,7 @@ export async function signWith(options: unknown): Promise<Json> {
   });
 }
 
-/** Why nothing came of it, for people: the browser's own words name no remedy. */
+/** An error message for users, because the browser's own messages suggest no fix. */
 export function whyNot(error: unknown): string {
   const { name, message } = error as Error;
   switch (name) {
@@ -54,7 +54,7 @@ export function whyNot(error: unknown): string {
   }
 }
 
-/** Text for a header. */
+/** Encodes an answer for an HTTP header. */
 export function headerOf(answer: Json): string {
   return textOf(new TextEncoder().encode(JSON.stringify(answer)));
 }

@@ -1,6 +1,6 @@
-/** Elements in one call: what is between them, and what they have. Text is always text, never markup. */
+/** Helpers that build DOM elements. Strings are always inserted as text, never as markup. */
 
-/** What stands in an element. */
+/** A child of an element. */
 export type Content = Node | string | undefined;
 
 /** Makes an element with attributes and content; undefined content is left out. */
@@ -15,7 +15,7 @@ export function element<Tag extends keyof HTMLElementTagNameMap>(
   return made;
 }
 
-/** Makes an element of a drawing. */
+/** Creates an SVG element. */
 export function drawing(
   tag: string,
   attributes: Readonly<Record<string, string | number>>,
@@ -27,14 +27,14 @@ export function drawing(
   return made;
 }
 
-/** The element of this id; the page always has it. */
+/** The element with this id. Throws if the page has none. */
 export function byId<E extends HTMLElement = HTMLElement>(id: string): E {
   const found = document.getElementById(id);
   if (found === null) throw new Error(`the page has no element #${id}`);
   return found as E;
 }
 
-/** Replaces the content of an element, unless it would look the same: a reader's place is then kept. */
+/** Replaces an element's content, unless it is unchanged, which preserves focus and selection. */
 export function fill(target: HTMLElement, ...content: readonly Content[]): void {
   const made = element("div", {}, ...content);
   if (made.innerHTML === target.innerHTML) return;

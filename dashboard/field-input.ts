@@ -1,20 +1,20 @@
-/** Mouse, touch and keys on the picture of agents. */
+/** Mouse, touch and keyboard input on the agent map. */
 import { byId } from "./dom.ts";
 import type { Field } from "./field.ts";
 import { addressOfAgent, neighbourOf } from "./layout.ts";
 
-/** What the picture asks of the page. */
+/** The map's callbacks into the page. */
 export interface FieldActions {
   /** Opens the panel of an agent. */
   open(agent: number): void;
-  /** What the byte of a cell means now. */
+  /** Describes a cell's byte in the current view. */
   nameOf(byte: number): string;
 }
 
 const KEY_ZOOM = 1.5;
 const WHEEL_ZOOM = 1.2;
 const PAN = 40;
-/** A finger that moved no further has tapped, CSS pixels. */
+/** A pointer that moved no further than this has tapped, CSS pixels. */
 const TAP = 6;
 const ARROWS: Readonly<Record<string, readonly [dx: number, dy: number]>> = {
   ArrowLeft: [-1, 0],
@@ -32,14 +32,14 @@ export class FieldInput {
   readonly #actions: FieldActions;
   readonly #pointers = new Map<number, { x: number; y: number }>();
   #moved = 0;
-  /** The agent under the cursor was named before the first picture said how it is. */
+  /** True if the agent under the cursor was announced before the first frame gave its value. */
   #isUnsaid = false;
 
   constructor(field: Field, actions: FieldActions) {
     this.#field = field;
     this.#actions = actions;
     const canvas = this.#canvas;
-    // All keys on it are its own: arrows go from agent to agent.
+    // Screen readers pass all keys through, so that the arrows move from agent to agent.
     canvas.setAttribute("role", "application");
     canvas.addEventListener("pointerdown", (event) => this.#onDown(event));
     canvas.addEventListener("pointermove", (event) => this.#onMove(event));
@@ -124,7 +124,7 @@ export class FieldInput {
     event.preventDefault();
   }
 
-  /** Moves the cursor by an agent, or with Shift the picture. */
+  /** Moves the cursor by one agent, or with Shift pans the map. */
   #step(dx: number, dy: number, pans: boolean): void {
     const field = this.#field;
     if (pans) {
@@ -143,7 +143,7 @@ export class FieldInput {
     this.#isUnsaid = this.#field.byteOf(this.#field.cursor) === undefined;
   }
 
-  /** The agents have been shown: says how the one under the cursor is, if that was not known when it was named. */
+  /** Call it when cells arrive: announces the cursor's agent again if its value was unknown before. */
   shown(): void {
     if (this.#isUnsaid) this.#speak();
   }
@@ -166,7 +166,7 @@ export class FieldInput {
     this.#field.ask();
   }
 
-  /** Zooms in on where the cursor is. */
+  /** Zooms around the cursor. */
   #zoomCursor(factor: number): void {
     const { cursor, layout, viewport } = this.#field;
     if (cursor < 0) {

@@ -1,10 +1,10 @@
-/** The picture of all agents: a pixel each, drawn large; names and outlines on top where there is room. */
+/** The map of all agents: a bitmap with one pixel each, scaled up, with labels and outlines where they fit. */
 import { type CellLayout, layOut, type MeshSize } from "./layout.ts";
 import type { Palette } from "./palette.ts";
 import type { Theme } from "./theme.ts";
 import { Viewport } from "./viewport.ts";
 
-/** From this size of a cell, device pixels by CSS pixel, cells are parted by lines. */
+/** Cell sizes from which grid lines (device pixels) and labels (CSS pixels) are drawn. */
 const LINES_FROM = 7;
 const AGENT_NAMES_FROM = 26;
 const CLUSTER_NAMES_FROM = 15;
@@ -31,7 +31,7 @@ export class Field {
   #cells: Uint8Array | undefined;
   #asked = false;
   #dirty = true;
-  /** Agent under the keys' cursor, and the one whose panel is open; −1 for none. */
+  /** The agent under the keyboard cursor, and the one whose panel is open; −1 for none. */
   cursor = -1;
   opened = -1;
 
@@ -48,19 +48,19 @@ export class Field {
     this.#resize();
   }
 
-  /** Device pixels to a CSS pixel. */
+  /** Device pixels per CSS pixel. */
   get ratio(): number {
     return devicePixelRatio || 1;
   }
 
-  /** Shows these bytes from now on; they are read when the next picture is drawn. */
+  /** Shows these cells. They are read when the next frame is drawn. */
   show(cells: Uint8Array): void {
     this.#cells = cells;
     this.#dirty = true;
     this.ask();
   }
 
-  /** Draws in other colours. */
+  /** Redraws with another palette and theme. */
   paint(palette: Palette, theme: Theme): void {
     this.#palette = palette;
     this.#theme = theme;
@@ -68,7 +68,7 @@ export class Field {
     this.ask();
   }
 
-  /** The byte of an agent, if there is one. */
+  /** An agent's cell byte; undefined before the first frame. */
   byteOf(agent: number): number | undefined {
     return this.#cells?.[agent];
   }
@@ -109,7 +109,7 @@ export class Field {
     this.reveal(agent);
   }
 
-  /** Draws with the browser's next picture; as often as it is asked before that, once. */
+  /** Requests a redraw on the next animation frame. Repeated requests are merged. */
   ask(): void {
     if (this.#asked) return;
     this.#asked = true;
@@ -168,7 +168,7 @@ export class Field {
     this.#dirty = false;
   }
 
-  /** Lines of the ground's colour between cells, over the part that is seen. */
+  /** Draws grid lines in the background colour over the visible part. */
   #drawLines(): void {
     const context = this.#context;
     const { x, y, scale } = this.viewport;
@@ -199,7 +199,7 @@ export class Field {
       if (px > this.#canvas.width || py > this.#canvas.height || py < 0) continue;
       if (px + layout.sectorWidth * scale < 0) continue;
       const name = wide ? `sector-${sector + 1}` : String(sector + 1);
-      // Closest to its agents, so that a name is not taken for that of the row above.
+      // Keep the name close to its agents, so that it is not mistaken for a label of the row above.
       const lift = scale / ratio >= CLUSTER_NAMES_FROM ? 1.1 : 0.4;
       context.fillText(name, px, py - Math.max(1, lift * scale));
     }
@@ -207,7 +207,7 @@ export class Field {
     if (scale / ratio >= AGENT_NAMES_FROM) this.#number();
   }
 
-  /** Names in the gaps above clusters. */
+  /** Draws cluster names in the gaps above the clusters. */
   #nameClusters(): void {
     const { width, places, agentsPerCluster, clustersPerSector } = this.layout;
     const { x, y, scale } = this.viewport;
@@ -223,7 +223,7 @@ export class Field {
     }
   }
 
-  /** Numbers in the cells that are seen. */
+  /** Draws agent numbers in the visible cells. */
   #number(): void {
     const { width, height, agents, agentsPerCluster } = this.layout;
     const { x, y, scale } = this.viewport;
@@ -253,7 +253,7 @@ export class Field {
     const px = x + (places[agent] % width) * scale;
     const py = y + Math.floor(places[agent] / width) * scale;
     const line = thick * this.ratio;
-    // Around the cell, for a small one is all covered by a line inside.
+    // Draw outside the cell, because a line inside would cover a small cell completely.
     const around = line + 2 * this.ratio;
     context.lineWidth = line + 2 * this.ratio;
     context.strokeStyle = GROUND[this.#theme];
@@ -271,7 +271,7 @@ function isBright(packed: number): boolean {
   return 0.299 * red + 0.587 * green + 0.114 * blue > 130;
 }
 
-/** Offset of the picture along one axis that centres a cell, as far as that leaves no empty margin. */
+/** The map's offset along one axis that centres a cell, as far as that leaves no empty margin. */
 function centred(cell: number, cells: number, scale: number, room: number): number {
   const spare = room - cells * scale;
   if (spare >= 0) return Math.round(spare / 2);

@@ -1,7 +1,7 @@
 /**
- * Where each agent stands: cells of a cluster in a block, blocks of a sector in a block, sectors in a grid, in the
- * order of their numbers. Places are whole cells; a gap of one cell parts clusters, wider ones part sectors, with
- * room for their names above them.
+ * The position of each agent on the map. A cluster's cells form a block, a sector's clusters form a larger block, and
+ * sectors form a grid, all in numerical order. Positions are whole cells. A one-cell gap separates clusters; wider gaps
+ * separate sectors and leave space for their names.
  */
 
 import { fittedScale } from "./viewport.ts";
@@ -10,42 +10,42 @@ import { fittedScale } from "./viewport.ts";
 export interface MeshSize {
   readonly sectors: number;
   readonly clustersPerSector: number;
-  /** With how many of them the mesh began: the others are its reserve for growth. Default: all. */
+  /** The clusters per sector that the mesh started with; the rest are its growth reserve. Default: all. */
   readonly startingClusters?: number;
   readonly agentsPerCluster: number;
 }
 
-/** The picture in cells. */
+/** The map's layout, measured in cells. */
 export interface CellLayout extends MeshSize {
   readonly width: number;
   readonly height: number;
-  /** Place of each agent in a picture of that size: y × width + x. */
+  /** Each agent's position in the map: y × width + x. */
   readonly places: Uint32Array;
-  /** Agent at each place, or −1 in a gap. */
+  /** The agent at each position, or −1 in a gap. */
   readonly agents: Int32Array;
   readonly sectorWidth: number;
   readonly sectorHeight: number;
-  /** Left upper corner of a sector. */
+  /** The top left corner of a sector. */
   cornerOf(sector: number): { readonly x: number; readonly y: number };
 }
 
 const CLUSTER_GAP = 1;
 const SECTOR_GAP_X = 3;
 const SECTOR_GAP_Y = 3;
-/** Width to height that blocks of agents, and of clusters, are given about. */
+/** Target aspect ratios (width to height) of a cluster's block and a sector's block. */
 const CLUSTER_ASPECT = 0.8;
 const SECTOR_ASPECT = 2;
-/** What an empty place costs against a wrong shape. */
+/** The cost of empty positions, relative to that of a wrong aspect ratio. */
 const WASTE_WEIGHT = 4;
 const MAX_COLUMNS = 1_024;
 
-/** Room for a picture, device pixels. */
+/** The space available for the map, device pixels. */
 export interface Room {
   readonly width: number;
   readonly height: number;
 }
 
-/** Lays a mesh out so that its cells are as large as the room allows. */
+/** Lays out a mesh so that its cells are as large as the space allows. */
 export function layOut(size: MeshSize, room: Room): CellLayout {
   const { sectors, clustersPerSector, agentsPerCluster } = size;
   const { startingClusters = clustersPerSector } = size;
@@ -55,7 +55,7 @@ export function layOut(size: MeshSize, room: Room): CellLayout {
   const pitchY = down + CLUSTER_GAP;
   const clustersAcross = columnsFor(startingClusters, pitchX, pitchY, SECTOR_ASPECT);
   const clustersDown = Math.ceil(startingClusters / clustersAcross);
-  // Beside the others, where as long as nobody is there it is a wider gap.
+  // The reserve goes to the right of the other clusters, where it looks like a wider gap while it is empty.
   const reserveAcross = Math.ceil((clustersPerSector - startingClusters) / clustersDown);
   const sectorWidth = (clustersAcross + reserveAcross) * pitchX - CLUSTER_GAP;
   const sectorHeight = clustersDown * pitchY - CLUSTER_GAP;
@@ -90,7 +90,7 @@ export function layOut(size: MeshSize, room: Room): CellLayout {
   return { ...size, width, height, places, agents, sectorWidth, sectorHeight, cornerOf };
 }
 
-/** The agent nearest to another in a direction of the picture, passing over gaps; itself at the edge. */
+/** The nearest agent in a direction on the map, skipping gaps; the same agent at the edge. */
 export function neighbourOf(layout: CellLayout, agent: number, dx: number, dy: number): number {
   const { width, height, places, agents } = layout;
   let x = places[agent] % width;
@@ -112,7 +112,7 @@ export function addressOfAgent(size: MeshSize, agent: number): string {
   return `sector-${sector + 1}/cluster-${inSector + 1}/agent-${(agent % size.agentsPerCluster) + 1}`;
 }
 
-/** First cluster and number of clusters that an address covers; undefined when it is none of the mesh. */
+/** The first cluster and the number of clusters that an address covers; undefined for an unknown kind of address. */
 export function clustersOf(
   size: MeshSize,
   address: string,
@@ -127,7 +127,7 @@ export function clustersOf(
   return { first: first + Number(match[2]) - 1, count: 1 };
 }
 
-/** How many blocks beside one another make the largest cells of whole pixels; among equals, the best shape. */
+/** The number of columns that gives the largest whole-pixel cells, with the best shape as a tiebreaker. */
 function columnsIn(room: Room, count: number, blockWidth: number, blockHeight: number): number {
   let best = 1;
   let most = Number.NEGATIVE_INFINITY;
@@ -146,7 +146,7 @@ function columnsIn(room: Room, count: number, blockWidth: number, blockHeight: n
   return best;
 }
 
-/** How many of `count` blocks to put beside one another: little waste, and the shape about as asked. */
+/** The number of columns for `count` blocks that wastes little space and comes close to `aspect`. */
 function columnsFor(
   count: number,
   blockWidth: number,

@@ -1,4 +1,4 @@
-/** Logging in: the page before the dashboard, and the button that says who is logged in. */
+/** The sign-in page, and the account button that shows the current user. */
 import { ask } from "./ask-dialog.ts";
 import { createCredential, hasAuthenticators, signWith, whyNot } from "./credentials.ts";
 import { byId, type Content, element, fill } from "./dom.ts";
@@ -6,7 +6,7 @@ import type { Session } from "./session.ts";
 
 const ROLES = ["observe", "operate", "admin"];
 
-/** What stands in place of the dashboard for whoever is not let in. */
+/** Shows the sign-in or enrolment page instead of the dashboard. */
 export function showEntrance(session: Session): void {
   const card = session.invitation === "" ? signInCard(session) : enrolCard(session);
   document.body.dataset.view = "entrance";
@@ -66,7 +66,7 @@ function enrolCard(session: Session): HTMLElement {
   );
 }
 
-/** Authenticators know names only: the way there, when this page was opened by another address. */
+/** WebAuthn is bound to a host name. Returns a link to that name, or an error, when it cannot work on this page. */
 function elsewhere({ login }: Session, hash: string): HTMLElement | undefined {
   const { origin, name } = login;
   if (origin === null || name === null)
@@ -129,7 +129,7 @@ function statusLine(): HTMLElement {
   return element("p", { class: "bad", role: "alert" });
 }
 
-/** A button that does something and then opens the page anew, as whoever they then are. */
+/** A button that runs an action and then reloads the page, which picks up the new login. */
 function button(
   words: string,
   tone: string,
@@ -152,7 +152,7 @@ function button(
   return made;
 }
 
-/** The button in the bar: who is logged in, or how to be. `hasOperators`: this mesh has the command. */
+/** Sets up the account button in the top bar. `hasOperators` is true if the mesh has the `operators` command. */
 export function openAccount(session: Session, hasOperators: boolean): void {
   const account = byId<HTMLButtonElement>("account");
   const { session: own, isEnrolled } = session.login;
@@ -205,7 +205,7 @@ function askAccount(session: Session, hasOperators: boolean): void {
   });
 }
 
-/** Invites somebody; the first operator is whoever sits here, and goes on to enrol. */
+/** Invites an operator. The first operator is the current user, who continues straight to enrolment. */
 function askInvitation(session: Session): void {
   const isFirst = !session.login.isEnrolled;
   const name = element("input", {
@@ -245,7 +245,7 @@ function askInvitation(session: Session): void {
       if (url === null) return `Its word is ${invitation}`;
       if (!isFirst) return url;
       location.assign(url);
-      // On this very page only the hash is another, which opens nothing anew.
+      // On the same origin only the hash changes, which does not reload the page.
       if (new URL(url).origin === location.origin) location.reload();
       return "…";
     },

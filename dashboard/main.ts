@@ -25,7 +25,7 @@ import { Travel } from "./travel-chart.ts";
 import { showLegend, ViewSwitch } from "./view-switch.ts";
 import type { CellColumnName, FeedMessage } from "./wire.ts";
 
-/** How long the picture of an operation stays when it has ended, ms. */
+/** How long the operation view stays after the operation has ended, ms. */
 const LINGER_MS = 6_000;
 const REMEMBERED = 60;
 const UNAUTHORIZED = 401;
@@ -43,7 +43,7 @@ class Dashboard {
   #theme: Theme = "light";
   #palette: Palette = paletteOf("impedance", "light");
   #view: View = "impedance";
-  /** What is shown while no operation is followed. */
+  /** The view shown while no operation is being followed. */
   #chosen: View = "impedance";
   #field: Field | undefined;
   #input: FieldInput | undefined;
@@ -86,7 +86,7 @@ class Dashboard {
     });
   }
 
-  /** A session that is over sees no more: the page begins anew, before it. */
+  /** Reloads to the sign-in page if the session has ended. */
   async #leaveIfOut(): Promise<void> {
     const wasIn = this.#session.login.session !== null;
     const now = await this.#session.refresh().catch(() => undefined);
@@ -111,7 +111,7 @@ class Dashboard {
 
   #onHello(size: MeshSize): void {
     this.#events.clear();
-    // Said once to each connection; the mesh has not changed its size.
+    // Sent once per connection. After a reconnect the mesh still has the same size.
     if (this.#field !== undefined) return;
     this.#size = size;
     const canvas = byId<HTMLCanvasElement>("cells");
@@ -139,7 +139,7 @@ class Dashboard {
   }
 
   #onEnded({ ended = [], status }: FeedMessage): void {
-    // With a status comes all that is remembered, alone only what is new.
+    // Together with a status, `ended` is the full history; otherwise it has only new operations.
     const known = status === undefined ? this.#ended : [];
     this.#ended = [...known, ...(ended as readonly Operation[])].slice(-REMEMBERED);
     this.#shown = this.#ended.at(-1) ?? this.#shown;

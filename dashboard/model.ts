@@ -1,4 +1,4 @@
-/** What the server tells, as far as the page shows it: the documents of `--json` and of `mesh.live`. */
+/** The server's documents (those of `--json` and `mesh.live`), limited to the fields that the page shows. */
 
 /** The document of `status`. */
 export interface Status {
@@ -19,11 +19,11 @@ export interface Status {
   readonly lastCascadeMs: number | null;
   readonly uptimeMs: number;
   readonly state: string;
-  /** What stands still: `all`, or addresses. */
+  /** The frozen scopes: `all`, or addresses. */
   readonly frozen?: readonly { readonly scope: string; readonly agents: number }[];
   /** By level; absent while all are closed. */
   readonly openCircuits?: Readonly<Record<string, number>>;
-  /** Absent while there was none. */
+  /** Absent until a threat has been found. */
   readonly threats?: {
     readonly open: number;
     readonly weightsLocked: boolean;
@@ -31,7 +31,7 @@ export interface Status {
     readonly suspended: readonly string[];
   };
   readonly workerDetails: readonly Worker[];
-  /** Absent where the mesh is one process. */
+  /** Absent when the mesh is a single process. */
   readonly nodes?: Nodes;
 }
 
@@ -41,7 +41,7 @@ export interface Nodes {
   readonly nodes: readonly {
     readonly name: string;
     readonly silentMs?: number;
-    /** Absent for the node that shows the page. */
+    /** Absent for the node that serves the page. */
     readonly workers?: readonly Worker[];
   }[];
   readonly lost: readonly { readonly name: string }[];
@@ -56,7 +56,7 @@ export interface Worker {
   readonly current?: { readonly address: string; readonly sinceMs: number };
 }
 
-/** One of spec 11.1. */
+/** A key performance indicator and its target. */
 export interface Indicator {
   readonly name: string;
   readonly value?: number | null;
@@ -69,7 +69,7 @@ export interface Indicator {
   readonly skippedShare?: number | null;
 }
 
-/** An operation that is out, or has ended. */
+/** An operation that is in flight or has ended. */
 export interface Operation {
   readonly id: string;
   readonly verb: string;
@@ -104,7 +104,7 @@ export interface Moments {
   readonly actError: Quantiles;
 }
 
-/** ms; null over none. */
+/** In ms; null when there are no samples. */
 export interface Quantiles {
   readonly p50: number | null;
   readonly p90: number | null;

@@ -1,4 +1,6 @@
-/** When the agents of an operation were sent to, were READY and acted, as three rows over the time around T. */
+/**
+ * Three histograms around T: when an operation was released to its agents, when they were READY, and when they acted.
+ */
 import { drawing, element } from "./dom.ts";
 import type { Moments } from "./model.ts";
 
@@ -6,10 +8,10 @@ const HEIGHT = 96;
 const LEFT = 62;
 const ROW_HEIGHT = 25;
 const TOP = 2;
-/** Empty time that is left around what happened, bins. */
+/** Empty bins on each side of the data. */
 const MARGIN_BINS = 3;
 const RIGHT = 8;
-/** Of a figure at an end of the axis. */
+/** Space that a tick label needs at an end of the axis, pixels. */
 const TICK_ROOM = 14;
 
 const ROWS = [
@@ -18,7 +20,7 @@ const ROWS = [
   ["acted", "acted"],
 ] as const;
 
-/** Draws the moments, `width` pixels wide; each row has its own height, for its shape is what tells. */
+/** Draws the histograms, `width` pixels wide. Each row has its own scale, because only its shape matters. */
 export function momentsChart(moments: Moments, width: number): HTMLElement {
   const { fromMs, binMs } = moments;
   const [first, last] = spanOf(moments);
@@ -43,7 +45,7 @@ export function momentsChart(moments: Moments, width: number): HTMLElement {
     const most = Math.max(1, ...bins);
     for (let bin = first; bin < last; bin++) {
       if (bins[bin] === 0) continue;
-      // What few agents do is seen too.
+      // The square root and the minimum height keep small counts visible.
       const height = Math.max(1.2, Math.sqrt(bins[bin] / most) * (ROW_HEIGHT - 5));
       const left = x(fromMs + bin * binMs);
       svg.append(
@@ -68,7 +70,7 @@ export function momentsChart(moments: Moments, width: number): HTMLElement {
   return figure;
 }
 
-/** First and last bin in which anything happened, with some room. */
+/** The first and last non-empty bin, with a margin. */
 function spanOf({ released, ready, acted, fromMs, binMs }: Moments): [number, number] {
   const zero = -fromMs / binMs;
   let first = zero - 1;

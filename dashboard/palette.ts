@@ -1,11 +1,11 @@
-/** The colours of cells: a table of 256 for each way to look and each theme, and the words of the legend. */
+/** Cell colours: a 256-entry table for each view and theme, and the legend's labels. */
 import type { Theme } from "./theme.ts";
 import type { CellColumnName } from "./wire.ts";
 
-/** What cells can be coloured by; the breakers are not in the feed, but in a command. */
+/** What cells can be coloured by. Breakers come from a command, not from the feed. */
 export type View = CellColumnName | "breaker";
 
-/** The ways to look, in the order of the switch. */
+/** The views, in the order of the switch. */
 export const VIEWS: readonly View[] = ["impedance", "state", "class", "breaker", "operation"];
 
 /** One colour and what it stands for. */
@@ -14,11 +14,11 @@ export interface LegendEntry {
   readonly colour: string;
 }
 
-/** The colours of one way to look. */
+/** The colours of one view. */
 export interface Palette {
-  /** RGBA as the bytes of a picture lie in memory, by the byte of a cell. */
+  /** By cell byte: the RGBA pixel in canvas memory order. */
   readonly table: Uint32Array;
-  /** Of a scale: colours from its low to its high end. */
+  /** For a continuous scale: its colours from low to high. */
   readonly ramp: readonly string[] | undefined;
   readonly legend: readonly LegendEntry[];
   /** What a byte means, in words. */
@@ -27,7 +27,7 @@ export interface Palette {
 
 type Rgb = readonly [red: number, green: number, blue: number];
 
-/** Steps of the impedance's byte: 4 points each, above 800 the specification calls an agent slow. */
+/** Each step of the impedance byte is 4 points. An agent above 800 points counts as slow. */
 const POINTS_A_STEP = 4;
 const SLOW_STEP = 200;
 const HIGHEST_STEP = 250;
@@ -39,13 +39,13 @@ const RAMPS: Readonly<Record<Theme, readonly string[]>> = {
   dark: ["#15242c", "#1d4652", "#2f7474", "#62a382", "#c3cf86"],
 };
 const SLOW: Readonly<Record<Theme, string>> = { light: "#d1552f", dark: "#f0794f" };
-/** Apart from the fast ones, which are pale in light and dark in dark. */
+/** Agents that are not up. Distinct from fast ones, which are pale in the light theme and dark in the dark theme. */
 const GONE: Readonly<Record<Theme, string>> = { light: "#d99aae", dark: "#7a3049" };
-/** A place in reserve: hardly there. */
+/** A vacant slot, barely visible. */
 const EMPTY: Readonly<Record<Theme, string>> = { light: "#f3f5f6", dark: "#141a1f" };
 const NEUTRAL: Readonly<Record<Theme, string>> = { light: "#e3e7e9", dark: "#1b2329" };
 
-/** By state, class, breaker and mark: a word, and a colour for each theme. */
+/** A label and a colour per theme, for one state, class, breaker state or operation mark. */
 type Row = readonly [word: string, light: string, dark: string];
 
 const STATES: readonly Row[] = [
@@ -82,7 +82,7 @@ const MARKS: readonly Row[] = [
   ["planned", "#c9dbe6", "#25404f"],
 ];
 
-/** The palette of a way to look in a theme. */
+/** The palette of a view in a theme. */
 export function paletteOf(view: View, theme: Theme): Palette {
   switch (view) {
     case "impedance":
@@ -161,7 +161,7 @@ function cssOf([red, green, blue]: Rgb): string {
   return `rgb(${red} ${green} ${blue})`;
 }
 
-/** As the pixels of a canvas lie in memory on little-endian machines, which all browsers run on. */
+/** Packs a pixel for canvas memory on little-endian machines, which all browsers run on. */
 function packed([red, green, blue]: Rgb): number {
   return ((255 << 24) | (blue << 16) | (green << 8) | red) >>> 0;
 }

@@ -1,4 +1,4 @@
-/** The panel of one agent: its `inspect`, again and again while it is open. */
+/** The panel of one agent: its `inspect` result, refreshed while the panel is open. */
 
 import { AgentActions, type AvoidedRoute } from "./agent-actions.ts";
 import { byId, element, fill } from "./dom.ts";
@@ -7,7 +7,7 @@ import { count, milliseconds, share } from "./words.ts";
 
 const REFRESH_MS = 1_000;
 
-/** What the page reads of an inspection. */
+/** The fields of an inspection that the page reads. */
 interface Inspection {
   readonly kind: string;
   readonly worker: string;
@@ -71,7 +71,7 @@ export class AgentPanel {
     document.addEventListener("visibilitychange", () => void this.#refresh());
   }
 
-  /** Shows an agent, a cluster or a sector, in place of the one before; the keys go to the panel. */
+  /** Shows an agent, a cluster or a sector in place of the previous one, and focuses the panel. */
   open(address: string): void {
     this.#address = address;
     this.#opener = (document.activeElement as HTMLElement | null) ?? undefined;

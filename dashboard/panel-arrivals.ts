@@ -1,4 +1,4 @@
-/** How READY − T was distributed, operation after operation: a column each, the darker the more agents. */
+/** A heat map of READY − T with one column per operation. The colour shows the share of agents. */
 import { byId, element, fill } from "./dom.ts";
 import type { Moments, Operation } from "./model.ts";
 import { between, rampOf } from "./palette.ts";
@@ -8,7 +8,7 @@ import { count, milliseconds } from "./words.ts";
 /** Bounds of the rows, ms, from the latest to the earliest. */
 const BOUNDS = [1_000, 400, 200, 100, 40, 0, -40, -100, -200, -400, -1_000, -2_000];
 const COLUMNS = 60;
-/** So few still fill the width no more than these would. */
+/** Columns are sized as if there were at least this many. */
 const FEW = 24;
 const LEFT = 52;
 const BOTTOM = 2;
@@ -39,7 +39,7 @@ export function showArrivals(ended: readonly Operation[], theme: Theme): void {
   );
 }
 
-/** Shares of the agents by row. */
+/** The share of the agents in each row. */
 function rowsOf({ ready, fromMs, binMs }: Moments): number[] {
   const rows = new Array<number>(BOUNDS.length - 1).fill(0);
   let all = 0;

@@ -3,7 +3,7 @@ import { byId, element, fill } from "./dom.ts";
 import type { Indicator } from "./model.ts";
 import { duration, milliseconds, share, spaced } from "./words.ts";
 
-/** Shows what has the shape of an indicator among the members of `kpis`. */
+/** Shows the members of `kpis` that are indicators. */
 export function showKpis(kpis: Readonly<Record<string, unknown>>): void {
   const lastHour = (kpis.lastHour ?? {}) as Readonly<Record<string, Indicator | undefined>>;
   const rows = Object.entries(kpis)
@@ -41,7 +41,7 @@ function row(name: string, overall: Indicator, lastHour: Indicator | undefined):
 
 function cell(indicator: Indicator | undefined): HTMLElement {
   const { value, unit, met, skippedShare } = indicator ?? {};
-  // A sign as well as a colour: not everybody tells red from green.
+  // A symbol as well as a colour, for colour-blind users.
   const mark = met === undefined ? "" : met ? "✓" : "✕";
   const said = met === undefined ? "not measured yet" : met ? "met" : "missed";
   return element(

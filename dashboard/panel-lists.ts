@@ -1,4 +1,4 @@
-/** Conflicts, quarantine and the inbox: what the commands of these names list, if this mesh has them. */
+/** The conflicts, quarantine and inbox panels. Each lists the output of its command, if the mesh has it. */
 import { ask } from "./ask-dialog.ts";
 import { argumentsFor } from "./command-arguments.ts";
 import { byId, element, fill } from "./dom.ts";
@@ -9,7 +9,7 @@ const REFRESH_MS = 3_000;
 const LISTED = 20;
 const SAMPLE_CHARACTERS = 120;
 
-/** What an entry shows, whatever list it is of. */
+/** One row of any of the lists. */
 interface Entry {
   readonly id: string;
   readonly title: string;
@@ -30,7 +30,7 @@ const PANELS: readonly {
   { name: "quarantine", empty: "Nothing is held.", entry: quarantineEntry },
 ];
 
-/** Shows the panels whose commands this mesh has, and keeps them new while somebody looks. */
+/** Shows the panels whose commands this mesh has, and refreshes them while the page is visible. */
 export function openLists(commands: readonly CommandEntry[], session: Session): void {
   for (const { name, empty, entry } of PANELS) {
     const command = commands.find((known) => known.name === name);
@@ -53,7 +53,7 @@ export function openLists(commands: readonly CommandEntry[], session: Session): 
   }
 }
 
-/** The list in the data of a command: itself, or the first of its members that is one. */
+/** The list in a command's result: the result itself, or its first member that is an array. */
 function itemsOf(data: unknown): readonly Item[] {
   const lists = Array.isArray(data) ? [data] : Object.values((data ?? {}) as Item);
   return (lists.find(Array.isArray) ?? []) as readonly Item[];
@@ -144,7 +144,7 @@ function inboxEntry(item: Item): Entry {
 }
 
 function conflictEntry(item: Item): Entry {
-  // What was recorded may stand by itself or under `record`, with how it stands beside it.
+  // The conflict's fields are either at the top level or under `record`, next to its state.
   const record = (item.record ?? item) as Item;
   const priority = Number(record.priority ?? 0);
   return {

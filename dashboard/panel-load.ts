@@ -83,7 +83,7 @@ export class LoadPanel {
     this.#draw();
   }
 
-  /** Shows these samples, oldest first: after those it has, or in their place if `isAll`. */
+  /** Appends these samples, given oldest first, or replaces all samples if `isAll`. */
   add(samples: readonly FeedSample[], isAll: boolean): void {
     const all = isAll ? samples : [...this.#samples, ...samples];
     const endMs = all.at(-1)?.atMs ?? 0;

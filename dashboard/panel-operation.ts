@@ -1,11 +1,11 @@
-/** The newest operation: how far each tier is, who is READY, in CONFLICT, in TRANSIT, and how it stood to T. */
+/** The latest operation: each tier's progress, the agents in READY, CONFLICT and TRANSIT, and the timing around T. */
 import { byId, element, fill } from "./dom.ts";
 import type { Operation, Quantiles } from "./model.ts";
 import { momentsChart } from "./moments-chart.ts";
 import type { Travel } from "./travel-chart.ts";
 import { count, duration, milliseconds, share } from "./words.ts";
 
-/** How an operation ended that did not end well. */
+/** Descriptions of the ways in which an operation can end badly. */
 const ENDS = {
   timeout: "not all sectors had reported in time",
   "gate-failed": "too few sectors confirmed, no agent was asked",
@@ -101,7 +101,7 @@ function tier(name: string, reached: number, expected: number): HTMLElement[] {
 function stacked(agents: Operation["agents"]): HTMLElement {
   const bars = PARTS.map((part) => {
     const bar = element("i", { class: part });
-    // Who has acted is READY as well.
+    // Agents that have acted also count as READY.
     const size = part === "ready" ? agents.ready - agents.acted : agents[part];
     bar.style.width = `${(100 * size) / Math.max(1, agents.selected)}%`;
     return bar;

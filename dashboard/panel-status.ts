@@ -1,4 +1,4 @@
-/** The operator's box of spec 7.1, and the workers. */
+/** The status summary and the worker table. */
 import { byId, element, fill } from "./dom.ts";
 import type { Status, Worker } from "./model.ts";
 import { count, duration, share } from "./words.ts";
@@ -45,7 +45,7 @@ export function showStatus(status: Status): void {
   showWorkers([...status.workerDetails, ...elsewhere]);
 }
 
-/** Who runs the mesh, and who does not answer; nothing where it is one process. */
+/** The nodes of the mesh and their problems; empty for a single process. */
 function nodeFacts({ nodes }: Status): HTMLElement[] {
   if (nodes === undefined) return [];
   const missed = [
@@ -60,7 +60,7 @@ function nodeFacts({ nodes }: Status): HTMLElement[] {
   return [fact("Nodes", [all, ...missed].join("; "), missed.length === 0 ? "" : "bad")];
 }
 
-/** What an attack on the mesh has come to; nothing while no threat is open. */
+/** The open threats and their effects; empty when none is open. */
 function threatFacts({ threats }: Status): HTMLElement[] {
   if (threats === undefined || threats.open === 0) return [];
   const what = [

@@ -1,4 +1,4 @@
-/** Who looks, and how they ask: the token of the printed URL or a login, and the commands of the mesh over HTTP. */
+/** The page's authentication (the token of the printed URL, or a login) and its HTTP calls to the mesh's commands. */
 import { headerOf, signWith } from "./credentials.ts";
 
 const KEY = "mesh-30k-token";
@@ -10,14 +10,14 @@ export interface CommandEntry {
   readonly name: string;
   readonly help: string;
   readonly changes: boolean;
-  /** The least role that can do everything it offers. */
+  /** The lowest role that may use all of the command's actions. */
   readonly role?: string;
   readonly arguments: {
     readonly properties?: Readonly<Record<string, { readonly enum?: readonly string[] }>>;
   };
 }
 
-/** Who is logged in, and how one can be; as `/v1/login` says. */
+/** The current login and the available ways to log in, as `/v1/login` returns them. */
 export interface Login {
   readonly session: {
     readonly who: string;
@@ -33,11 +33,11 @@ export interface Login {
   readonly nowMs: number;
 }
 
-/** What the server said of a request that it did not do. */
+/** The server's error for a request that it refused. */
 export class RefusedError extends Error {
   readonly status: number;
   readonly code: string;
-  /** What has to be signed for. */
+  /** The action that needs step-up authentication, if that was the reason. */
   readonly step: unknown;
 
   constructor(status: number, code: string, sentence: string, step?: unknown) {
@@ -54,11 +54,11 @@ interface Asking {
   readonly headers?: Record<string, string>;
 }
 
-/** Asks the server of this page. */
+/** The client for this page's server. */
 export class Session {
-  /** "" for whoever is logged in, and for whoever has none. */
+  /** The bearer token; "" when the user is logged in or has none. */
   readonly token: string;
-  /** What an invitation was opened with; "" without one. */
+  /** The invitation that the page was opened with; "" without one. */
   readonly invitation: string;
   #login: Login | undefined;
 
@@ -67,7 +67,7 @@ export class Session {
     this.invitation = invitation;
   }
 
-  /** Takes token and invitation out of the address bar, where they would be seen and shared; asks who is logged in. */
+  /** Removes the token and invitation from the address bar, where they could leak, and fetches the login state. */
   static async open(): Promise<Session> {
     const url = new URL(location.href);
     const given = url.searchParams.get("token");
@@ -81,14 +81,14 @@ export class Session {
     const session = new Session(given ?? sessionStorage.getItem(KEY) ?? "", invitation);
     await session.refresh();
     if (session.#login?.session == null) return session;
-    // A login is enough; what the token opens beside it, nobody should find here.
+    // A login is enough. Discard the token, so that its access cannot be recovered from this browser.
     sessionStorage.removeItem(KEY);
     const known = new Session("", invitation);
     known.#login = session.#login;
     return known;
   }
 
-  /** Asks anew who is logged in. */
+  /** Fetches the login state again. */
   async refresh(): Promise<Login> {
     this.#login = (await this.#fetch("/v1/login")) as Login;
     return this.#login;
@@ -98,13 +98,13 @@ export class Session {
     return this.#login as Login;
   }
 
-  /** What whoever looks may do. */
+  /** The current user's role. */
   get role(): string {
     const { session, tokenRole } = this.login;
     return session?.role ?? (this.token === "" ? "none" : tokenRole);
   }
 
-  /** Whether they may run a command that needs this role. */
+  /** Whether the user may run a command that needs this role. */
   may(command: string, role = "observe"): boolean {
     if (ROLES.indexOf(this.role) >= ROLES.indexOf(role)) return true;
     return this.login.session?.way === "break-glass" && command === "freeze";
@@ -116,8 +116,8 @@ export class Session {
   }
 
   /**
-   * Runs a command; RefusedError with the server's sentence when it cannot be done. What has to be signed for is put to
-   * the person's authenticator, one thing after the other where a command does several.
+   * Runs a command. Rejects with RefusedError and the server's message when it is refused. An action that needs step-up
+   * authentication is signed with the user's authenticator, one at a time if the command has several.
    */
   async run(command: string, args: Readonly<Record<string, unknown>> = {}): Promise<unknown> {
     const path = `/v1/commands/${command}`;
@@ -133,7 +133,7 @@ export class Session {
     }
   }
 
-  /** Runs a command for the page itself, not for a person: it keeps no session from ending. */
+  /** Runs a command in the background, which does not count as activity that keeps the session alive. */
   look(command: string, args: Readonly<Record<string, unknown>> = {}): Promise<unknown> {
     return this.#fetch(`/v1/commands/${command}`, {
       body: args,
@@ -141,7 +141,7 @@ export class Session {
     });
   }
 
-  /** Asks about logins. */
+  /** Posts to a path under `/v1/login`. */
   ask(what: string, body: unknown = {}): Promise<unknown> {
     return this.#fetch(`/v1/login${what}`, { body });
   }

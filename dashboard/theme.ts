@@ -1,4 +1,4 @@
-/** Light or dark: as the system has it, until somebody says otherwise. */
+/** The light or dark theme. It follows the system setting until the user chooses one. */
 import { byId } from "./dom.ts";
 
 /** A set of colours. */
@@ -9,7 +9,7 @@ const KEY = "mesh-30k-theme";
 const NEXT: Readonly<Record<Choice, Choice>> = { system: "light", light: "dark", dark: "system" };
 const SIGNS: Readonly<Record<Choice, string>> = { system: "◐", light: "○", dark: "●" };
 
-/** Gives the page its theme at once, before anything is asked of the mesh: it must not be seen in another. */
+/** Applies the theme before any request is made, so that the page never flashes in the wrong one. */
 export function showTheme(): void {
   document.documentElement.dataset.theme = themeOf(chosen());
 }

@@ -1,4 +1,4 @@
-/** An operation while it is out: shares of its agents that were sent to, are READY and have acted, against time. */
+/** A live chart of a running operation: the shares of its agents that are released, READY and have acted, over time. */
 import { drawing, element } from "./dom.ts";
 import type { Operation } from "./model.ts";
 
@@ -7,9 +7,9 @@ const LEFT = 62;
 const RIGHT = 8;
 const TOP = 6;
 const FLOOR = 76;
-/** Time after T that there is room for from the first, ms. */
+/** Time after T that the axis covers from the start, ms. */
 const AFTER_MS = 500;
-/** Samples that are kept; of an operation that takes longer the oldest go. */
+/** Maximum samples kept; a longer operation loses the oldest. */
 const MAX_SAMPLES = 600;
 
 const LINES = ["released", "ready", "acted"] as const;
@@ -21,12 +21,12 @@ interface Sample {
   readonly acted: number;
 }
 
-/** Collects how the newest operation stood, sample by sample. */
+/** Samples the progress of the latest operation. */
 export class Travel {
   #id = "";
   #samples: Sample[] = [];
 
-  /** Takes a look at `nowMs` of the mesh's clock; another operation begins anew. */
+  /** Records a sample at `nowMs` on the mesh's clock. A different operation resets the samples. */
   note({ id, agents }: Operation, nowMs: number): void {
     if (id !== this.#id) this.#samples = [];
     this.#id = id;
@@ -42,7 +42,7 @@ export class Travel {
     });
   }
 
-  /** Draws what has been seen of `operation`, `width` pixels wide. */
+  /** Draws the samples of `operation`, `width` pixels wide. */
   chart({ id, createdMs, arrivalMs }: Operation, width: number): HTMLElement | undefined {
     const samples = this.#samples;
     const last = samples.at(-1);

@@ -1,4 +1,4 @@
-/** The switch of what cells are coloured by, and the legend below. */
+/** The switch that selects what cells are coloured by, and the legend below the map. */
 import { byId, element, fill } from "./dom.ts";
 import { type Palette, VIEWS, type View } from "./palette.ts";
 
@@ -10,7 +10,7 @@ const NAMES: Readonly<Record<View, string>> = {
   operation: "Operation",
 };
 
-/** A group of radio buttons, as the keys expect it: one stop of Tab, arrows move. */
+/** A radio group with the standard keyboard behavior: one tab stop, and the arrows move. */
 export class ViewSwitch {
   readonly #buttons = new Map<View, HTMLButtonElement>();
   readonly #onView: (view: View) => void;
@@ -53,7 +53,7 @@ export class ViewSwitch {
   }
 }
 
-/** Says what the colours stand for. */
+/** Shows the legend of a palette. */
 export function showLegend({ ramp, legend }: Palette): void {
   const parts: HTMLElement[] = [];
   if (ramp !== undefined) {

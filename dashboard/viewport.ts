@@ -1,20 +1,20 @@
-/** Which part of a picture is seen, and how large: a scale in device pixels a cell, and where its corner lies. */
+/** The visible part of the map: a scale in device pixels per cell, and the position of the map's corner. */
 
-/** Sizes in device pixels and in cells. */
+/** A size, in device pixels or in cells. */
 export interface Extent {
   readonly width: number;
   readonly height: number;
 }
 
-/** Largest cells, device pixels. */
+/** Maximum cell size, device pixels. */
 const MAX_SCALE = 64;
-/** What stays in view of a picture that is dragged aside, device pixels. */
+/** How much of the map stays visible when it is dragged aside, device pixels. */
 const KEPT = 40;
 
-/** What may be lost of a scale for the sake of cells that are all alike. */
+/** The scale is rounded down to whole pixels, for uniform cells, if at least this share of it remains. */
 const EVEN_SHARE = 0.85;
 
-/** The scale that is used where there is room for `scale`: of whole pixels unless that loses much. */
+/** Rounds `scale` down to whole pixels, unless that loses too much. */
 export function fittedScale(scale: number): number {
   const even = Math.floor(scale);
   return even >= EVEN_SHARE * scale ? even : scale;
@@ -27,10 +27,10 @@ export class Viewport {
   scale = 1;
   x = 0;
   y = 0;
-  /** As large as fits, until somebody zooms or drags. */
+  /** True while the map is scaled to fit, until the user zooms or drags. */
   isFitted = true;
 
-  /** Takes new sizes; what was fitted stays so. */
+  /** Applies new sizes; a fitted map stays fitted. */
   resize(stage: Extent, picture: Extent): void {
     this.#stage = stage;
     this.#picture = picture;
@@ -38,7 +38,7 @@ export class Viewport {
     else this.#keep();
   }
 
-  /** Shows all. */
+  /** Scales and centres the map to fit. */
   fit(): void {
     const { width, height } = this.#picture;
     const scale = Math.min(this.#stage.width / width, this.#stage.height / height);
@@ -56,7 +56,7 @@ export class Viewport {
       this.#stage.height / this.#picture.height,
     );
     const wanted = Math.min(MAX_SCALE, Math.max(least, this.scale * factor));
-    // By whole pixels, and at least by one, or small steps would get nowhere.
+    // Round to whole pixels in the direction of the zoom, or small steps would have no effect.
     const rounded = factor > 1 ? Math.ceil(wanted) : Math.floor(wanted);
     const scale = rounded >= 1 ? Math.min(MAX_SCALE, rounded) : wanted;
     this.x = Math.round(px - ((px - this.x) / this.scale) * scale);
@@ -73,7 +73,7 @@ export class Viewport {
     this.#keep();
   }
 
-  /** Pans as little as brings a cell into view. */
+  /** Pans just enough to bring a cell into view. */
   reveal(cellX: number, cellY: number): void {
     const margin = this.scale * 2;
     const left = this.x + cellX * this.scale;
@@ -83,7 +83,7 @@ export class Viewport {
     if (dx !== 0 || dy !== 0) this.pan(dx, dy);
   }
 
-  /** The cell at a point, device pixels; it need not be in the picture. */
+  /** The cell at a point in device pixels; it may be outside the map. */
   cellAt(px: number, py: number): { readonly x: number; readonly y: number } {
     return {
       x: Math.floor((px - this.x) / this.scale),
@@ -99,7 +99,7 @@ export class Viewport {
   }
 }
 
-/** How far a place has to move to lie from `low` to `high`. */
+/** How far a position must move to be between `low` and `high`. */
 function within(place: number, low: number, high: number): number {
   if (place < low) return Math.round(low - place);
   return place > high ? Math.round(high - place) : 0;

@@ -1,17 +1,19 @@
 /**
- * What server and page say to each other over the WebSocket of `/v1/feed`. Text is JSON: from the page a
- * {@link FeedRequest}, from the server a {@link FeedMessage}. Binary is a frame of cells:
+ * The protocol of the `/v1/feed` WebSocket. Text messages are JSON: a {@link FeedRequest} from the page, or a {@link
+ * FeedMessage} from the server. A binary message is a little-endian frame of cells. By byte offset:
  *
- *   byte 0      1        2        4          8
- *        ├ kind ┼ column ┼ spare ─┼ sequence ┼ body … ┤      little-endian
- *          u8     u8       u16      u32
+ * - 0: kind (u8)
+ * - 1: column (u8)
+ * - 2: spare (u16)
+ * - 4: sequence (u32)
+ * - 8: the body
  *
- * A `FULL` frame has a byte for each agent. A `DELTA` changes the frame before it, whose sequence is one less: pairs
- * of how many cells to pass over (a u16, low byte first) and the new byte of the cell then; 65,535 passes over that
- * many and changes nothing. A page that misses one asks anew.
+ * A `FULL` frame has one byte per agent. A `DELTA` modifies the previous frame, whose sequence is one less. Its body is
+ * pairs of a number of cells to skip (u16) and the next cell's new byte; a skip of 65,535 changes no cell. A page that
+ * misses a frame requests the column again.
  */
 
-/** Spoken as a WebSocket subprotocol; the token is offered as a second one, `token.` before it. */
+/** The WebSocket subprotocol. The token is offered as a second subprotocol, prefixed with `token.`. */
 export const FEED_PROTOCOL = "mesh30k.feed.1";
 export const TOKEN_PROTOCOL_PREFIX = "token.";
 
@@ -19,22 +21,22 @@ export const FRAME_FULL = 1;
 export const FRAME_DELTA = 2;
 /** Bytes before the body. */
 export const FRAME_HEAD = 8;
-/** Passes over 65,535 cells and changes none. */
+/** Skips 65,535 cells and changes none. */
 export const LONG_PASS = 0xffff;
 /** Bytes of a change. */
 export const CHANGE_BYTES = 3;
 
-/** What cells may show, by the number that stands in a frame. */
+/** What cells can show, indexed by a frame's column number. */
 export const CELL_COLUMNS = ["impedance", "state", "class", "operation"] as const;
 export type CellColumnName = (typeof CELL_COLUMNS)[number];
 
-/** Asks for another column, or for a pause while nobody looks. */
+/** Requests another column, or pauses the feed while the page is hidden. */
 export interface FeedRequest {
   readonly column?: CellColumnName;
   readonly paused?: boolean;
 }
 
-/** Size of the mesh, and who answers. */
+/** The size of the mesh and the server's version. */
 export interface FeedHello {
   readonly sectors: number;
   readonly clustersPerSector: number;
@@ -42,7 +44,7 @@ export interface FeedHello {
   readonly agentsPerCluster: number;
   readonly agents: number;
   readonly version: string;
-  /** Times in messages are of this clock; now, ms since 1970. */
+  /** The current time, ms since 1970, on the clock that all of the feed's times use. */
   readonly nowMs: number;
 }
 
@@ -66,7 +68,7 @@ export interface FeedEvent {
   readonly count: number;
   /** The repeats had more than one subject. */
   readonly isWidespread: boolean;
-  /** Of a missed quorum: the ids under which `ended` lists the operation. */
+  /** For a missed quorum: the ids under which `ended` lists the operation. */
   readonly operationIds?: readonly string[];
 }
 
@@ -84,9 +86,13 @@ export interface FeedSample {
 }
 
 /**
- * `hello` comes first; `status` and `kpis` once a second; `operations` with each frame of cells while some are out and
- * once when none is any more; `ended` all that are remembered, then each that ends. `events` and `samples`
- * come with `status`: all that are kept when `ended` is there too, otherwise only the new ones.
+ * A text message from the server.
+ *
+ * - `hello` comes first.
+ * - `status` and `kpis` come once a second.
+ * - `operations` comes with each frame of cells while any are in flight, and once more when none is left.
+ * - `ended` first has all remembered operations, then each one as it ends.
+ * - `events` and `samples` come with `status`: all that are kept if `ended` is present too, otherwise only new ones.
  */
 export interface FeedMessage {
   readonly hello?: FeedHello;
@@ -99,7 +105,7 @@ export interface FeedMessage {
   readonly nowMs?: number;
 }
 
-/** Writes a frame of what differs between two states of the cells, or a whole one where that is shorter. */
+/** Encodes the difference between two states of the cells, or a full frame if that is shorter. */
 export function encodeFrame(
   column: number,
   sequence: number,
@@ -114,7 +120,7 @@ export function encodeFrame(
   return frame;
 }
 
-/** Applies a frame to the cells of a page; false when it does not follow from `sequence`, the last one's. */
+/** Applies a frame to the page's cells. False if it is malformed or does not follow the last frame, `sequence`. */
 export function applyFrame(frame: Uint8Array, cells: Uint8Array, sequence: number): boolean {
   if (frame.length < FRAME_HEAD) return false;
   if (frame[0] === FRAME_FULL) {
@@ -134,12 +140,12 @@ export function applyFrame(frame: Uint8Array, cells: Uint8Array, sequence: numbe
   return true;
 }
 
-/** The number of a frame. */
+/** A frame's sequence number. */
 export function sequenceOf(frame: Uint8Array): number {
   return (frame[4] | (frame[5] << 8) | (frame[6] << 16) | (frame[7] << 24)) >>> 0;
 }
 
-/** Undefined when a whole frame would be shorter. */
+/** Undefined when a full frame would be shorter. */
 function encodeDelta(
   column: number,
   sequence: number,

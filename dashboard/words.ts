@@ -1,4 +1,4 @@
-/** Figures as people read them. */
+/** Number formatting for display. */
 
 const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 
@@ -40,12 +40,12 @@ export function rate(perSecond: number): string {
   return `${compact.format(Math.round(perSecond * 10) / 10)}/s`;
 }
 
-/** `412 MiB`, of bytes. */
+/** Formats bytes as `412 MiB`. */
 export function mebibytes(bytes: number): string {
   return `${count(bytes / 2 ** 20)} MiB`;
 }
 
-/** `14:05:09` in the browser's time zone, of ms since 1970. */
+/** Formats ms since 1970 as `14:05:09`, in the browser's time zone. */
 export function clockTime(ms: number): string {
   return new Date(ms).toLocaleTimeString("en-GB");
 }

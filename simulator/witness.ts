@@ -1,7 +1,7 @@
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** What must hold in every run, whatever goes wrong. */
+/** The invariants of every run, whatever faults occur. */
 export const INVARIANTS = {
   conservation: "accepted = handled + expired + dead-lettered + in flight",
   monotone: "what has been counted stays counted, conflicts among it",
@@ -24,7 +24,7 @@ export const INVARIANTS = {
 
 export type Invariant = keyof typeof INVARIANTS;
 
-/** An invariant that did not hold, and where. */
+/** A violated invariant, and where in the run it happened. */
 export interface Violation {
   readonly invariant: Invariant;
   readonly sentence: string;
@@ -36,16 +36,16 @@ export interface Violation {
   readonly step: number;
 }
 
-/** A turn begins so much after its deadline by the clock alone: a reading or two lie between look and turn. */
+/** Allowance for a turn that starts after its deadline, ms: the clock is read once or twice between check and turn. */
 const TOLERANCE_MS = 0.05;
-/** Operations of which it is remembered who was READY; of older ones only that they were. */
+/** Operations whose answers are remembered per agent; of older ones only the id is kept. */
 const REMEMBERED = 1024;
-/** Above this size no single agent's answer is asked about. */
+/** Above this size, individual agents' answers are not checked. */
 export const SMALL_AGENTS = 5000;
 
 /**
- * Sees what agents do and judges it from outside: it knows nothing of custody, ledgers or lanes. The first violation
- * counts; whoever runs the simulation stops there.
+ * The test oracle: observes agents from outside, with no knowledge of custody, counters or lanes. It keeps the first
+ * violation, at which the simulation stops.
  */
 export class Witness {
   violation: Violation | undefined;
@@ -55,9 +55,9 @@ export class Witness {
   readonly #time: VirtualTime;
   readonly #trace: EventTrace;
   readonly #agents: number;
-  /** By the id of an operation: the agents whose handlers have said READY, and whether they stood in. */
+  /** By operation id and agent: the handler's answers as bits, 1 for READY and 2 for CONFLICT. */
   readonly #ready = new Map<string, Uint8Array>();
-  /** Ids of operations that are not remembered any more: a late answer is no news of them. */
+  /** Ids of forgotten operations, so that a late answer does not create a partial record. */
   readonly #forgotten = new Set<string>();
 
   constructor(seed: number, time: VirtualTime, trace: EventTrace, agents: number) {
@@ -67,7 +67,7 @@ export class Witness {
     this.#agents = agents;
   }
 
-  /** Notes that an invariant is broken. */
+  /** Records a violated invariant. */
   accuse(invariant: Invariant, detail: string): void {
     this.violation ??= {
       invariant,
@@ -79,7 +79,7 @@ export class Witness {
     };
   }
 
-  /** A handler begins with a message. */
+  /** Records the start of a turn, and checks its deadline. */
   turn(agent: number, sequence: number, deadlineMs: number): void {
     const nowMs = this.#time.currentMs;
     this.#trace.note(this.#time.elapsedMs, Event.turn, agent, sequence);
@@ -91,7 +91,7 @@ export class Witness {
     );
   }
 
-  /** A handler has said READY (1) or CONFLICT (−1) to an operation. */
+  /** Records a handler's answer to an operation: READY (1) or CONFLICT (−1). */
   answered(agent: number, operation: string, state: number): void {
     this.#trace.note(this.#time.elapsedMs, Event.answer, agent, state);
     if (this.#agents > SMALL_AGENTS || this.#forgotten.has(operation)) return;
@@ -112,14 +112,14 @@ export class Witness {
     this.#trace.note(this.#time.elapsedMs, Event.act, agent, 0);
   }
 
-  /** Whether the agent's handler has said so to the operation; undefined when that is no longer known. */
+  /** Whether the agent's handler gave this answer to the operation; undefined when that is no longer known. */
   hasAnswered(agent: number, operation: string, state: number): boolean | undefined {
     const ready = this.#ready.get(operation);
     return ready === undefined ? undefined : (ready[agent] & (state === 1 ? 1 : 2)) !== 0;
   }
 }
 
-/** The sentence that people read of a violation. */
+/** Formats a violation for display. */
 export function describe(violation: Violation, replay: string): string {
   const { invariant, sentence, detail, seed, atMs, step } = violation;
   return (

@@ -9,14 +9,14 @@ import type { Threads } from "./threads.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 import type { Witness } from "./witness.ts";
 
-/** What is asked of the mesh while it runs. Times are ms; 0 is never. */
+/** The load on a simulated mesh. Intervals are in ms; 0 means never. */
 export interface Load {
   readonly cascadeEveryMs: number;
   readonly scatterEveryMs: number;
-  /** Asks of one agent, and tasks for whoever will be first. */
+  /** Asks to a single agent, and tasks delegated to the fastest agent. */
   readonly askEveryMs: number;
   readonly delegateEveryMs: number;
-  /** Numbered messages to bookkeepers, some of which they pass on. */
+  /** Numbered messages to bookkeepers, some of which they forward. */
   readonly tellEveryMs: number;
 }
 
@@ -29,7 +29,7 @@ export const HOURLY_LOAD: Load = Object.freeze({
   tellEveryMs: 100,
 });
 
-/** So much in little time that a short run of a small mesh sees everything. */
+/** A load dense enough that a short run of a small mesh exercises everything. */
 export const DENSE_LOAD: Load = Object.freeze({
   cascadeEveryMs: 2500,
   scatterEveryMs: 1700,
@@ -38,11 +38,11 @@ export const DENSE_LOAD: Load = Object.freeze({
   tellEveryMs: 15,
 });
 
-/** An operation that has not ended so long after it should have has been forgotten, ms. */
+/** An operation that is overdue by this much counts as lost, ms. */
 const SLACK_MS = 5000;
 const OPERATION_MS = 5000;
 const WINDOW_MS = 500;
-/** Messages passed from hand to hand, at most. */
+/** Maximum hops of a forwarded message. */
 const HANDS = 3;
 
 /** What a workload needs. */
@@ -58,11 +58,10 @@ export interface WorkloadPorts {
   readonly bookkeepers: readonly number[];
 }
 
-/** Uses the mesh as people and programs outside would, and looks at what it gets. */
+/** Uses the mesh as outside clients would, and checks the results. */
 export class Workload {
   readonly #ports: WorkloadPorts;
   #isOver = false;
-  /** Things asked for that have not ended. */
   #open = 0;
   #operations = 0;
   #latestMs = 0;
@@ -71,17 +70,17 @@ export class Workload {
     this.#ports = ports;
   }
 
-  /** Things asked for that have not ended. */
+  /** The number of requests that have not finished. */
   get open(): number {
     return this.#open;
   }
 
-  /** When the last of what was asked for must have ended, ms of the virtual clock. */
+  /** The virtual time by which the last request must have finished, ms. */
   get latestMs(): number {
     return this.#latestMs;
   }
 
-  /** Operations of many agents so far. */
+  /** The number of cascades and scatter-gathers so far. */
   get operations(): number {
     return this.#operations;
   }
@@ -95,7 +94,7 @@ export class Workload {
     this.#regularly(load.tellEveryMs, () => this.#tell());
   }
 
-  /** Asks for nothing more. */
+  /** Stops making requests. */
   end(): void {
     this.#isOver = true;
   }
@@ -104,7 +103,7 @@ export class Workload {
     if (everyMs <= 0) return;
     const { time, chance, threads } = this.#ports;
     const again = (): void => {
-      // Not to the moment: what happens at the same time each time is always in the same order.
+      // Add jitter, or simultaneous events would always run in the same order.
       time.later(everyMs * chance.between(0.9, 1.1), () => {
         if (this.#isOver) return;
         threads.inside(0, act);
@@ -114,7 +113,7 @@ export class Workload {
     again();
   }
 
-  /** Waits for something that must end within `withinMs`, whatever becomes of it. */
+  /** Checks that a promise settles, either way, within `withinMs`. */
   #expect<T>(what: string, withinMs: number, promise: Promise<T>, then: (value: T) => void): void {
     const { time, threads, witness } = this.#ports;
     this.#open++;
@@ -123,7 +122,7 @@ export class Workload {
       const stalledMs = threads.stalledMsOf(0);
       this.#latestMs = Math.max(this.#latestMs, time.currentMs + ms);
       callOff = time.later(ms, () => {
-        // Nothing can end while main is made to stand still.
+        // Nothing can finish while main is stalled.
         const lostMs = threads.stalledMsOf(0) - stalledMs;
         if (lostMs > 0) allow(lostMs);
         else witness.accuse("settles", `${what} has not ended ${SLACK_MS} ms after it should have`);
@@ -146,7 +145,7 @@ export class Workload {
     );
   }
 
-  /** Refusals and failures are answers too; what has no code is not meant for anybody. */
+  /** Refusals and failures are valid results, but an error without a code is a bug. */
   #refused(what: string, error: unknown): void {
     const { code } = error as { readonly code?: string };
     if (code === undefined) this.#ports.witness.accuse("settles", `${what}: ${String(error)}`);
@@ -171,13 +170,13 @@ export class Workload {
     this.#operation("a scatter-gather", operation, select, () =>
       headquarters.orchestrator.scatterGather(operation, {
         select,
-        // People are not asked for a time, but for now they are.
+        // Timed operations skip people, but `now` includes them.
         ...(at === "now" && { quorum: 0.9 }),
       }),
     );
   }
 
-  /** Who aims at a time waits until then, which may be long if some agent has much to do. */
+  /** Runs an operation and checks it. A timed one waits until T, which may be far off if an agent has a backlog. */
   async #operation(
     what: string,
     operation: Operation,
@@ -192,13 +191,13 @@ export class Workload {
     try {
       ({ availableMs } = await orchestrator.forecast(operation, options));
       started = start();
-      // It is awaited below; until then nobody hears of its failure.
+      // It is awaited below; this avoids an unhandled rejection until then.
       started.catch(() => {});
-      // Between the two it was planned: its T is neither's nor anything beyond both.
+      // The operation was planned between the two forecasts, so its T is no later than the later one.
       const now = await orchestrator.forecast(operation, options);
       availableMs = Math.max(availableMs, now.availableMs);
     } catch (error) {
-      // Such as that all of a sector is behind open circuits.
+      // For example, a whole sector is behind open breakers.
       this.#refused(what, error);
       return;
     }
@@ -213,7 +212,7 @@ export class Workload {
     });
   }
 
-  /** An operation is planned for no later than what was known said, and has ended by its own T and the window. */
+  /** Checks that T is no later than forecast, and that the operation ended within the window after T. */
   #judgeTime(
     what: string,
     arrivalMs: number | undefined,
