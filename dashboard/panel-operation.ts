@@ -15,7 +15,10 @@ const ENDS = {
 
 const PARTS = ["acted", "ready", "conflict", "failed", "sent", "planned", "skipped"] as const;
 
-/** Shows an operation as it is at `nowMs` of the mesh's clock; undefined when there was none. `missedQuorum` says why it failed, if it did. */
+/**
+ * Shows an operation as of `nowMs` on the mesh's clock, or a placeholder when there is none. `missedQuorum` says why
+ * it failed, if it did.
+ */
 export function showOperation(
   operation: Operation | undefined,
   nowMs: number,

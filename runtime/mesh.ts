@@ -120,6 +120,7 @@ export class ThreadedMesh implements Mesh {
   readonly #watch: ReloadOptions | undefined;
   /** The agents that had a snapshot at the start; emptied once their restore has been checked. */
   readonly #snapshotAgents: number[];
+  /** This stop is not awaited: a failure to save is logged, and a later `stop()` rejects with it. */
   readonly #abort = (): unknown => this.stop({ deadlineMs: 0 }).catch(() => {});
   readonly #droppedLines = droppedLinesCounter();
   #duty: Promise<void> = Promise.resolve();

@@ -2,7 +2,7 @@
 import { nearest } from "../../coordination/nearest.ts";
 import type { MeshOptions } from "../api/mesh-api.ts";
 
-/** Every name of an options type, with the names inside it or `true`. A new option does not compile until it is listed. */
+/** Every key of an options type, with its nested keys or `true`. A new option does not compile until it is listed. */
 type Names<Options> = {
   readonly [Name in keyof Options]-?: true | Names<Extract<Options[Name], object>>;
 };

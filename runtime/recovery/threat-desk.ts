@@ -64,7 +64,7 @@ export interface Traffic {
   readonly dropped: number;
 }
 
-/** Detects, responds to and reports the six kinds of threat ({@link ThreatKind}), on main. */
+/** Detects, responds to and reports the six kinds of threat (`ThreatKind`), on main. */
 export class ThreatDesk implements Threats {
   readonly #ports: ThreatDeskPorts;
   readonly #book: ThreatBook;
