@@ -70,7 +70,10 @@ export function custodyProtocol(
   mutant: readonly Edit[] = [],
 ): Protocol {
   const stepper = new Stepper();
-  const stubs = { "coordination/profile.js": { observeLatency: () => {} } };
+  const stubs = {
+    "actors/errors.js": { MeshError: Error },
+    "coordination/profile.js": { observeHop: () => {} },
+  };
   const load = steppedCode(stepper, LOADED, [...SMALLER, ...mutant], stubs);
   const code: Module = Object.assign({}, ...LOADED.map((file) => load(file)));
   const sizes = { urgentBytes: LANE_BYTES, bulkBytes: LANE_BYTES };
@@ -221,7 +224,10 @@ function dispatcherOf(parts: Parts): Module {
     decode: (words: Int32Array, _bytes: Uint8Array, at: number) => stepper.read(words, at),
   };
   dispatcher.cell = { self: AGENT, state: 0, behavior: { snapshot: same, restore: same } };
-  dispatcher.agents = { checkpoints: new code.Checkpoints(dispatcher) };
+  dispatcher.agents = {
+    checkpoints: new code.Checkpoints(dispatcher),
+    holdForRestore: () => false,
+  };
   dispatcher.inbox = new code.Inbox(dispatcher);
   // Its one agent has neither timers nor children.
   dispatcher.belongings = { adopt() {}, brings: () => false, keep() {}, letGo() {} };

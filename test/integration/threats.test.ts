@@ -110,11 +110,11 @@ describe("a compromised operator", () => {
   });
 
   test("who is suspended does not lift it, under no name; with another operator's signature they do", async () => {
-    const kill = { who: OWNER, kind: "kill", command: "kill", share: 0 } as const;
-    const killAll = (): void => {
-      for (let i = 0; i < 100; i++) mesh.threats.act({ ...kill, target: `agent ${i}` });
+    const revoke = { who: OWNER, kind: "revoke", command: "keys", share: 1 } as const;
+    const revokeAll = (): void => {
+      for (let i = 0; i < 100; i++) mesh.threats.act({ ...revoke, target: `agent ${i}` });
     };
-    expect(killAll).toThrow(/is suspended/);
+    expect(revokeAll).toThrow(/is suspended/);
     await until("the mesh is frozen", () => mesh.status().state === "frozen");
     const [{ id }] = mesh.threats.list();
     const lift = (by?: string): Promise<unknown> =>
