@@ -1,5 +1,5 @@
 /**
- * What became of a `tell` at its sender. `accepted` is the promise of delivery (docs/semantics.md);
+ * The status of a `tell` at its sender. `accepted` guarantees delivery (docs/semantics.md);
  * `waiting` is backpressure: await the receipt before sending more. `dropped` is a dead letter, or a durable send whose
  * turn was rolled back (docs/stored-state.md).
  *

@@ -27,7 +27,7 @@ export interface NodeOptions {
    * observer could not write in the meantime. Nodes may use different values, so it can be changed one node at a time.
    */
   readonly leaseMs?: number;
-  /** Number of nodes expected at startup. Each waits for the others instead of taking their sectors. Default 1. */
+  /** Number of nodes expected at startup. Until they have joined, each takes only its share of sectors. Default 1. */
   readonly expected?: number;
   /** How long to wait for the expected nodes, ms. Default 30,000. */
   readonly patienceMs?: number;

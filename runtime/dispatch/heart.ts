@@ -118,7 +118,7 @@ export class Heart implements TimerTarget {
     const { agentsPerCluster } = view.topology;
     const from = cluster * agentsPerCluster;
     const round = Math.floor(this.#beaten / Math.max(1, this.#clusters));
-    // Probing is background work, but liveness is still checked, less often.
+    // Probing is background work, but missed heartbeats are still checked in every round.
     const isDue = MODES[view.routes.mode].limits.background || round % SPARSE_ROUNDS === 0;
     for (let agent = from; agent < from + agentsPerCluster; agent++) {
       const cell = agents.cellOf(agent);

@@ -1,9 +1,9 @@
 /**
  * Reconstructs an operation's path down the tree and back from its sectors' reports:
  *
- * created → taken by the sector → (gate) → planned by its leads → sent → READY → acted
- *
- * and back: folded (the cluster's last answer) → reported by the sector → arrived at main
+ *   created ─▶ taken by the sector ─▶ (gate) ─▶ planned by its leads ─▶ sent ─▶ READY ─▶ acted
+ *                                                                                  │
+ *   arrived at main ◀─ reported by the sector ◀─ folded: a cluster's last answer ◀─┘
  */
 import { addressOf } from "../../coordination/address.ts";
 import {
