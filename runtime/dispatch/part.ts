@@ -30,7 +30,7 @@ import type { ThreadView } from "../plan/memory.ts";
 import type { Known } from "./attempts.ts";
 import type { TimerId } from "./wheel.ts";
 
-/** An agent that tries an operation on behalf of another one. */
+/** An agent that makes a hedged attempt on behalf of a straggler. */
 export interface StandIn {
   readonly straggler: number;
   /** It was READY, and acts for the straggler too. */
@@ -49,10 +49,10 @@ export class Part {
   readonly agents: number;
   readonly priority: number;
   readonly createdMs: number;
-  /** T; 0 when as soon as they can. */
+  /** T; 0 means as soon as possible. */
   readonly arrivalMs: number;
   readonly deadlineMs: number;
-  /** When the sector reports for the last time; 0 when nothing bounds it. */
+  /** When the sector sends its final report; 0 if there is no limit. */
   readonly closeMs: number;
   readonly readyBy: number;
   readonly weight: number;
@@ -61,55 +61,55 @@ export class Part {
   readonly requiresLow: number;
   readonly requiresHigh: number;
   readonly progress: SectorProgress;
-  /** Rows by agent (`operation-frame.ts`); undefined when nobody wants them. */
+  /** Timing rows by agent (`operation-frame.ts`); undefined if they were not requested. */
   readonly rows: Float32Array | undefined;
-  /** Floats of a row. */
+  /** Floats per row. */
   readonly stride: number;
   /** Work outstanding at each agent when the message was sent to it. */
   readonly loads: Float32Array | undefined;
   /** Entries of this operation in mailboxes, running turns of it included. */
   standing = 0;
-  /** Agents that are to be sent to at their time. */
+  /** Agents whose send time is still to come. */
   scheduled = 0;
-  /** Agents whose outcome is still to come: those that it waits for. */
+  /** Agents whose outcome is pending. */
   open = 0;
   /** Agents that are READY and have not acted. */
   holding = 0;
-  /** What those that weigh the payload make of it. */
+  /** The payload's weight, cached by behavior. */
   readonly weights: Map<object, number> = new Map();
-  /** What all attempts have come to; undefined while there is but one. */
+  /** The outcomes of all attempts; undefined while there is only one. */
   known: Known | undefined;
-  /** Agents that try it on behalf of a straggler. */
+  /** Hedged attempts, by the bit of the agent that makes them. */
   readonly standIns: Map<number, StandIn> = new Map();
-  /** Stragglers that have, or had, somebody who stands in for them. */
+  /** Stragglers that have or had a hedged attempt. */
   readonly helped: Set<number> = new Set();
-  /** The final report has gone. */
+  /** The final report has been sent. */
   closed = false;
-  /** Somebody else goes on with it, or nobody wants it any more: there is no final report from here. */
+  /** The part was handed off or aborted, so this thread sends no final report. */
   hasLeft = false;
   /** Something has changed since the final report. */
   late = false;
-  /** When this thread took it up, ms of the mesh clock. */
+  /** When this thread received it, ms of the mesh clock. */
   takenMs = 0;
-  /** When its leads had their part, ms of the mesh clock; 0 before. */
+  /** When its leads had their parts, ms of the mesh clock; 0 until then. */
   plannedMs = 0;
   closeTimer = 0;
   arrivalTimer = 0;
-  /** Timers of what is, or was, to be sent at its time. */
+  /** Timers of its scheduled sends, including those that have fired. */
   readonly releases: TimerId[] = [];
-  /** T has come, or there is none: who is READY acts. */
+  /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
   standInTimer = 0;
-  /** Its time is over, and it waits only for those to act who were READY by then. */
+  /** The close time has passed; the part waits only for agents that were READY by then to act. */
   isOverdue = false;
   readonly #words: Int32Array;
   readonly #waited: Int32Array;
-  /** Agents that are done and not told of. */
+  /** Bitmap of agents that are done but are not reported as done. */
   #leftOut: Int32Array | undefined;
 
   /**
-   * Over the frame in `slot` of the view's custody. Of another thread's custody only what was committed by
-   * `committed` counts: a copy, without rows, which are in no custody.
+   * Reads the frame in `slot` of the view's custody. For another thread's custody pass `committed`: the part is then a
+   * copy of the progress as of that cycle, without rows, which are not kept in custody.
    */
   constructor(view: Pick<ThreadView, "topology" | "custody">, slot: number, committed?: number) {
     const { topology, custody } = view;
@@ -161,7 +161,7 @@ export class Part {
     return this.#words[this.slot + SLOT_FRAME + OPERATION_MAP + index];
   }
 
-  /** The recipient's own look at what the orchestrator has looked at before: behaviors change. */
+  /** Rechecks the required capabilities at the recipient: they may have changed since the orchestrator's check. */
   suits({ capabilitiesLow, capabilitiesHigh }: Registry, agent: number): boolean {
     return (
       (this.requiresLow & ~capabilitiesLow[agent]) === 0 &&
@@ -174,12 +174,12 @@ export class Part {
     return this.holding > 0 && this.progress.isHolding(bit);
   }
 
-  /** Whether its turn is, or would be, its act: for itself or for whom it stands in. */
+  /** Whether the agent's turn is, or would be, an `act`: its own or a straggler's. */
   isActing(bit: number): boolean {
     return this.standIns.get(bit)?.acts ?? this.isHolding(bit);
   }
 
-  /** Whether the outcome of agent `bit` is still to come. */
+  /** Whether the outcome of agent `bit` is pending. */
   waitsFor(bit: number): boolean {
     return (this.#waited[bit >>> 5] & (1 << (bit & 31))) !== 0;
   }
@@ -189,13 +189,13 @@ export class Part {
     this.open++;
   }
 
-  /** The outcome of agent `bit`, whom it has waited for, is there, or will never be. */
+  /** Stops waiting for agent `bit`: its outcome has arrived, or never will. */
   waitNoMoreFor(bit: number): void {
     this.#waited[bit >>> 5] &= ~(1 << (bit & 31));
     this.open--;
   }
 
-  /** Agent `bit` came too late, or was READY and never acts: to whoever asked it is not done. */
+  /** Reports agent `bit` as not done: it finished too late, or was READY and never acts. */
   leaveOut(bit: number): void {
     this.#leftOut ??= new Int32Array(this.#waited.length);
     this.#leftOut[bit >>> 5] |= 1 << (bit & 31);
@@ -209,22 +209,22 @@ export class Part {
     return ((this.#leftOut?.[bit >>> 5] ?? 0) & (1 << (bit & 31))) !== 0;
   }
 
-  /** Word `index` of a map of its progress, as it is told. */
+  /** Word `index` of a progress bitmap as it is reported, without the agents that are left out. */
   toldWord(map: number, index: number): number {
     return this.progress.word(map, index) & ~(this.#leftOut?.[index] ?? 0);
   }
 
-  /** Agents that are READY act: at T, or at once when that has passed. */
+  /** Whether READY agents act: at T, or immediately if T has passed. */
   get holds(): boolean {
     return this.has(OperationFlag.HOLD);
   }
 
-  /** Nothing of it is to come: not in a mailbox, not in the wheel, not holding. */
+  /** True when nothing is left: no mailbox entry, no scheduled send and no holding agent. */
   get over(): boolean {
     return this.standing === 0 && this.scheduled === 0 && this.holding === 0;
   }
 
-  /** Sets a column of an agent's row, where there is one. */
+  /** Sets a column of an agent's row, if the part has rows. */
   row(bit: number, column: number, value: number): void {
     const { rows, stride } = this;
     if (rows === undefined) return;
@@ -232,7 +232,7 @@ export class Part {
     else if (column === ROW_READY_ERROR) rows[bit] = value;
   }
 
-  /** A column of an agent's row of an operation with T; NaN without. */
+  /** A column of an agent's row; NaN for an operation without a T. */
   at(bit: number, column: number): number {
     return this.rows === undefined || this.stride === 1
       ? Number.NaN

@@ -3,13 +3,10 @@ import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Gateway } from "./gateway.ts";
 
-/** In one frame; a commit may have several. */
+/** Receipts per frame; a commit may have several frames. */
 const RECEIPTS_A_FRAME = 128;
 
-/**
- * What main waits to hear of: the receipts of messages that are finished on this thread, told together in the commit
- * that ends them.
- */
+/** Batches the acknowledgements that main waits for. They are sent in the commit that finishes their messages. */
 export class Receipts {
   readonly #dispatcher: Dispatcher;
   readonly #numbers = new Float64Array(RECEIPTS_A_FRAME);
@@ -25,7 +22,7 @@ export class Receipts {
     this.#numbers[this.#count++] = receipt;
   }
 
-  /** Part of each commit, before it is prepared. */
+  /** Called in each commit, before it is prepared. */
   write(): void {
     if (this.#count === 0) return;
     const { outbox, view } = this.#dispatcher;
@@ -35,7 +32,7 @@ export class Receipts {
   }
 }
 
-/** Tells main's gateway of the receipts in the frame at `word`. */
+/** Passes the receipts in the frame at `word` to main's gateway. */
 export function readReceipts({ words, doubles }: FrameMemory, word: number, to: Gateway): void {
   const from = (word + FRAME_DATA) / 2;
   const end = from + words[word + FRAME_PAYLOAD] / 8;

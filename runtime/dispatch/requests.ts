@@ -16,7 +16,7 @@ import { outsideAsk } from "./inbox.ts";
 import { OperatorRestarts, type RestartRequest } from "./operator-restarts.ts";
 import { type HealRequest, Treatments } from "./treatments.ts";
 
-/** A hook of a behavior that only looks, and what it is given. */
+/** A call of one of a behavior's read-only hooks. */
 export type Look =
   | { readonly hook: "branch"; readonly context: unknown; readonly message: unknown }
   | { readonly hook: "resend"; readonly messageId: string }
@@ -25,16 +25,16 @@ export type Look =
 /** The snapshot of an agent. */
 export type SavedState = readonly [agent: number, snapshot: unknown];
 
-/** Agents come to this node, or leave it. */
+/** Moves agents to or from this node. */
 interface MoveRequest {
   readonly verb: "move-in" | "move-out";
   readonly from: number;
   readonly to: number;
-  /** With which they begin: those that this thread has from before, or from a cut; those that it was given; none. */
+  /** The states they start with: this thread's earlier ones, those of a cut, those handed off to it, or none. */
   readonly states: "own" | "cut" | "given" | "none";
 }
 
-/** What agents are by now; `isLast` where another node goes on from that, so that nothing is to change it here. */
+/** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */
 interface StatesRequest {
   readonly verb: "states";
   readonly from: number;
@@ -42,7 +42,7 @@ interface StatesRequest {
   readonly isLast: boolean;
 }
 
-/** What one thread may ask of another, or main of a shard, on behalf of the operator. */
+/** A control request from main to a shard, or from one thread to another. */
 export type Request =
   | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
   | { readonly verb: "inspect" }
@@ -68,16 +68,16 @@ export type Request =
   | ({ readonly verb: "heal" } & HealRequest)
   | { readonly verb: "renew" | "deputise"; readonly thread: number };
 
-/** What a shard tells of one of its agents, in text. */
+/** A shard's description of one of its agents, as text. */
 export interface InspectReply {
   readonly state: string;
   readonly children: readonly string[];
-  /** Of the current turn. */
+  /** The message of the current turn. */
   readonly message?: string;
   readonly waitsFor?: string;
-  /** Of the last turn, whose time was over. */
+  /** What the last turn was waiting for when it timed out. */
   readonly waitedFor?: string;
-  /** The next in its mailbox. */
+  /** The next message in its mailbox. */
   readonly head?: string;
 }
 
@@ -86,7 +86,7 @@ const MAX_MESSAGE_TEXT = 1024;
 /** Longest text of a state that is shown. */
 const MAX_STATE_TEXT = 8192;
 
-/** Agents may only ask to be told of an end, and abort their own asks; all else main orders. */
+/** Agents may only watch, unwatch and abort their own asks; all other requests must come from main. */
 function isOwnBusiness(request: Request, asker: number, topology: Topology): boolean {
   if (request.verb === "abort") return true;
   if (request.verb !== "watch" && request.verb !== "unwatch") return false;
@@ -210,7 +210,7 @@ export class Requests {
     }
   }
 
-  /** Of a role only its holder ends: another one takes it over. */
+  /** Killing a role removes only its holder; another one takes over. */
   #kill(target: number): { killed: string } {
     const { agents, roles, view } = this.#dispatcher;
     const { topology } = view;
@@ -221,14 +221,14 @@ export class Requests {
     return { killed: addressOf(topology, target) };
   }
 
-  /** By order of whoever keeps the circuits, or a person: another lead of the sector cares for the cluster. */
+  /** Has another lead of the sector adopt the cluster, at the request of the breakers or an operator. */
   #giveUp(lead: number): boolean {
     const { roles, view } = this.#dispatcher;
     const cluster = clusterOf(view.topology, lead);
     return view.seats.adopterOf(cluster) >= 0 || roles.adopt(cluster, "given up by order");
   }
 
-  /** By now no other turn of theirs runs: requests are carried out between turns. */
+  /** Only suspended turns can be open here, because requests are handled between turns. */
   #countSuspended(from: number, to: number): number {
     let suspended = 0;
     for (let agent = from; agent < to; agent++)
@@ -236,7 +236,7 @@ export class Requests {
     return suspended;
   }
 
-  /** Between turns, over the state as it is: these hooks only look. */
+  /** Calls a read-only hook on the current state, between turns. */
   #look(agent: number, look: Look): { readonly found: unknown } | { readonly hookless: true } {
     const cell = this.#dispatcher.agents.cellOf(agent);
     if (cell?.alive !== true) return { hookless: true };
@@ -257,7 +257,7 @@ export class Requests {
     }
   }
 
-  /** Nobody waits for these asks any more: they leave the mailbox, and a turn that is at one of them ends. */
+  /** Withdraws these asks: removes them from the mailbox, and ends a turn that is handling one of them. */
   #withdraw(agent: number, asks: ReadonlySet<number>): unknown {
     const { agents, inbox, view } = this.#dispatcher;
     const slot = agents.cellOf(agent)?.slot ?? 0;
@@ -277,7 +277,7 @@ export class Requests {
     return starting.length === 0 ? {} : Promise.all(starting).then(() => ({}));
   }
 
-  /** Agents that another node had, or nobody; without `states` what this thread knows of theirs is out of date. */
+  /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
   #moveIn({ from, to, states }: MoveRequest): unknown {
     const { agents, view, belongings } = this.#dispatcher;
     const starting: Promise<void>[] = [];
@@ -285,7 +285,7 @@ export class Requests {
     for (let agent = from; agent < to; agent++) {
       if (states === "none" && agents.cellOf(agent)?.alive !== true)
         agents.checkpoints.forget(agent);
-      // As the cut has it, or isolated for a threat where it was before.
+      // It was down in the cut, or was isolated for a threat on its previous node.
       if (staysDown(view.registry, agent)) continue;
       const ready = states === "cut" ? agents.begin(agent) : agents.join(agent);
       if (ready !== undefined) starting.push(ready);

@@ -1,10 +1,10 @@
 /**
  * While the journal is failing, its writer retries what is in the rings and main withdraws its messages from there.
- * This lock makes them take turns, so a message is either written or withdrawn. Nobody ever waits for it.
+ * This lock makes them take turns, so a message is either written or withdrawn. Neither side ever blocks on it.
  */
 import { JOURNAL_RETRY_LOCK } from "../../mailbox/layout.ts";
 
-/** Who can hold the lock. */
+/** The lock's possible holders. */
 export const RetryLock = { FREE: 0, WRITER: 1, MAIN: 2 } as const;
 
 /** Takes the lock in the journal's control words; false when the other side has it. */

@@ -6,14 +6,14 @@ import { VACANT } from "../../supervisors/seats.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /**
- * The roles that this thread plays: coordinator of its sectors, lead of its clusters. What a holder knows is in
- * shared memory (rows, custody, seats), so another takes over by taking the seat, in the next term; what was
- * decided in an earlier term and not yet done is void, and the new holder looks for itself.
+ * The roles that this thread holds: coordinator of its sectors and lead of its clusters. A holder's knowledge is in
+ * shared memory (rows, custody, the role table), so a new holder only has to claim the role in the next term. Pending
+ * decisions of an earlier term are void, and the new holder decides again.
  */
 export class Roles {
   readonly #dispatcher: Dispatcher;
   #firstSector = 0;
-  /** Terms in which this thread coordinates, by sector from the first; 0 before it does. */
+  /** This thread's coordinator terms, by sector counted from the first; 0 until it holds the role. */
   #terms: number[] = [];
 
   constructor(dispatcher: Dispatcher) {
@@ -21,8 +21,8 @@ export class Roles {
   }
 
   /**
-   * Takes the seats of this thread's sectors, its agents being up. A successor takes them back from whoever
-   * held them meanwhile, and elects leads anew: those before it died with their thread.
+   * Claims the roles of this thread's sectors once its agents are up. A replacement worker takes them back from the
+   * backups and elects new leads, because the previous ones died with their thread.
    */
   begin(firstSector: number, sectors: number): void {
     const { view, epoch } = this.#dispatcher;
@@ -42,8 +42,8 @@ export class Roles {
   }
 
   /**
-   * The term under which this thread speaks for a sector. Whoever holds the seat meanwhile loses it: this thread
-   * has the agents, is alive, and says so.
+   * The term in which this thread coordinates a sector. Reclaims the role from any other holder, because this thread
+   * runs the agents and is evidently alive.
    */
   termOf(sector: number): number {
     const term = this.#terms[sector - this.#firstSector] ?? 0;
@@ -70,17 +70,17 @@ export class Roles {
     return mayLead(registry.state[cluster * topology.agentsPerCluster + holder]);
   }
 
-  /** Gives a cluster to its fittest agent, rather not to the one that led it; its position, or VACANT. */
+  /** Elects a cluster's fittest agent as its lead, preferably not the previous one; returns its position, or VACANT. */
   elect(cluster: number): number {
     const { seats, registry, topology } = this.#dispatcher.view;
     const { holder, term } = seats.lead(cluster);
     const next = fittestLead(registry, topology, cluster, holder);
-    // Only this thread gives the seats of its clusters, so the term cannot have moved.
+    // Only this thread assigns the leads of its clusters, so the term cannot have changed.
     seats.promoteLead(cluster, term, next);
     return next;
   }
 
-  /** An agent has ended for good: a cluster that it led gets another lead, who goes on with the record as it is. */
+  /** An agent has ended permanently. If it led its cluster, a new lead is elected and keeps the restart counts. */
   ended(agent: number): void {
     const { seats, topology } = this.#dispatcher.view;
     const cluster = clusterOf(topology, agent);
@@ -89,7 +89,7 @@ export class Roles {
     this.elect(cluster);
   }
 
-  /** An agent is back: a cluster without a lead has one again. */
+  /** An agent has started: elects a lead if its cluster has none. */
   started(agent: number): void {
     const { seats, topology } = this.#dispatcher.view;
     const cluster = clusterOf(topology, agent);
@@ -97,7 +97,7 @@ export class Roles {
     this.elect(cluster);
   }
 
-  /** The lead's own code has failed, or is retired: another agent leads, and begins with a clean record. */
+  /** Replaces a failed or retired lead with another agent, and resets the restart counts. */
   loseLead(cluster: number, why: string): void {
     const { topology, seats } = this.#dispatcher.view;
     const position = this.elect(cluster);
@@ -113,9 +113,8 @@ export class Roles {
   }
 
   /**
-   * The coordinator's own code has failed, or is retired. The next one runs here all the same, where its agents
-   * and the custody of its operations are: it has their progress, no record of its leads, and elects for those
-   * that have none.
+   * Replaces a failed or retired coordinator. The new one runs on the same thread, which has the agents and the
+   * operations' custody. It keeps their progress, resets its leads' restart counts, and elects missing leads.
    */
   loseCoordinator(sector: number, why: string): void {
     const { topology } = this.#dispatcher.view;
@@ -131,8 +130,8 @@ export class Roles {
   }
 
   /**
-   * Somebody else decides about the agents of a cluster, and knows nothing of what came before. Who waits for a
-   * restart that was decided then is restarted at once: that decision is void.
+   * Resets a cluster's supervision for a new holder. Agents that wait for a delayed restart are restarted at once,
+   * because the earlier decision is void.
    */
   #beginAnew(cluster: number): void {
     const { view, agents } = this.#dispatcher;
@@ -144,16 +143,16 @@ export class Roles {
   }
 
   /**
-   * Gives a failed cluster into the care of the fittest other lead of its sector; false when there is none.
-   * Addresses, mailboxes and operations stay as they are: what moves is who decides about its agents, with a
-   * clean record, and without ever failing for them itself.
+   * Has the fittest other lead of the sector adopt a failed cluster; false if there is none. Only supervision moves:
+   * addresses, mailboxes and operations stay. The restart counts are reset, and adopted agents never make their adopter
+   * fail.
    */
   adopt(cluster: number, why: string): boolean {
     const { seats, registry, topology } = this.#dispatcher.view;
     const by = fittestAdopter(registry, topology, seats, cluster);
     if (by < 0) return false;
     seats.adopt(cluster, by);
-    // Its guests are looked after by somebody else; whom it cared for itself needs another.
+    // Clusters that this one had adopted move to the new adopter too.
     for (let other = this.#firstCluster; other < this.#endCluster; other++)
       if (seats.adopterOf(other) === cluster) seats.adopt(other, by);
     const { failures } = this.#dispatcher.agents;
@@ -163,7 +162,7 @@ export class Roles {
     return true;
   }
 
-  /** Gives a cluster back to a lead of its own; false when it was in nobody's care, or none of its agents can lead. */
+  /** Returns an adopted cluster to its own lead; false if it was not adopted, or none of its agents can lead. */
   bringHome(cluster: number): boolean {
     const { seats } = this.#dispatcher.view;
     if (seats.adopterOf(cluster) < 0) return false;

@@ -1,9 +1,9 @@
 import type { Mailboxes } from "../../mailbox/mailboxes.ts";
 
 /**
- * The agents of a thread that have something to do, in the order in which they became so. Those for whom something of
- * priority 3 waits do not stand behind a flood to all others: they and the others are served by turns. Its capacity is
- * the number of agents, so it never refuses.
+ * The FIFO queue of a thread's runnable agents. Agents with a priority-3 message have a separate queue, so that they do
+ * not wait behind a flood; the two queues are served alternately. Its capacity is the number of agents, so it is never
+ * full.
  */
 export class RunQueue {
   readonly #mailboxes: Mailboxes;
@@ -21,13 +21,13 @@ export class RunQueue {
     return this.#urgent.length + this.#others.length;
   }
 
-  /** After its mailbox has got the message. Harmless when the agent is queued already. */
+  /** Call after the message is in the mailbox. Harmless if the agent is already queued. */
   push(agent: number): void {
     if (this.#mailboxes.isUrgent(agent)) this.#urgent.push(agent);
     else this.#others.push(agent);
   }
 
-  /** The agent whose turn it is; it may have nothing to do any more. The queue must not be empty. */
+  /** The next agent to serve, which may have nothing left to do. The queue must not be empty. */
   shift(): number {
     const { length } = this.#urgent;
     this.#wasUrgent = length > 0 && !(this.#wasUrgent && this.#others.length > 0);
@@ -35,7 +35,7 @@ export class RunQueue {
   }
 }
 
-/** Agents in the order in which they came, each at most once. */
+/** A FIFO queue in which each agent appears at most once. */
 class Claims {
   readonly #ring: Int32Array;
   readonly #mask: number;

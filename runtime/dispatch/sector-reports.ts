@@ -22,19 +22,19 @@ import type { Part } from "./part.ts";
 const BODY = REPORT_FLAGS;
 const MAPS = REPORT_MAPS - BODY;
 
-/** Writes what a sector knows of its part of an operation into ACK frames, and sends them to main. */
+/** Encodes a sector's progress on an operation into ACK frames, and sends them to main. */
 export class SectorReports {
   readonly #dispatcher: Dispatcher;
   readonly #words: Int32Array;
   readonly #doubles: Float64Array;
   readonly #floats: Float32Array;
-  /** Map words that one frame is about, at most. */
+  /** Maximum bitmap words that one frame covers. */
   readonly #wordsAFrame: number;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
     const { maxPayloadBytes } = dispatcher.plan;
-    // A map word takes its maps, and a row for each of its 32 agents.
+    // Each bitmap word needs space in every progress map, and a row for each of its 32 agents.
     const bytesAWord = 4 * (PROGRESS_MAPS + 32 * ROW_FLOATS);
     const fit = Math.floor((maxPayloadBytes - 4 * MAPS) / bytesAWord);
     const all = mapWords(dispatcher.view.topology.agentsPerSector);
@@ -45,9 +45,9 @@ export class SectorReports {
     this.#floats = new Float32Array(memory);
   }
 
-  /** Sends all that is known of `part`, as its sector's coordinator in `term`. */
+  /** Sends the whole progress of `part`, as its sector's coordinator in `term`. */
   send(part: Part, flags: number, term: number = this.#dispatcher.roles.termOf(part.sector)): void {
-    // The frame is stamped with it, and what it tells of has happened before.
+    // Refresh the clock, so that the frame's timestamp is not earlier than the events it reports.
     this.#dispatcher.thisMoment();
     const all = mapWords(part.agents);
     const clusters = part.has(OperationFlag.ROWS) ? this.#clustersReached(part) : 0;
@@ -66,7 +66,7 @@ export class SectorReports {
         const at = MAPS + map * count;
         for (let i = 0; i < count; i++) words[at + i] = part.toldWord(map, first + i);
       }
-      // Rows are told once, when they are all there.
+      // Rows are sent only with the final report, when they are complete.
       const rows = (flags & ReportFlag.FINAL) === 0 ? 0 : this.#writeRows(part, first, count);
       words[REPORT_ROWS - BODY] = rows;
       const length = MAPS + PROGRESS_MAPS * count + rows * part.stride;

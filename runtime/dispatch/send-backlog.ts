@@ -4,47 +4,47 @@ import type { Header } from "./header.ts";
 import type { TurnSends } from "./turn-sends.ts";
 import type { Replaced, WriteAheadState } from "./write-ahead.ts";
 
-/** Messages that a thread lets wait; beyond these a send is rejected at once. */
+/** Limit on a thread's waiting messages; beyond it a send is rejected immediately. */
 export const MAX_WAITING = 65_536;
-/** Messages that a thread lets wait, bytes; beyond these a send is rejected at once. */
+/** Limit on a thread's waiting messages, bytes; beyond it a send is rejected immediately. */
 export const MAX_WAITING_BYTES: number = 64 * 1024 * 1024;
 
-/** A message that found no room: its header, its encoded payload, and who waits for it. */
+/** A message that did not fit: its header, its encoded payload, and the receipt and agent that wait for it. */
 export interface WaitingSend {
   readonly header: Header;
   readonly bytes: Uint8Array;
   readonly length: number;
   readonly receipt: WaitingReceipt | undefined;
-  /** Whom it holds up. */
+  /** The agent that it blocks. */
   readonly cell: AgentCell | undefined;
-  /** Whose turn sent it; undefined when none did. */
+  /** The agent whose turn sent it; undefined if there was none. */
   readonly sender: AgentCell | undefined;
-  /** Its place in custody, once its turn has ended; 0 while it is in this heap alone. */
+  /** Its custody slot, once its turn has ended; 0 while it exists only in this heap. */
   slot: number;
-  /** Of a durable one: the turn that is to have sent it, and the digest under which that is noted. */
+  /** For a durable message: the sending turn, and the digest under which the send is recorded. */
   turn?: TurnSends | undefined;
   digest?: number;
-  /** Of a durable one that waits only for room to be stored as a dead letter: the code of the reason. */
+  /** The dead-letter code, if it will not be sent; a durable one then waits only for space in the journal. */
   barred?: number;
-  /** Of a deferred one: its mailbox had room when it was sent, so the overflow policy is not applied again. */
+  /** For a deferred message: its mailbox had capacity at the send, so the overflow policy is not applied again. */
   isAdmitted?: boolean;
-  /** Of a durable one from outside: see `write-ahead.ts`. */
+  /** For a durable message from outside: see `write-ahead.ts`. */
   ahead?: WriteAheadState;
   replaces?: Replaced | undefined;
   /** The thread against whose limit it counts once it is in the journal. */
   thread?: number;
-  /** The mesh stops, and it is left to the next start. */
+  /** The mesh is stopping, and the message is left to the next start. */
   isLeft?: boolean;
 }
 
-/** What a backlog holds, and in which queues: what waits behind what. */
+/** A backlog's limits, and the function that assigns each message to an ordered queue. */
 export interface BacklogBounds {
   readonly maxMessages: number;
   readonly maxBytes: number;
   readonly queueOf: (header: Header) => number;
 }
 
-/** Sends that wait for room, oldest first; those of one queue stay in their order. */
+/** Sends that wait for capacity, oldest first. Order is preserved within each queue. */
 export class SendBacklog {
   readonly #bounds: BacklogBounds;
   #entries: WaitingSend[] = [];
@@ -61,7 +61,7 @@ export class SendBacklog {
     return this.#entries.length;
   }
 
-  /** Of messages that hold somebody up: not of what an agent tells itself. */
+  /** Bytes of the messages that block an agent, which excludes what an agent sends itself. */
   get holdingBytes(): number {
     return this.#holdingBytes;
   }
@@ -84,7 +84,7 @@ export class SendBacklog {
     return this.#entries.length > 0 && this.#queues.has(this.#bounds.queueOf(header));
   }
 
-  /** Copies header and payload, whether or not the backlog is full: that is for the caller to ask. */
+  /** Copies header and payload, even if the backlog is full: the caller must check that. */
   add(
     header: Header,
     payload: Uint8Array,
@@ -100,7 +100,7 @@ export class SendBacklog {
     return entry;
   }
 
-  /** The same for an entry that has its own copies already. */
+  /** Like {@link add}, for an entry that already has its own copies. */
   push(entry: WaitingSend): void {
     const { header, length, cell } = entry;
     this.#entries.push(entry);
@@ -123,13 +123,13 @@ export class SendBacklog {
     return this.#entries;
   }
 
-  /** Offers every entry in turn; one that is refused keeps back those behind it in its queue: `behind` is told. */
+  /** Offers every entry in order. A refused entry blocks the later ones in its queue, which are passed to `behind`. */
   retry(
     offer: (entry: WaitingSend) => boolean,
     behind: (entry: WaitingSend) => void = () => {},
   ): void {
     const entries = this.#entries;
-    // What the offers themselves add goes behind.
+    // Entries that the offers add are appended after the kept ones.
     this.#entries = [];
     const refused = new Set<number>();
     const kept: WaitingSend[] = [];

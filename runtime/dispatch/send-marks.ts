@@ -10,7 +10,7 @@ import { checkTellOptions } from "./send-options.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 import type { TurnSends } from "./turn-sends.ts";
 
-/** How much a message is to outlive: what the sender asked for, from its options to its receipt. */
+/** Carries a message's delivery mode, durable or volatile, from its send options through to its receipt. */
 export class SendMarks {
   readonly #dispatcher: Dispatcher;
   /** Flag of the message that is sent next: DURABLE, VOLATILE or neither. */
@@ -37,7 +37,7 @@ export class SendMarks {
     this.#mark = FrameFlag.DURABLE;
   }
 
-  /** The mark of the message that is being prepared, and of no other, whether or not that succeeds. */
+  /** Takes and clears the mark, so that it applies only to the message being prepared, even if that fails. */
   take(): number {
     const mark = this.#mark;
     this.#mark = 0;
@@ -50,7 +50,7 @@ export class SendMarks {
     if (mark === FrameFlag.DURABLE) header.operation = this.#journal.origin;
   }
 
-  /** Writes a message where it will be read by `place`, a durable one into the journal first; false without room. */
+  /** Places a durable message with `place`, after writing it to the journal. False if either has no space. */
   place(header: Header, length: number, place: () => boolean): boolean {
     const journal = this.#journal;
     if (!journal.accept(header, this.#dispatcher.codec, length)) return false;
@@ -60,8 +60,8 @@ export class SendMarks {
   }
 
   /**
-   * The receipt of the prepared message when it is not to be sent: because an earlier try of the same turn has sent it
-   * already, or because nothing durable can be promised now. `length` is that of its payload.
+   * The receipt for a prepared message that must not be sent: an earlier try of the same turn already sent it, or the
+   * journal is failing. Undefined if it may be sent. `length` is that of its payload.
    */
   unsendable(header: Header, length: number, cell: AgentCell | undefined): Receipt | undefined {
     if (!isDurable(header)) return undefined;
@@ -69,7 +69,7 @@ export class SendMarks {
     this.#turn = cell === undefined ? undefined : sends.of(cell);
     if (this.#turn !== undefined) {
       this.#digest = sends.digest(header, length);
-      // It is on its way, whatever has become of the disk meanwhile.
+      // It was already sent, whatever has happened to the disk since.
       if (sends.repeats(this.#turn, this.#digest)) return this.#journal.receipt();
       // The key of an operation's turn is negative; a deadline may keep that turn from being repeated.
       const isOfDurableMessage = this.#turn.key !== undefined && this.#turn.key[0] >= 0;
@@ -96,7 +96,7 @@ export class SendMarks {
       this.#dispatcher.sends.note(this.#turn, this.#digest);
   }
 
-  /** The prepared message waits, as this entry. */
+  /** Records the sending turn and digest on the backlog entry of the prepared message. */
   waits(entry: WaitingSend): void {
     if (!isDurable(entry.header)) return;
     entry.turn = this.#turn;
@@ -104,15 +104,15 @@ export class SendMarks {
   }
 
   /**
-   * Refuses a waiting durable message while nothing durable can be promised, or when its turn was cut off and will
-   * send it again; false for all others.
+   * Refuses a waiting durable message while the journal is failing, or if its turn was cut off and will send it again.
+   * False for all others.
    */
   refuse({ header, receipt, slot, turn }: WaitingSend): boolean {
     if (turn?.isCutOff === true && slot === 0) {
       receipt?.settle("dropped");
       return true;
     }
-    // What is in custody was handed to the journal with its turn: it is written when the disk can be again.
+    // A message in custody was handed to the journal with its turn, and is written when the disk recovers.
     const fault = isDurable(header) && slot === 0 ? this.#faultFor(turn) : undefined;
     if (fault !== undefined) receipt?.fail(fault);
     return fault !== undefined;
@@ -124,14 +124,14 @@ export class SendMarks {
     if (isDurable(header)) {
       if (state !== "rejected" && turn !== undefined)
         this.#dispatcher.sends.note(turn, digest as number);
-      // The journal has it since its turn ended, and must hear that it will never be delivered.
+      // The journal has had it since its turn ended, and must record that it will never be delivered.
       if (state === "rejected" && slot !== 0)
         this.#journal.end({ origin: header.operation, sequence: header.sequence });
     }
     if (receipt === undefined) return;
     if (state === "sent" && isDurable(header) && entry.ahead === undefined)
       this.#journal.receipt(receipt);
-    // Not before the journal has its end: a crash until then would deliver it.
+    // Wait until the journal has recorded its end: a crash before then would deliver it.
     else if (state === "rejected" && isDurable(header) && slot !== 0)
       this.#journal.onDisk(() => receipt.settle(state));
     else receipt.settle(state === "sent" ? "accepted" : state);
@@ -145,13 +145,13 @@ export class SendMarks {
     return turn?.key === undefined ? this.#journal.fault : undefined;
   }
 
-  /** Of a thread on which a durable message could be prepared. */
+  /** Defined on any thread that has prepared a durable message. */
   get #journal(): ThreadJournal {
     return this.#dispatcher.journal as ThreadJournal;
   }
 }
 
-/** Whether the journal has, or is to have, the message with this header. */
+/** Whether the message with this header is durable. */
 export function isDurable(header: Header): boolean {
   return (header.flags & FrameFlag.DURABLE) !== 0;
 }

@@ -1,7 +1,7 @@
 import type { AskOptions, SendOptions, TellOptions } from "../../actors/context.ts";
 import { InvalidOptionError } from "../../actors/errors.ts";
 
-/** Throws InvalidOptionError, by name, for a priority or a time that makes no sense. */
+/** Throws InvalidOptionError, naming the field, for an invalid priority or time. */
 export function checkSendOptions(options: AskOptions | SendOptions | undefined): void {
   if (options === undefined) return;
   const { priority } = options;
@@ -18,7 +18,7 @@ export function checkSendOptions(options: AskOptions | SendOptions | undefined):
   if ("timeoutMs" in options) checkTime("timeoutMs", options.timeoutMs);
 }
 
-/** The same of a `tell`, of which alone can be said how much it is to outlive. */
+/** Like {@link checkSendOptions}, and also checks `durable` and `volatile`, which only a `tell` has. */
 export function checkTellOptions(options: TellOptions | undefined): void {
   if (options === undefined) return;
   checkSendOptions(options);
@@ -29,7 +29,7 @@ export function checkTellOptions(options: TellOptions | undefined): void {
     throw new InvalidOptionError("volatile", volatile, "one of durable and volatile");
 }
 
-/** Throws for what only a `tell` may have. */
+/** Like {@link checkSendOptions}, and also throws for options that only a `tell` may have. */
 export function checkAskOptions(options: AskOptions | undefined): void {
   if (options === undefined) return;
   checkSendOptions(options);
@@ -53,10 +53,10 @@ function checkTime(field: string, value: number | undefined): void {
   throw new InvalidOptionError(field, value, "ms from 0 up, or Infinity");
 }
 
-/** When a time given from now is over, ms of the mesh clock; 0 when never, as frames have it. */
+/** The deadline `ms` from now, ms of the mesh clock; 0 for never, as in frames. */
 export function deadlineAfter(nowMs: number, ms: number | undefined): number {
   return ms === undefined || ms === Number.POSITIVE_INFINITY ? 0 : nowMs + ms;
 }
 
-/** Sequences of a thread's incarnations begin so far from each other: no number comes twice. */
+/** Distance between the first sequence numbers of a thread's incarnations, so that no number repeats. */
 export const SEQUENCES_AN_EPOCH: number = 2 ** 36;

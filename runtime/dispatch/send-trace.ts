@@ -3,7 +3,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Header } from "./header.ts";
 
-/** Remembers a message that is sent under this header, and the one in `slot` (0: none) whose turn sends it. */
+/** Records a send in the causal trace, with its cause: the message in `slot` (0: none) whose turn sends it. */
 export function traceSend(dispatcher: Dispatcher, header: Header, slot: number): void {
   const { view } = dispatcher;
   const { sequence, source, target, createdMs } = header;

@@ -4,10 +4,10 @@ import { addressOf } from "../../coordination/address.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Request } from "./requests.ts";
 
-/** How long a shard has to do what it is told, ms. */
+/** Timeout of a control request, ms. */
 export const REQUEST_MS = 10_000;
 
-/** What main asks of shards on behalf of the operator. */
+/** Sends main's control requests to shards. */
 export class ShardRequests {
   readonly #dispatcher: Dispatcher;
   readonly #isHalted: () => boolean;
@@ -17,10 +17,7 @@ export class ShardRequests {
     this.#isHalted = isHalted;
   }
 
-  /**
-   * Asks the shard of `target` something; undefined when it does not answer in time. MeshError MESH_REQUEST when it
-   * cannot do it.
-   */
+  /** Sends a request to the shard of `target`; undefined on a timeout. MeshError MESH_REQUEST if the request fails. */
   async ask(target: number, request: Request, timeoutMs: number): Promise<unknown> {
     const { outbox } = this.#dispatcher;
     const answer = await this.#send(timeoutMs, (id) => outbox.control(target, id, request));
@@ -31,7 +28,7 @@ export class ShardRequests {
     throw new MeshError("MESH_REQUEST", `${address}: ${value.error}`);
   }
 
-  /** Whether the agent takes its turns: a probe goes through its mailbox, and is answered without its behavior. */
+  /** Whether the agent is taking turns: a probe goes through its mailbox, and is answered without calling `receive`. */
   async probe(agent: number, timeoutMs: number): Promise<boolean> {
     const { outbox } = this.#dispatcher;
     const deadlineMs = this.#dispatcher.ports.clock.nowMs() + timeoutMs;

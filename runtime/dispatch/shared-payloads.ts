@@ -8,7 +8,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { DIGEST_WORDS, OPERATION_DIGEST } from "../../mailbox/operation-frame.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** What an operation carries besides its payload and its numbers; the same for all its agents. */
+/** An operation's metadata, sent with its payload; the same for all its agents. */
 export interface OperationFacts {
   readonly messageId: string;
   readonly correlationId: string;
@@ -19,11 +19,11 @@ export interface OperationFacts {
   readonly payloadWeight: number;
   readonly requiresCapabilities: readonly string[];
   readonly trinaryExpectation: Trinary;
-  /** The span that it was sent in, as bytes; absent when in none. */
+  /** The encoded context of the span that it was sent in; absent if there was none. */
   readonly context?: Uint8Array;
 }
 
-/** The payload is not what was sent: its SHA-256 is another. */
+/** The payload is corrupted: its SHA-256 differs from the one that was sent. */
 export class HashMismatchError extends MeshError {
   readonly expected: string;
   readonly received: string;
@@ -35,12 +35,12 @@ export class HashMismatchError extends MeshError {
   }
 }
 
-/** Payloads that a thread keeps decoded; with more operations than that under way, some are decoded again. */
+/** Decoded payloads that a thread caches; with more running operations, some are decoded again. */
 const MAX_KEPT = 256;
 
-/** A payload as it was found: whole, or with another hash than it was sent with. */
+/** A cached payload, or its hash mismatch. */
 interface Kept {
-  /** Of this use of the slot. */
+  /** Identifies this use of the slot. */
   readonly hash: number;
   readonly message: unknown;
   /** The bytes of a payload that freezing cannot protect: each agent decodes its own copy. */
@@ -50,8 +50,8 @@ interface Kept {
 }
 
 /**
- * Payloads that another thread holds once for many agents. They are kept decoded, and frozen because all agents
- * of the thread share them; a hash is checked when its payload is decoded, once a thread.
+ * Caches operation payloads that main holds once for many agents. They are kept decoded, and frozen because all agents
+ * of the thread share them. A payload's hash is checked when it is decoded, once per thread.
  */
 export class SharedPayloads {
   readonly #dispatcher: Dispatcher;
@@ -69,12 +69,12 @@ export class SharedPayloads {
     return (this.#dispatcher.codec.decodeBytes(encoded) as unknown[])[0];
   }
 
-  /** What the operation says of itself; throws as {@link messageAt} does. */
+  /** The operation's metadata; throws as {@link messageAt} does. */
   factsAt(words: Int32Array, word: number): OperationFacts {
     return this.#read(words, word).facts as OperationFacts;
   }
 
-  /** Forgets all: no operation is under way. */
+  /** Clears the cache when no operation is running. */
   forget(): void {
     this.#kept.clear();
   }
@@ -82,7 +82,7 @@ export class SharedPayloads {
   #read(words: Int32Array, word: number): Kept {
     const slot = words[word + FRAME_PAYLOAD];
     let kept = this.#kept.get(slot);
-    // Not by its slot alone: main may have given that to another operation while this one still stands somewhere.
+    // Compare the hash too: main may have reused the slot while the earlier operation is still in a mailbox.
     if (kept?.hash !== words[word + FRAME_HASH]) {
       kept = this.#decode(words, word, slot);
       if (this.#kept.size >= MAX_KEPT) this.#kept.clear();
@@ -99,7 +99,7 @@ export class SharedPayloads {
     const held = view.custodyWords[thread];
     const bytes = view.custodyBytes[thread];
     const frame = slot + SLOT_FRAME;
-    // Main gives the slot back when the operation is over: whoever comes later finds another hash.
+    // Main frees the slot when the operation ends, so a late reader finds a different hash.
     if (held[frame + FRAME_HASH] !== hash) {
       throw new MeshError(
         "MESH_OPERATION_OVER",
@@ -109,7 +109,7 @@ export class SharedPayloads {
     const from = (frame + FRAME_DATA) * 4;
     const payload = bytes.subarray(from, from + Math.max(0, held[frame + FRAME_PAYLOAD]));
     const { length } = payload;
-    // A copy: what is decoded must be what was checked, whoever writes to shared memory in between.
+    // Copy first, so that the decoded bytes are the checked ones even if shared memory changes in between.
     const copy = new Uint8Array((length + 7) & ~7);
     copy.set(payload);
     const error = mismatch(words, word, copy.subarray(0, length));

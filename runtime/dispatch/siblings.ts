@@ -1,6 +1,6 @@
 /**
- * Who was spawned by whom: the children of each parent as a list through two columns, 8 bytes a place of
- * the thread's spawn range. A parent may have a million children and each may leave at any time.
+ * The children of each parent, as a doubly linked list in two arrays: 8 bytes per slot of the thread's spawn range. A
+ * parent may have a million children, and any of them may be removed at any time.
  */
 export class Siblings {
   readonly #from: number;

@@ -17,7 +17,7 @@ export function isSilent(dispatcher: Dispatcher, agent: number, waitedMs: number
   return isTooLong(registry, agent, Math.min(waitedMs, ownTurnMs(dispatcher, agent, waitedMs)));
 }
 
-/** How long the agent's open turn has run, or the one that it abandoned within `withinMs`, less stalls, ms. */
+/** How long the agent's open turn, or one that it abandoned within `withinMs`, has run, excluding stalls, ms. */
 function ownTurnMs({ view, plan, ports }: Dispatcher, agent: number, withinMs: number): number {
   const { registry, placement, threadDoubles } = view;
   const nowMs = ports.clock.nowMs();

@@ -24,24 +24,23 @@ import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Header } from "./header.ts";
 
-/** The flag of a message that was sent in a span, as it stands in the word of a frame's type. */
+/** The flag of a message that was sent in a span, shifted to its position in a frame's type word. */
 const TRACED = FrameFlag.TRACED << 16;
-/** Asks of this thread whose spans are remembered until their answers come; of more, the oldest is forgotten. */
+/** Asks whose span contexts are kept until their answers come; beyond that, the oldest is dropped. */
 const MAX_ASKED = 10_000;
 
 /**
- * Spans of this thread's sends and turns, and their contexts on the way between threads:
+ * Spans of this thread's sends and turns, and the propagation of their contexts between threads. The active span's
+ * context is appended to the payload as 25 bytes. The receiving turn runs in a child span if its thread has telemetry.
+ * What the turn sends carries that span's context, or else the one that it received.
  *
- *   active span ─▶ 25 bytes behind the payload ─▶ the turn, in a span of its own where its thread has telemetry
- *                                                   └▶ what the turn sends: in that span, or in the one that came
- *
- * Without telemetry in any thread no frame is marked, and all of it is one test of a field for each send.
+ * Without telemetry in any thread no frame is marked, and the cost is one field test per send.
  */
 export class Spans {
   /** Set when an SDK was found registered in this thread. */
   telemetry: Telemetry | undefined;
   readonly #dispatcher: Dispatcher;
-  /** When turns began that answer an ask, by slot: told with the answer, for the asker to make a span of. */
+  /** Start times of ask turns, by slot. They are sent with the answer, so that the asker can create the span. */
   readonly #began = new Map<number, number>();
   /** Contexts in which asks were sent, by their ids. */
   readonly #asked = new Map<number, Context>();
@@ -50,7 +49,7 @@ export class Spans {
     this.#dispatcher = dispatcher;
   }
 
-  /** Runs `task` in a span of its own, which ends when that has; `told` notes what came of it. */
+  /** Runs `task` in a new span that ends when it settles; `told` records the result on the span. */
   run<T>(
     start: SpanStart,
     task: () => Promise<T>,
@@ -73,19 +72,19 @@ export class Spans {
     );
   }
 
-  /** `task` as part of the span that is active now, wherever it is called. */
+  /** Binds `task` to the currently active span, wherever it is called later. */
   bound<T>(task: () => T): () => T {
     return this.telemetry?.bound(task) ?? task;
   }
 
-  /** Asks from outside in a span, if it is part of another. */
+  /** Wraps an ask from outside in a span, if there is an active parent span. */
   asking<T>(target: number, ask: () => Promise<T>): Promise<T> {
     if (this.telemetry?.active() === undefined) return ask();
     const attributes = { "mesh.agent": addressOf(this.#dispatcher.view.topology, target) };
     return this.run({ name: "mesh ask", role: "client", attributes }, ask);
   }
 
-  /** Sends a tell from outside in a span, if it is part of another. */
+  /** Wraps a tell from outside in a span, if there is an active parent span. */
   telling<T>(target: number, send: () => T): T {
     const { telemetry } = this;
     if (telemetry?.active() === undefined) return send();
@@ -99,8 +98,8 @@ export class Spans {
   }
 
   /**
-   * Puts the context that a message is sent in behind its `length` bytes in the codec's scratch, if there is one: that
-   * of the active span, or the one that the sender's turn came with. Returns the length of both.
+   * Appends the trace context, if any, after the message's `length` bytes in the codec's scratch buffer: that of the
+   * active span, or the one that the sender's turn received. Returns the total length.
    */
   enclose(header: Header, length: number, cell: AgentCell | undefined): number {
     const { telemetry } = this;
@@ -124,7 +123,7 @@ export class Spans {
     const bytes = this.#bytesAt(slot);
     if (bytes === undefined) return handle();
     const parent = telemetry.contextOf(bytes);
-    // The span of an operation's turn is made by main, of what the sector reports: here is what it is part of.
+    // Main creates the span of an operation's turn from the sector's report, so only activate the context here.
     if (kind === FrameKind.OPERATION) return telemetry.within(parent, handle);
     return this.#inSpan(
       telemetry,
@@ -166,7 +165,7 @@ export class Spans {
     return result;
   }
 
-  /** When the turn in `slot` began, if its asker would make a span of it; 0 otherwise. Told once. */
+  /** When the turn in `slot` began, if its asker is to create the span; 0 otherwise. Returned only once. */
   beganMs(slot: number): number {
     const beganMs = this.#began.get(slot);
     if (beganMs === undefined) return 0;
@@ -174,7 +173,7 @@ export class Spans {
     return beganMs;
   }
 
-  /** An ANSWER has arrived: makes a span of the turn that it ended, where that could make none itself. */
+  /** Handles an ANSWER: creates the span of the answering turn, if that turn's thread could not. */
   answered({ words, doubles }: FrameMemory, word: number): void {
     const { telemetry } = this;
     if (telemetry === undefined || this.#asked.size === 0) return;
@@ -204,7 +203,7 @@ export class Spans {
     this.#asked.set(id, context);
   }
 
-  /** The context that the message of the sender's turn came with. */
+  /** The trace context that the sender's current message carried. */
   #passedOn(cell: AgentCell | undefined): Uint8Array | undefined {
     if (cell === undefined || cell.slot === 0) return undefined;
     return (this.#typeOf(cell.slot) & TRACED) === 0 ? undefined : this.#bytesAt(cell.slot);
@@ -221,7 +220,7 @@ export class Spans {
     try {
       return payloads.factsAt(words, at).context;
     } catch {
-      // The payload is gone: whoever still works on it works for nobody.
+      // The payload is gone, so the operation is over and there is no trace to join.
       return undefined;
     }
   }

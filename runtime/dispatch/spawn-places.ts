@@ -6,7 +6,7 @@ import { seededRandom } from "../machine/clock.ts";
 import type { ThreadView } from "../plan/memory.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** The places of one thread for children that its agents spawn. None before they are surveyed. */
+/** A thread's registry rows for spawned children. Empty until {@link survey} is called. */
 export class SpawnPlaces {
   readonly #view: ThreadView;
   readonly #dispatcher: Dispatcher;
@@ -21,17 +21,17 @@ export class SpawnPlaces {
     this.#view = dispatcher.view;
   }
 
-  /** All of them lie from here … */
+  /** The first of this thread's rows. */
   get from(): number {
     return this.#from;
   }
 
-  /** … to here, not included, among those of other threads. */
+  /** The exclusive end of the range that contains them, which may include rows of other threads. */
   get to(): number {
     return this.#to;
   }
 
-  /** Its places need not be a run: children of a cut stay with their parents, whatever the number of threads. */
+  /** Finds the rows. They need not be contiguous: a cut's children stay with their parents on any number of threads. */
   survey(): void {
     const { topology, placement, thread } = this.#view;
     this.#from = topology.rows;
@@ -45,16 +45,16 @@ export class SpawnPlaces {
     this.#next = this.#from;
   }
 
-  /** Index of a free place, which has a new tag from now on; MeshError MESH_SPAWN_LIMIT when there is none. */
+  /** Takes a free row and gives it a new tag. MeshError MESH_SPAWN_LIMIT if there is none. */
   take(): number {
-    // The places of the lost come last, so that a watcher still hears that they were lost.
+    // Rows of lost children are reused last, so that a watcher still learns that they were lost.
     for (const sparesLost of [true, false]) {
       for (let tried = this.#from; tried < this.#to; tried++) {
         const index = this.#next;
         this.#next = index + 1 === this.#to ? this.#from : index + 1;
         if (this.#isFree(index, sparesLost)) return this.#tag(index);
       }
-      // All that is left is theirs: they are forgotten together, or each spawn would look for others first.
+      // Only such rows are left. Clear all their flags, or every later spawn would scan the whole range first.
       if (sparesLost) this.#forgetLost();
     }
     throw new MeshError(

@@ -23,28 +23,28 @@ import { type Header, writeHeader } from "./header.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 import { isDurable } from "./send-marks.ts";
 
-/** Of a thread's custody no more is for these: it is there for what others send to its agents. */
+/** Largest share of a thread's custody for staged sends; the rest is for incoming messages. */
 const MOST_OF_CUSTODY = 1 / 4;
-/** Of that no more is for words: turns that end need the rest. */
+/** Largest share of that for {@link isLastWord} frames; ending turns need the rest. */
 const MOST_OF_WORDS = 1 / 2;
 
 /**
- * Words of how a turn has ended, which somebody waits for or that are recorded: the turn is over with the commit, and
- * nobody but its thread could tell them.
+ * Whether frames of this kind report a turn's outcome: answers, conflicts and receipts. The turn ends with the commit,
+ * so they could not be produced again if they were lost.
  */
 export function isLastWord(kind: number): boolean {
   return kind === FrameKind.ANSWER || kind === FrameKind.CONFLICT || kind === FrameKind.RECEIPTS;
 }
 
 /**
- * What a turn has sent and what waits for room, in custody: with it there, the turn ends in the very cycle in which it
- * returned, with all its sends, whether they have found room or not. A successor goes on sending from there, and a cut
- * has them; what the turn had sent already is not sent again.
+ * Saves a turn's waiting sends in custody. The turn can then commit in the cycle in which it returned, with all its
+ * sends, whether or not they have gone out. A replacement worker continues sending them, and a cut includes them. What
+ * the turn had already sent is not sent again.
  */
 export class StagedSends {
   readonly #dispatcher: Dispatcher;
   readonly #mostBytes: number;
-  /** In custody now. */
+  /** Bytes staged in custody now. */
   #bytes = 0;
 
   constructor(dispatcher: Dispatcher) {
@@ -53,13 +53,12 @@ export class StagedSends {
   }
 
   /**
-   * Keeps the waiting sends of a turn that ends, as of the open cycle; those that are durable are handed to the journal
-   * with the end of their turn. False, and nothing is kept, when there is no custody for them all, or no room in the
-   * journal.
+   * Stages the waiting sends of an ending turn in the open cycle. Durable ones go to the journal together with the end
+   * of the turn. False, with nothing staged, if they do not all fit in custody or in the journal.
    */
   stage(entries: readonly WaitingSend[], cell: AgentCell): boolean {
     const staged: WaitingSend[] = [];
-    // They are the last to have come, or nearly.
+    // Search backwards: they are among the newest entries.
     for (let i = entries.length - 1; i >= 0 && staged.length < cell.sendsLoose; i--) {
       const entry = entries[i];
       if (entry.sender !== cell || entry.slot !== 0) continue;
@@ -72,13 +71,13 @@ export class StagedSends {
       return this.#unstage(staged);
     for (const entry of staged.toReversed()) this.#write(entry);
     cell.sendsLoose = 0;
-    // Sent, though not yet on its way: whoever waits until all is accepted waits for it.
+    // Count them as sent, so that code that waits until everything sent is accepted waits for them too.
     this.#dispatcher.ledger.counts[Count.SENT] += staged.length;
     this.#dispatcher.touch();
     return true;
   }
 
-  /** Keeps a {@link isLastWord}, as of the open cycle; without custody for it it waits in this heap alone. */
+  /** Stages an {@link isLastWord} frame in the open cycle. If it does not fit, it waits only in this heap. */
   keep(entry: WaitingSend): void {
     if (!this.#allocate(entry, MOST_OF_WORDS)) return;
     this.#write(entry);
@@ -96,7 +95,7 @@ export class StagedSends {
     return true;
   }
 
-  /** Gives back what was never stamped, and so seen by nobody. */
+  /** Frees slots that were never stamped, so no other thread has seen them. */
   #unstage(staged: readonly WaitingSend[]): false {
     for (const entry of staged) {
       this.#dispatcher.view.custody.free(entry.slot);
@@ -121,7 +120,7 @@ export class StagedSends {
     custody.stamp(slot, SlotState.OUTGOING, ledger.cycle);
   }
 
-  /** The send waits no more: it went, or never will. */
+  /** Releases a send that has left the backlog, whether or not it was sent. */
   release(entry: WaitingSend): void {
     const { slot, sender, length } = entry;
     if (slot === 0) {
@@ -130,25 +129,25 @@ export class StagedSends {
     }
     this.#bytes -= FRAME_BYTES + length;
     const { view, ledger } = this.#dispatcher;
-    // It was counted when it was staged, and, if it went, once more.
+    // Undo the count from staging: a send that went out was counted again.
     ledger.counts[Count.SENT]--;
     view.custody.endOutgoing(slot, ledger.cycle);
     this.#dispatcher.giveBack(slot);
   }
 
-  /** Takes over what a dead thread had put there. Whoever asked is gone with it: no edge of theirs is to be settled. */
+  /** Takes over a dead thread's staged send. Its asker died with that thread, so there is no wait edge to settle. */
   adopt(slot: number): { readonly header: Header; readonly bytes: Uint8Array } {
     const { words, doubles, bytes } = this.#dispatcher.view.custody;
     const at = slot + SLOT_FRAME;
     const double = (field: number): number => doubles[(at >>> 1) + field];
     const type = words[at + FRAME_TYPE];
     const from = (at + FRAME_DATA) * 4;
-    // Not the payload alone: where it is traced, its span stands behind it.
+    // Use the frame's length: a trace context may follow the payload.
     const end = at * 4 + words[at + FRAME_LENGTH];
     this.#bytes += FRAME_BYTES + end - from;
     const header: Header = {
       kind: frameKind(type),
-      // All of its byte: an answer has its state there.
+      // The whole byte, because an answer keeps its state there.
       priority: (type >>> 8) & 0xff,
       flags: frameFlags(type),
       target: words[at + FRAME_TARGET],

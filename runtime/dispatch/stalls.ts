@@ -45,8 +45,8 @@ export class StallLog {
   }
 
   /**
-   * Shows that the main thread runs; returns how long it was paused before, ms, or 0. A blocked main thread cannot be
-   * told from a suspended process, so both count as a pause.
+   * Records that the main thread is running; returns the length of the preceding pause, ms, or 0. A blocked main thread
+   * cannot be told from a suspended process, so both count as a pause.
    */
   pulse(nowMs: number): number {
     const lastMs = this.#control[CONTROL_PULSE_F64];
@@ -90,7 +90,7 @@ export function stalledMs(control: Float64Array, fromMs: number, nowMs: number):
   return sumMs;
 }
 
-/** The same for the thread that was stalled longest: an agent may have waited for an agent of any thread. */
+/** The longest {@link stalledMs} of all these threads: an agent may have waited for an agent of any thread. */
 export function longestStallMs(
   controls: readonly Float64Array[],
   fromMs: number,

@@ -3,13 +3,13 @@ import type { Operations } from "./operations.ts";
 import type { Part, StandIn } from "./part.ts";
 import type { TimerTarget } from "./wheel.ts";
 
-/** When, after T, a straggler gets a competitor, and how often one is looked for, ms. */
+/** Delay after T before a straggler is hedged, and the interval between checks, ms. */
 const LOOK_MS = 10;
 
 /**
- * Second attempts at what may be done twice: after T an idle agent of the same cluster and class, READY itself, tries
- * once on behalf of each straggler, and whoever is through first counts (hedged requests: Dean and Barroso, The Tail at
- * Scale). Where agents act at T, the stand-in acts as well, at once.
+ * Hedged requests for idempotent operations (Dean and Barroso, The Tail at Scale). After T, an idle READY agent of the
+ * same cluster and class tries once on behalf of each straggler, and the first to finish counts. If agents act at T,
+ * the hedging agent also acts, immediately.
  */
 export class StandIns implements TimerTarget {
   readonly #dispatcher: Dispatcher;
@@ -20,7 +20,7 @@ export class StandIns implements TimerTarget {
     this.#operations = operations;
   }
 
-  /** Looks after the stragglers of `part` from now on. */
+  /** Starts checking `part` for stragglers. */
   begin(part: Part): void {
     const { wheel, nowMs } = this.#dispatcher;
     if (part.open > 0 && !part.closed)
@@ -46,7 +46,7 @@ export class StandIns implements TimerTarget {
     this.begin(part);
   }
 
-  /** Has a stand-in that is READY act for the straggler too; false when there is nothing more for it to do. */
+  /** Has a READY hedging agent act for its straggler; false if it has nothing more to do. */
   act(part: Part, peer: number, standIn: StandIn): boolean {
     const agent = part.firstAgent + peer;
     if (standIn.acts || !part.holds) return false;
@@ -56,7 +56,7 @@ export class StandIns implements TimerTarget {
     return true;
   }
 
-  /** Bit of an agent that can stand in for agent `bit`; −1 when its cluster has none. */
+  /** Bit of an agent that can hedge for agent `bit`; −1 if its cluster has none. */
   #idlePeer(part: Part, bit: number): number {
     const { view, mailboxes, turns } = this.#dispatcher;
     const { registry, topology, routes } = view;

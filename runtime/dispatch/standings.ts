@@ -10,7 +10,7 @@ import { OperationFlag, ROW_ACT_ERROR } from "../../mailbox/operation-frame.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Part } from "./part.ts";
 
-/** How agents stand with operations, noted wherever somebody asks for it: in the report, the journal, the registry. */
+/** Records agents' outcomes in an operation everywhere they are needed: the report, the journal and the registry. */
 export class Standings {
   readonly #dispatcher: Dispatcher;
 
@@ -37,12 +37,12 @@ export class Standings {
     this.#dispatcher.touch();
   }
 
-  /** For who looks on: a byte of shared memory, which nothing is decided by. */
+  /** Sets the agent's mark in shared memory. It is for display only; no decision depends on it. */
   mark(part: Part, bit: number, mark: OperationMark): void {
     this.#dispatcher.view.registry.mark[part.firstAgent + bit] = markByte(part.operation, mark);
   }
 
-  /** Where the operation is promised to outlive the process. */
+  /** Journals the outcome, if the operation is journaled. */
   journal(part: Part, bit: number, outcome: number): void {
     if (part.has(OperationFlag.JOURNALED))
       this.#dispatcher.journal?.outcome(part.root, part.firstAgent + bit, outcome);

@@ -16,23 +16,23 @@ import {
 } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** Cut short while a thread stands still: who goes on is asked, in order, when it goes again. */
+/** Work that is postponed while the thread is frozen, and run in order when it resumes. */
 type Continuation = () => void;
 
 /**
- * How a thread stands still while its mesh is frozen (design: failure, freeze). It looks at one word of main's at the
- * beginning of each cycle, which is a boundary: no turn runs, all that happened is committed. From then on it gives
- * no turns, fires no timers and releases nothing; it takes in what is on its lanes, so that main finds all of it in
- * custody, and answers what main asks. What awaiting handlers do meanwhile waits: their sends in the outbox, the end
- * of their turn here. When it goes again, its timers and the deadlines of its messages are as much later.
+ * The freeze barrier of one thread. The thread reads main's command word at the start of each cycle, a boundary at
+ * which no turn is running and everything is committed. While frozen it runs no turns, fires no timers and releases
+ * nothing. It still drains its lanes, so that main finds all messages in custody, and answers main's requests. Sends of
+ * awaiting handlers wait in the outbox, and the ends of their turns wait here. On resuming, timers and message
+ * deadlines are postponed by the length of the freeze.
  */
 export class Standstill {
   readonly #dispatcher: Dispatcher;
-  /** Of the freeze that is obeyed; 0 while the thread goes. */
+  /** Number of the current freeze; 0 while the thread runs. */
   #number = 0;
-  /** What agents have besides is in custody. */
+  /** The agents' timers, children and watches have been saved in custody. */
   #kept = false;
-  /** Lanes hold something for which there is no custody. */
+  /** The lanes hold frames that do not fit in custody. */
   #stuck = false;
   #waiting: Continuation[] = [];
 
@@ -44,7 +44,7 @@ export class Standstill {
     return this.#number !== 0;
   }
 
-  /** Obeys main's word; true when the cycle that begins is one of standing still. */
+  /** Applies main's command; true if this cycle is a frozen one. */
   obey(): boolean {
     const command = Atomics.load(this.#dispatcher.view.control, CONTROL_COMMAND);
     if (command === Command.FREEZE) {
@@ -63,13 +63,13 @@ export class Standstill {
     return this.stands && !lanes.empty && !this.#stuck;
   }
 
-  /** One cycle of standing still: takes in what is on its way, and says when nothing is. */
+  /** One frozen cycle: drains the lanes, and reports to main when they are quiet. */
   cycle(): boolean {
     const dispatcher = this.#dispatcher;
     const { lanes, control } = dispatcher.view;
     let work = dispatcher.outbox.retry();
     if (!lanes.empty) {
-      // Before custody changes: main must not take for quiet what is about to.
+      // Clear the flag first, so that main does not read custody while it changes.
       Atomics.store(control, CONTROL_QUIET, 0);
       const taken = dispatcher.drainLanes();
       this.#stuck = taken === 0;
@@ -86,7 +86,7 @@ export class Standstill {
     return work > 0;
   }
 
-  /** Runs it now or, while the thread stands still, when it goes again. */
+  /** Runs `continuation` now, or after the thaw if the thread is frozen. */
   whenGoing(continuation: Continuation): void {
     if (this.#number === 0) continuation();
     else this.#waiting.push(continuation);
@@ -112,7 +112,7 @@ export class Standstill {
     this.#shiftMessages(stoodMs);
     this.#shiftTurns(stoodMs);
     wheel.go(nowMs, true);
-    // T is a moment of the world, which has not stood still.
+    // T is a wall-clock time, so releases are not postponed.
     releases.go(nowMs, false);
     outbox.letGo(stoodMs);
     Atomics.store(view.control, CONTROL_QUIET, 0);
@@ -135,7 +135,7 @@ export class Standstill {
     }
   }
 
-  /** The time that a suspended turn stood still is not time that it took. */
+  /** Excludes the freeze from the duration of suspended turns. */
   #shiftTurns(stoodMs: number): void {
     const { registry, placement, thread } = this.#dispatcher.view;
     for (let row = 0; row < registry.rows; row++) {
@@ -146,8 +146,8 @@ export class Standstill {
 }
 
 /**
- * Whether the time to live of a message stands still with its mesh. Not that of what somebody outside waits for, or
- * has to be done by a moment of the world: they are over when their asker gives up, or at T.
+ * Whether a message's TTL pauses while the mesh is frozen. It does not for asks from outside or for operations, which
+ * end at the caller's timeout or at a wall-clock T.
  */
 export function isPatient(kind: number, source: number, outside: number): boolean {
   return kind !== FrameKind.OPERATION && !(kind === FrameKind.ASK && source === outside);

@@ -1,4 +1,4 @@
-/** Messages that agents have put aside: theirs still, and no longer in the mailbox. */
+/** Stashed messages: still owned by their agents, but out of the mailbox. */
 import { MeshError } from "../../actors/errors.ts";
 import {
   FRAME_LENGTH,
@@ -60,7 +60,7 @@ export class Stashes {
   }
 }
 
-/** What a turn stashed and then failed at is spent all the same: it began. */
+/** Removes the running turn's message from the stash: if the turn fails after stashing it, it is still consumed. */
 export function unstashRunning(cell: AgentCell): void {
   const stash = cell.extras?.stash;
   if (stash?.[stash.length - 1] === cell.slot) stash.pop();

@@ -24,27 +24,27 @@ import { SuspectReplay } from "./suspect-replay.ts";
 
 /** How the previous incarnation of a thread ended. */
 export interface Death {
-  /** By an order: no message is to blame. */
+  /** The thread was killed on request, so no message is to blame. */
   readonly blameless: boolean;
   /** Index + 1 of the agent whose turn or `init` ran at that moment; 0 for none. */
   readonly current: number;
 }
 
-/** What a dead thread left, ready to be handed out once its agents are up again. */
+/** The recovered messages of a dead thread, to be delivered once its agents are up again. */
 export interface Estate {
   /** Puts the surviving messages into the mailboxes, in their order. */
   redeliver(): void;
 }
 
 /**
- * Takes over from the thread's previous incarnation, whose exit main has seen: finishes or forgets its last
- * publication, rebuilds custody as of its last committed cycle, and finds who may have killed it. For the
- * first incarnation there is nothing, and this does nothing.
+ * Recovers from the thread's previous incarnation, whose exit main has seen: completes or discards its last
+ * publication, rebuilds custody as of its last committed cycle, and finds the messages that may have killed it. Does
+ * nothing for the first incarnation.
  */
 export function succeed(dispatcher: Dispatcher, death: Death): Estate {
   const { view, ledger, agents, journal } = dispatcher;
   const { committed } = ledger;
-  // Before its lanes: nobody may act on a message of which the journal has not heard.
+  // Before the lanes: no agent may act on a message that the journal does not have.
   journal?.recover(committed);
   view.lanes.recoverProducer(committed);
   view.custody.nextRank = ledger.counts[Count.NEXT_RANK];
@@ -65,7 +65,7 @@ export function succeed(dispatcher: Dispatcher, death: Death): Estate {
   };
 }
 
-/** States of children that died with their parent's are given up, or whoever gets their place would find them. */
+/** Frees the snapshots of children that died with the thread, or the next child in their row would find them. */
 function statesOfTheLiving(
   dispatcher: Dispatcher,
   checkpoints: ReadonlyMap<number, number>,
@@ -79,7 +79,7 @@ function statesOfTheLiving(
   return living;
 }
 
-/** Nobody has anything queued or running any more; whoever had ended before stays so. */
+/** Resets this thread's rows to nothing queued or running. Agents that had ended stay ended. */
 function resetRows(dispatcher: Dispatcher): void {
   const { registry, placement, topology, thread } = dispatcher.view;
   for (let row = 0; row < topology.rows; row++) {
@@ -94,14 +94,14 @@ function resetRows(dispatcher: Dispatcher): void {
       registry.state[row] = OFFLINE;
       continue;
     }
-    // Without a copy of its birth a spawned child has died with the state of its parent, who will spawn another if it
-    // wants one. Whoever watches it, or asks to, is told so: the flag outlives this thread too.
+    // A spawned child that was not saved is lost with its parent's state; the parent may spawn another. The flag tells
+    // current and future watchers so, and outlives this thread too.
     registry.state[row] = STOPPED;
     registry.flags[row] |= FLAG_LOST;
   }
 }
 
-/** A frame that reached custody must not be taken from its lane again, even if the lane was not told. */
+/** A frame that reached custody must not be read from its lane again, even if the lane's position was not updated. */
 function takeOverLanes(dispatcher: Dispatcher, messages: readonly number[]): void {
   const { words } = dispatcher.view.custody;
   for (const [index, lane] of dispatcher.view.lanes.incoming.entries()) {
@@ -115,7 +115,7 @@ function takeOverLanes(dispatcher: Dispatcher, messages: readonly number[]): voi
   }
 }
 
-/** What was accepted after the last commit was not counted then. */
+/** Counts the messages that were accepted after the last commit. */
 function countAccepted(dispatcher: Dispatcher, messages: readonly number[]): void {
   const { view, ledger } = dispatcher;
   const counted = ledger.counts[Count.NEXT_RANK];
@@ -126,9 +126,8 @@ function countAccepted(dispatcher: Dispatcher, messages: readonly number[]): voi
 }
 
 /**
- * The message whose turn, or whose consequence, ran when the thread died; if nothing did, those whose turns
- * were suspended. Each is one death nearer to its quarantine from now on, whether or not this thread lives
- * to deliver it.
+ * The message whose turn, or a consequence of it, was running when the thread died; if none was, the messages of all
+ * suspended turns. Each one's death count rises now, whether or not this thread lives to deliver it.
  */
 function findSuspects(
   dispatcher: Dispatcher,
@@ -200,7 +199,7 @@ function redeliver(
           burials.bury(slot, DeadLetterCode.POISON);
           continue;
         }
-        // Only the agent that it kills is left out; its siblings still get the operation.
+        // Exclude only the agent that crashes on it; its siblings still get the operation.
         operations.slots.exclude(slot, agent);
       }
     }

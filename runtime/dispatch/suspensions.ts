@@ -9,13 +9,13 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   );
 }
 
-/** What follows when the promise of a suspended turn settles. */
+/** Called when the promise of a suspended turn settles. */
 export type Resume = (cell: AgentCell, slot: number, value: unknown, error: unknown) => void;
 
-/** Waits kept for later ones; more than that many are made anew. */
+/** Maximum size of the pool of reusable {@link Suspension} objects. */
 const MAX_KEPT = 32_768;
 
-/** Not the promise's own, which may be anybody's. */
+/** The built-in `then`: a promise's own may have been overridden. */
 const { then } = Promise.prototype;
 
 /** The wait of one turn for its promise. */
@@ -36,7 +36,7 @@ class Suspension {
   begin(cell: AgentCell, slot: number, promise: PromiseLike<unknown>): void {
     this.#cell = cell;
     this.#slot = slot;
-    // Ours settles once whatever theirs does: a second call would resume whoever waits with this by then.
+    // A native promise settles only once. A second callback would resume the turn that has reused this object.
     const own = promise instanceof Promise ? promise : Promise.resolve(promise);
     then.call(own, this.#onValue, this.#onError);
   }
@@ -50,8 +50,8 @@ class Suspension {
 }
 
 /**
- * The turns of a thread that wait for their promises. Thousands do at once, and whatever a wait is made of is copied
- * by the collector while the thread stands still, so waits are used again.
+ * The turns of a thread that await their promises. Thousands do at once, and the collector pauses the thread to copy
+ * every object that a wait allocates, so the objects are pooled.
  */
 export class Suspensions {
   readonly #resume: Resume;

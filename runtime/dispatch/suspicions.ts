@@ -1,14 +1,14 @@
 import type { FailureClass } from "../../supervisors/failure-classes.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** So many refusals of one sender within the window are one anomaly: an honest one may try a bad token a few times. */
+/** Refusals of one sender within the window that make one anomaly: an honest agent may try a bad token a few times. */
 const REFUSALS_AN_ANOMALY = 10;
 const WINDOW_MS = 60_000;
-/** Senders that are remembered; of more the oldest are forgotten. */
+/** Senders that are tracked; beyond that, the oldest is dropped. */
 const MOST_SENDERS = 1_024;
 
 /**
- * Counts what was refused of each agent, and reports every tenth refusal to main. Several reports of the class
+ * Counts each agent's refused sends, and reports every tenth refusal to main. Several reports of the class
  * BYZANTINE_BEHAVIOR, such as forged tokens, make a rogue agent (`coordination/anomaly-tree.ts`).
  */
 export class Suspicions {
@@ -22,7 +22,7 @@ export class Suspicions {
     this.#dispatcher = dispatcher;
   }
 
-  /** Something of `sender` was refused; `why` is for people. */
+  /** Counts a refusal for `sender`; `why` is human-readable. */
   note(sender: number, why: string): void {
     const { nowMs, agents } = this.#dispatcher;
     let known = this.#refused.get(sender);

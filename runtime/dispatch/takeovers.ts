@@ -5,8 +5,8 @@ import { backupThread } from "../../supervisors/candidates.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /**
- * Main's part when the coordinators of a thread are lost with it: their backups get the seats, in the next term,
- * and the summaries say how the sectors stand. The successor takes the seats back when its agents are up.
+ * Coordinator failover on main. When a thread is lost, a backup takes its coordinator roles in the next term, and its
+ * sectors' summaries are refreshed. The replacement worker takes the roles back once its agents are up.
  */
 export class Takeovers {
   readonly #dispatcher: Dispatcher;
@@ -15,7 +15,7 @@ export class Takeovers {
     this.#dispatcher = dispatcher;
   }
 
-  /** The thread has ended, and main has written its rows. */
+  /** Called when the thread has ended and main has updated its rows. */
   onLost(thread: number): void {
     const { view, plan, outbox } = this.#dispatcher;
     const { topology, placement, seats } = view;
@@ -25,10 +25,10 @@ export class Takeovers {
       const home = placement[topology.coordinatorBase + sector];
       if (home === thread) this.#fold(sector);
       const { holder, term } = seats.coordinator(sector);
-      // Sectors that it held for another are as much without a coordinator as its own.
+      // This includes sectors that the thread held as a backup for another.
       if (holder === thread && seats.promoteCoordinator(sector, term, backup) > 0) homes.add(home);
     }
-    // Main itself reads the same when an operation is at its end: see `gathers.ts`.
+    // Main needs no request: it reads custody itself when an operation times out (`gathers.ts`).
     if (backup === 0) return;
     const place = placement.indexOf(backup, topology.coordinatorBase);
     if (place < 0 || place >= topology.orchestrator) return;
@@ -37,7 +37,7 @@ export class Takeovers {
     this.#dispatcher.nudge();
   }
 
-  /** Who coordinates the sectors of a thread while it is away. */
+  /** The thread that coordinates the sectors of `thread` while it is down. */
   backupOf(thread: number): number {
     const { memory, threads } = this.#dispatcher.plan;
     return backupThread(

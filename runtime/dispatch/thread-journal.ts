@@ -47,38 +47,38 @@ import { isRetryLockFree, RetryLock, releaseRetryLock, tryRetryLock } from "./re
 import type { TimerTarget } from "./wheel.ts";
 import { WriteAhead } from "./write-ahead.ts";
 
-/** Something that happens when what was handed over up to a place is on disk. */
+/** A callback for when the ring is on disk up to a position. */
 interface Waiting {
-  /** In the ring; said when its cycle is committed. */
+  /** Position in the ring; set when its cycle is committed. */
   position: number;
   readonly then: () => void;
-  /** Told when nothing can be written; without it the wait goes on until it can. */
+  /** Called if the journal is failing; without it, the wait continues until the journal recovers. */
   readonly fail: ((error: Error) => void) | undefined;
-  /** First words of the entries in the ring that are withdrawn before `fail` is told. */
+  /** First words of the ring entries that are withdrawn before `fail` is called. */
   readonly entries?: readonly number[];
 }
 
-/** What names a durable message for ever: see `mailbox/journal-entry.ts`. */
+/** The permanent id of a durable message: see `mailbox/journal-entry.ts`. */
 export interface MessageName {
   readonly origin: number;
   readonly sequence: number;
 }
 
-/** How soon what found no room is tried again, ms. */
+/** Delay before retrying what did not fit in the ring, ms. */
 const RETRY_MS = 1;
-/** Messages of one DONE, outcomes of one OUTCOMES, at most. */
+/** Maximum messages per DONE entry, and outcomes per OUTCOMES entry. */
 const ITEMS_AN_ENTRY = 1024;
 /** Cells that a SENT may take, padding included. */
 const SENT_CELLS = 2;
 
 /**
- * The journal as one thread sees it. What a cycle does that must outlive the process (durable messages sent and
- * ended, states, outcomes) is put into the thread's ring and becomes true with the cycle's commit, like all else:
- * published after it, before the lanes, so that nobody can have acted on a message of which the journal has not
- * heard. The writer takes it from there; `onDisk` says when it has.
+ * One thread's side of the journal. A cycle's durable effects (durable messages sent and ended, states, outcomes) are
+ * written to the thread's ring and commit with the cycle. The ring is published after the commit and before the lanes,
+ * so no agent can act on a message that the journal does not have. The writer thread reads the ring; `onDisk` reports
+ * when entries are written.
  */
 export class ThreadJournal implements TimerTarget {
-  /** What this thread's durable messages have in `operation`. */
+  /** The value of `operation` in this thread's durable messages. */
   readonly origin: number;
   /** Only main has one. */
   readonly writeAhead: WriteAhead | undefined;
@@ -87,39 +87,39 @@ export class ThreadJournal implements TimerTarget {
   readonly #control: Int32Array;
   readonly #checkpointMs: number;
   readonly #isRestored: boolean;
-  /** Cells of the longest state, twice: padding may take as much again. */
+  /** Twice the cells of the largest state: padding may take as much again. */
   readonly #spareCells: number;
   /** Messages handled in the open cycle: origin, sequence, … */
   #handled: number[] = [];
-  /** Messages that ended otherwise, which may be told a cycle later. */
+  /** Messages that ended without a completed turn; these may be written a cycle later. */
   #buried: number[] = [];
-  /** Dead letters that wait for room in the ring, each with its frame if the journal does not have that yet. */
+  /** Dead letters that wait for space in the ring, each with its frame if the journal does not have that yet. */
   readonly #dead: { readonly mark: DeadMark; readonly frame: Uint8Array | undefined }[] = [];
   /** See {@link deadIn}; 0 for none. */
   #deadSlot = 0;
-  /** Messages that another node answers for since the open cycle. */
+  /** Messages that were handed over to another node in the open cycle. */
   #handedOver: number[] = [];
   /** Operation, agent, outcome, … of the open cycle. */
   #outcomes: number[] = [];
-  /** Messages of open turns of which a SENT may follow in the open cycle. */
+  /** Messages of open turns for which a SENT entry may follow in the open cycle. */
   #expected = 0;
-  /** By agent: where its state stands in the open cycle. */
+  /** By agent: the ring position of its STATE entry in the open cycle. */
   readonly #states = new Map<number, number>();
-  /** Agents whose state has changed since it was handed over. */
+  /** Agents whose state has changed since it was last written to the ring. */
   readonly #changed = new Set<number>();
-  /** A timer stands for them. */
+  /** A timer is scheduled to write those states. */
   #isScheduled = false;
-  /** Agents whose state is gone. */
+  /** Agents whose state was deleted. */
   readonly #ended = new Set<number>();
-  /** Agents whose turn waits for room, and turns whose end does. */
+  /** Agents whose turn waits for ring space; `#ending` has the turns whose end does. */
   readonly #held = new Set<number>();
   #ending: (() => void)[] = [];
-  /** Of the open cycle. */
+  /** Callbacks registered in the open cycle. */
   #open: Waiting[] = [];
   #waiting: Waiting[] = [];
-  /** Some began to wait since the last look. */
+  /** Callbacks were added since the last poll. */
   #isFresh = false;
-  /** Entries are to be withdrawn, and the writer was retrying them at the last look. */
+  /** Entries must be withdrawn, but the writer held the retry lock at the last poll. */
   #isLockedOut = false;
   #headSeen: number;
   #stateSeen = JournalState.RUNNING as number;
@@ -137,35 +137,35 @@ export class ThreadJournal implements TimerTarget {
     this.#headSeen = this.#ring.head;
   }
 
-  /** Why nothing durable can be promised now; undefined when it can. */
+  /** The error while the journal cannot be written; otherwise undefined. */
   get fault(): Error | undefined {
     if (Atomics.load(this.#control, JOURNAL_STATE) !== JournalState.FAILING) return undefined;
     return diskError(Atomics.load(this.#control, JOURNAL_ERRNO));
   }
 
-  /** Finishes the publication of a dead predecessor, before its lanes are: see `succession.ts`. */
+  /** Completes a dead predecessor's publication. Call it before recovering the lanes: see `succession.ts`. */
   recover(committedCycle: number): void {
     this.#ring.recoverProducer(committedCycle);
   }
 
-  /** True when a turn that changes something can have its end written, whatever its state will be. */
+  /** True if the ring has space for the end of a durable turn, whatever the size of its state. */
   get hasRoom(): boolean {
     return this.#freeCells() >= this.#spareCells;
   }
 
-  /** Lets an agent have its turn when there is room. */
+  /** Requeues an agent once the ring has space. */
   hold(agent: number): void {
     this.#held.add(agent);
     this.#ring.wantRoom();
   }
 
-  /** Calls `then` when there is room for the end of a turn. */
+  /** Calls `then` once the ring has space for the end of a turn. */
   whenRoom(then: () => void): void {
     this.#ending.push(then);
     this.#ring.wantRoom();
   }
 
-  /** Writes down the prepared message; false when there is no room, and then nothing was written. */
+  /** Journals the prepared message; false, with nothing written, if there is no space. */
   accept(header: Header, codec: PayloadCodec, length: number): boolean {
     return this.#claimMessage(header, codec, length) !== FULL;
   }
@@ -173,7 +173,7 @@ export class ThreadJournal implements TimerTarget {
   /** First word of the message's entry, or FULL. */
   #claimMessage(header: Header, codec: PayloadCodec, length: number): number {
     const bytes = FRAME_BYTES + length;
-    // It may be one of them that has come back.
+    // Write handovers first: this message may be one of them coming back.
     this.#writeHandedOver();
     if (this.#freeCells() < this.#spareCells + 2 * cellsOf(bytes) + SENT_CELLS) return FULL;
     const word = this.#ring.tryClaim(bytes);
@@ -185,8 +185,8 @@ export class ThreadJournal implements TimerTarget {
   }
 
   /**
-   * Writes down the prepared message, and the end of the dead letter that it `replaces`. Then either `then` is called,
-   * when both are on disk, or `fail`, when the disk has refused them and they never will be. False without room.
+   * Journals the prepared message, and the end of the dead letter that it `replaces`. Calls `then` when both are on
+   * disk, or `fail` when the disk has refused them and they are withdrawn. False if there is no space.
    */
   acceptOrWithdraw(
     header: Header,
@@ -210,7 +210,7 @@ export class ThreadJournal implements TimerTarget {
     return true;
   }
 
-  /** Writes down a message in custody as it stands there; false when there is no room. */
+  /** Journals a message directly from custody; false if there is no space. */
   acceptAt(slot: number): boolean {
     const { words, bytes } = this.#dispatcher.view.custody;
     const at = slot + SLOT_FRAME;
@@ -221,41 +221,41 @@ export class ThreadJournal implements TimerTarget {
     return true;
   }
 
-  /** True when all these messages would be accepted, one after the other: lengths of their payloads, bytes. */
+  /** True if messages with these payload lengths, bytes, would all be accepted. */
   hasRoomFor(lengths: readonly number[]): boolean {
     let cells = this.#spareCells;
     for (const length of lengths) cells += 2 * cellsOf(FRAME_BYTES + length) + SENT_CELLS;
     return this.#freeCells() >= cells;
   }
 
-  /** A message of a turn was accepted, which may have to be noted as such: see `turn-sends.ts`. */
+  /** Reserves space for a SENT entry, which an open turn's accepted message may need: see `turn-sends.ts`. */
   expectSent(): void {
     this.#expected++;
   }
 
-  /** Notes what the turn known by `key` (origin, sequence) has sent, and is not over. */
+  /** Records a send of the unfinished turn identified by `key` (origin, sequence). */
   sent(key: readonly [number, number], place: number, digest: number): void {
     const word = this.#ring.tryClaim(SENT_BYTES);
     if (word === FULL) throw new Error(`no room in the journal's ring: free=${this.#freeCells()}`);
     writeSent(this.#ring, word, key, place, digest);
   }
 
-  /** A message or dead letter that the journal has is given up. */
+  /** Ends a journaled message or dead letter without handling it. */
   end({ origin, sequence }: MessageName): void {
     this.#buried.push(origin, sequence);
     this.#dispatcher.touch();
   }
 
   /**
-   * A durable message has become a dead letter; `frame` is the message when the journal does not have it yet. It is
-   * written with the open cycle if there is room, and else as soon as there is.
+   * Journals a durable message as a dead letter; `frame` is the message if the journal does not have it yet. It is
+   * written with the open cycle if there is space, and otherwise as soon as there is.
    */
   dead(mark: DeadMark, frame?: Uint8Array): void {
     if (this.#dead.push({ mark, frame }) === 1) this.#writeDead();
     this.#dispatcher.touch();
   }
 
-  /** The same for the message in a custody slot, which is finished next and must not be written down as done. */
+  /** Like {@link dead} for the message in a custody slot, which is finished next and must not be journaled as done. */
   deadIn(slot: number, mark: DeadMark): void {
     this.#deadSlot = slot;
     this.dead(mark);
@@ -267,7 +267,7 @@ export class ThreadJournal implements TimerTarget {
   }
 
   #writeDead(): void {
-    // One of them may have come back from another node.
+    // Write handovers first: one of these letters may have come back from another node.
     this.#writeHandedOver();
     const ring = this.#ring;
     let written = 0;
@@ -282,27 +282,27 @@ export class ThreadJournal implements TimerTarget {
     if (this.#dead.length > 0) ring.wantRoom();
   }
 
-  /** Takes the message back that was accepted last: it could not be sent. */
+  /** Retracts the most recently accepted message, because it could not be sent. */
   unaccept(): void {
     this.#ring.abort();
   }
 
   /**
-   * The receipt of the message that was accepted last, or the given one, which settles with the disk. The message is on
-   * its way and cannot be rejected any more: while the disk fails, the receipt waits.
+   * A receipt, new or given, that settles when the latest accepted message is on disk. The message has been sent and
+   * can no longer be rejected: while the disk fails, the receipt waits.
    */
   receipt(receipt: WaitingReceipt = new WaitingReceipt()): Receipt {
     this.onDisk(() => receipt.settle("accepted"));
     return receipt;
   }
 
-  /** Calls `then` when all that this thread has handed over by the end of the open cycle is on disk. */
+  /** Calls `then` when everything that this thread journals by the end of the open cycle is on disk. */
   onDisk(then: () => void, fail?: (error: Error) => void): void {
     this.#open.push({ position: 0, then, fail });
     this.#dispatcher.touch();
   }
 
-  /** A message in custody has ended; `handled` says that a turn did it. */
+  /** Records that a message in custody has ended; `handled` says that a turn handled it. */
   finished(slot: number, handled: boolean): void {
     this.#dispatcher.sends.forget(slot);
     if (slot === this.#deadSlot) {
@@ -312,13 +312,13 @@ export class ThreadJournal implements TimerTarget {
     const { words, doubles } = this.#dispatcher.view.custody;
     const at = slot + SLOT_FRAME;
     if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return;
-    // Main has no turns: what does not end there as a dead letter, another node has.
+    // Main runs no turns, so a message that is handled there was handed over to another node.
     const done = this.#dispatcher.gateway === undefined ? this.#handled : this.#handedOver;
     const list = handled ? done : this.#buried;
     list.push(doubles[(at >>> 1) + FRAME_OPERATION_F64], doubles[(at >>> 1) + FRAME_SEQUENCE_F64]);
   }
 
-  /** What was finished here for the sector that begins with `agent` is void; false when there is no room. */
+  /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
   voided(agent: number): boolean {
     const word = this.hasRoomFor([0]) ? this.#ring.tryClaim(ENTRY_BYTES) : FULL;
     if (word === FULL) return false;
@@ -327,7 +327,7 @@ export class ThreadJournal implements TimerTarget {
     return true;
   }
 
-  /** Messages that it had finished elsewhere (origin, sequence, …): takes those off the list that have room. */
+  /** Records messages that the sector finished on another node (origin, sequence, …), removing those that fit. */
   brought(agent: number, names: number[]): void {
     this.#writeItems(EntryKind.BROUGHT, names, 2, true, agent);
     this.#dispatcher.touch();
@@ -338,7 +338,7 @@ export class ThreadJournal implements TimerTarget {
     this.#outcomes.push(operation, agent, outcome);
   }
 
-  /** An agent's state has been saved in `slot`; `now` says that what made it is promised. */
+  /** An agent's state has been saved in `slot`; with `now` it is journaled in this cycle if it fits. */
   saved(agent: number, slot: number, now: boolean): void {
     if (agent >= this.#dispatcher.view.topology.agents) return;
     if (now && this.#state(agent, slot)) return;
@@ -349,7 +349,7 @@ export class ThreadJournal implements TimerTarget {
     wheel.schedule(nowMs + this.#checkpointMs, this, 0);
   }
 
-  /** An agent's state is no more. */
+  /** Records that an agent's state was deleted. */
   ended(agent: number): void {
     if (agent >= this.#dispatcher.view.topology.agents) return;
     this.#changed.delete(agent);
@@ -357,7 +357,7 @@ export class ThreadJournal implements TimerTarget {
     this.#dispatcher.touch();
   }
 
-  /** Writes an operation down; false when there is no room. */
+  /** Journals the start of an operation; false if there is no space. */
   opened(operation: number, plan: Uint8Array): boolean {
     const length = OPENED_DATA * 4 + plan.length;
     if (this.#freeCells() < this.#spareCells + 2 * cellsOf(length)) return false;
@@ -381,7 +381,7 @@ export class ThreadJournal implements TimerTarget {
     return true;
   }
 
-  /** Before the commit: what the cycle ended is put behind what it made. */
+  /** Before the commit: writes the cycle's completions, after the messages and states that it produced. */
   prepare(cycle: number): void {
     this.#expected = 0;
     this.#writeItems(EntryKind.DONE, this.#handled, 2, false);
@@ -421,7 +421,7 @@ export class ThreadJournal implements TimerTarget {
     ringDoorbell(this.#control);
   }
 
-  /** Looks how far the disk has come; true when something waited for that. */
+  /** Checks the writer's progress; true if that settled any waiter. */
   poll(): boolean {
     if (this.#isLockedOut && isRetryLockFree(this.#control)) this.#isFresh = true;
     const state = Atomics.load(this.#control, JOURNAL_STATE);
@@ -453,12 +453,12 @@ export class ThreadJournal implements TimerTarget {
     return settled > 0;
   }
 
-  /** Withdraws the entries that the disk has refused and tells their senders; returns how many were told. */
+  /** Withdraws the entries that the disk has refused and notifies their senders; returns how many. */
   #withdraw(fault: Error): number {
     const isWanted = this.#waiting.some(({ entries }) => entries !== undefined);
     this.#isLockedOut = isWanted && !tryRetryLock(this.#control, RetryLock.MAIN);
     if (!isWanted || this.#isLockedOut) return 0;
-    // The writer may have succeeded since the last look. It cannot try again while the lock is held.
+    // The writer may have succeeded since the last poll. It cannot retry while the lock is held.
     const isFailing = this.fault !== undefined;
     const { head, words } = this.#ring;
     const isRefused = ({ entries, position }: Waiting): boolean =>
@@ -476,7 +476,7 @@ export class ThreadJournal implements TimerTarget {
     return refused.length;
   }
 
-  /** Who waits for room is given turns again when there is some; how many. */
+  /** Resumes the agents and turns that wait for ring space, if there is some; returns how many. */
   #letGo(): number {
     const count = this.#held.size + this.#ending.length;
     if (count === 0 || !this.hasRoom) return 0;
@@ -488,7 +488,7 @@ export class ThreadJournal implements TimerTarget {
     return count;
   }
 
-  /** Somebody waits for the disk. */
+  /** True while anything waits for the disk. */
   get isWaiting(): boolean {
     return (
       this.#waiting.length > 0 ||
@@ -510,13 +510,13 @@ export class ThreadJournal implements TimerTarget {
     );
   }
 
-  /** States of a predecessor have changed for all we know; but what came out of the journal is there. */
+  /** Marks a predecessor's states as changed, since they may be; states restored from the journal are not. */
   adopt(agents: Iterable<number>): void {
     if (this.#isRestored && this.#dispatcher.ledger.committed === 0) return;
     for (const agent of agents) this.saved(agent, 0, false);
   }
 
-  /** Hands changed states over, as long as there is room; the rest follows. */
+  /** Writes changed states while there is space, and retries the rest later. */
   onTimer(): void {
     const { wheel, nowMs } = this.#dispatcher;
     this.#isScheduled = !this.#flush();
@@ -524,8 +524,8 @@ export class ThreadJournal implements TimerTarget {
   }
 
   /**
-   * At the end of a mesh: hands over all changed states, and waits for what somebody still waits for. What the disk
-   * does not take by then is lost, and `mesh.stop()` rejects.
+   * At shutdown: writes all changed states, and waits for pending callbacks. What the disk does not take by then is
+   * lost, and `mesh.stop()` rejects.
    */
   async flushAll(): Promise<void> {
     while ((!this.#flush() || this.isWaiting) && this.fault === undefined) {
@@ -538,7 +538,7 @@ export class ThreadJournal implements TimerTarget {
       Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
   }
 
-  /** The writer has ended: what is not on disk will not be. */
+  /** Fails all waiters, because the writer has ended and nothing more will reach the disk. */
   abandon(): void {
     this.poll();
     const errno = Atomics.load(this.#control, JOURNAL_ERRNO);
@@ -548,11 +548,11 @@ export class ThreadJournal implements TimerTarget {
     this.#open = [];
   }
 
-  /** False when there was no room for some. */
+  /** Writes the changed states; false if some did not fit. */
   #flush(): boolean {
     const { checkpoints } = this.#dispatcher.agents;
     for (const agent of this.#changed) {
-      // Half of the ring is for what somebody waits for.
+      // Keep space in reserve for entries that a caller waits for.
       if (this.#freeCells() < this.#spareCells * 2) return false;
       const slot = checkpoints.slotOf(agent);
       if (slot !== 0 && !this.#state(agent, slot)) return false;
@@ -567,7 +567,7 @@ export class ThreadJournal implements TimerTarget {
     const length = ENTRY_BYTES + bytes;
     const ring = this.#ring;
     let word = this.#states.get(agent) ?? FULL;
-    // In place, when the cycle has one already: of several only the last counts.
+    // Overwrite this cycle's earlier entry if it has the same size: only the last state counts.
     if (word === FULL || cellsOf(ring.words[word]) !== cellsOf(length)) {
       word = ring.tryClaim(length);
       if (word === FULL) return false;
@@ -590,7 +590,7 @@ export class ThreadJournal implements TimerTarget {
     return this.#ring.freeCells - ends - this.#expected * SENT_CELLS;
   }
 
-  /** Writes a list of items; what may wait does so when there is no room. */
+  /** Writes a list of items; with `mayWait`, those that do not fit stay in the list. */
   #writeItems(kind: number, list: number[], stride: number, mayWait: boolean, detail = 0): void {
     if (list.length === 0) return;
     const { words, doubles } = this.#ring;

@@ -12,19 +12,19 @@ import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { digestOf } from "./shared-payloads.ts";
 
-/** A context on its way from a healthy agent to those that have lost theirs. */
+/** A context copied from a healthy agent for agents that have lost theirs. */
 export interface SharedContext {
   readonly context: unknown;
-  /** Of the context as a receiver has it. */
+  /** Hash of the context as a receiver decodes it. */
   readonly hash: number;
 }
 
-/** Why there is none: the agent has none to share at this moment, or its module has no such thing. */
+/** Why no context can be shared: the agent has none right now, or its module does not support it. */
 export interface NoContext {
   readonly none: "now" | "ever";
 }
 
-/** What main asks a shard to heal: the agents [from, to) of one cluster that are of one behavior module. */
+/** Main's request to heal the agents [from, to) of one cluster that belong to one behavior module. */
 export interface HealRequest {
   readonly from: number;
   readonly to: number;
@@ -32,19 +32,19 @@ export interface HealRequest {
   readonly shared?: SharedContext;
 }
 
-/** Which agents, by their index less `from`, got what. */
+/** The repairs made, as agent indices relative to `from`. */
 export interface Treated {
   readonly restarted: readonly number[];
   readonly replaced: readonly number[];
   readonly informed: readonly number[];
-  /** Of the restarted and replaced: their context is not what was shared with them. */
+  /** Restarted or replaced agents whose context differs from the shared one. */
   readonly misinformed: readonly number[];
   readonly broughtHome: boolean;
 }
 
 type Places = Record<"restarted" | "replaced" | "informed" | "misinformed", number[]>;
 
-/** Heals the agents of this thread that main names, and lends their contexts. */
+/** Repairs the agents of this thread that main names, and shares their contexts. */
 export class Treatments {
   readonly #dispatcher: Dispatcher;
 
@@ -53,8 +53,8 @@ export class Treatments {
   }
 
   /**
-   * Begins every agent of the range anew that is not up, with a clean record, and gives its cluster a lead of its
-   * own again. Resolves when each `init` has settled; whether that went well is for the caller to see.
+   * Restarts every agent of the range that is not up, with a clean failure record, and ends its cluster's adoption.
+   * Resolves when each `init` has settled; the caller must check whether it succeeded.
    */
   async heal(request: HealRequest): Promise<Treated> {
     const { view, plan, agents, roles } = this.#dispatcher;
@@ -68,10 +68,10 @@ export class Treatments {
       (state[agent] === QUARANTINED ? treated.replaced : treated.restarted).push(agent - from);
       agents.failures.forgive(agent);
       const expectedHash = view.registry.contextHash[agent];
-      // Whatever it loads or is lent now is what it is to have.
+      // The context that it loads or adopts now becomes the reference.
       agents.contexts.forget(agent);
       const ready = agents.restart(agent);
-      // Before its first turn: requests are answered between turns, and this follows its `init` at once.
+      // This runs before its first turn: requests are handled between turns, and it follows `init` directly.
       const inform = (): void => this.#inform(agent, shared, expectedHash, agent - from, treated);
       if (ready === undefined) inform();
       else starting.push(ready.then(inform));
@@ -81,14 +81,14 @@ export class Treatments {
     return { ...treated, broughtHome };
   }
 
-  /** Lends the context of an agent, or says why not. */
+  /** Returns a copy of an agent's context, or why there is none. */
   share(agent: number): SharedContext | NoContext {
     const { agents, view, answers } = this.#dispatcher;
     const cell = agents.cellOf(agent);
     const { context: contextOf, adoptContext } = cell?.behavior ?? {};
     if (cell !== undefined && (contextOf === undefined || adoptContext === undefined))
       return { none: "ever" };
-    // One that is in the middle of a turn has a state in the middle of a change.
+    // In the middle of a turn, the state may be half changed.
     if (cell?.alive !== true || cell.busy || view.registry.state[agent] !== ACTIVE)
       return { none: "now" };
     const context = answers.copyOf(cell.behavior.context?.(cell.state));
@@ -119,8 +119,8 @@ export class Treatments {
   }
 
   /**
-   * `misinformed` when the context that the agent then has is not the one that it was given; `kept` when adopting it
-   * would have overwritten stored state, and was undone.
+   * `misinformed` if the agent's resulting context differs from the given one; `kept` if adopting it would have
+   * overwritten stored state, and was undone.
    */
   #adopt(cell: AgentCell, { context, hash }: SharedContext): "informed" | "misinformed" | "kept" {
     const { answers, agents } = this.#dispatcher;
@@ -128,7 +128,7 @@ export class Treatments {
     const isRestored = agents.checkpoints.has(cell.self);
     const snapshot = (): unknown => answers.copyOf(behavior.snapshot?.(cell.state));
     const stored = isRestored ? snapshot() : undefined;
-    // Each has a copy of its own.
+    // Each agent gets its own copy.
     cell.state = behavior.adoptContext?.(cell.state, answers.copyOf(context), cell.context);
     if (isRestored && !isDeepStrictEqual(snapshot(), stored)) {
       agents.reloadState(cell);

@@ -1,4 +1,4 @@
-/** What keeps a message that waits at an agent from a turn. */
+/** Checks that can deny a waiting message its turn. */
 import { RouteMark } from "../../coordination/routes.ts";
 import {
   FRAME_CREATED_F64,
@@ -16,14 +16,14 @@ import { DeadLetterCode } from "./dead-letter-code.ts";
 import { extendedDeadline } from "./debugger-pauses.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
-/** Of an ASK for a sign of life, as it stands in the word of a frame's type. */
+/** The flag of a liveness probe, shifted to its position in a frame's type word. */
 export const PROBE: number = FrameFlag.PROBE << 16;
-/** Nothing does. */
+/** The message may have its turn. */
 export const NO_BAR = -1;
 
 const { REVOKED } = RouteMark;
 
-/** Why the message in `slot` gets no turn any more, a {@link DeadLetterCode}, or {@link NO_BAR}. */
+/** Why the message in `slot` gets no turn: a {@link DeadLetterCode}, or {@link NO_BAR}. */
 export function barOf(dispatcher: Dispatcher, cell: AgentCell, slot: number): number {
   const { view, nowMs, trust, operations } = dispatcher;
   const { words, doubles } = view.custody;
@@ -38,7 +38,7 @@ export function barOf(dispatcher: Dispatcher, cell: AgentCell, slot: number): nu
   const isWord = kind === FrameKind.TELL || kind === FrameKind.ASK;
   const sender = words[at + FRAME_SOURCE];
   if (!isWord || sender < 0 || trust === undefined || view.routes.isClear) return NO_BAR;
-  // Its sender was believed when it came, and it has waited since: a child's keys are those of who it descends from.
+  // The sender may have been revoked while the message waited. A child is identified by its ancestor's keys.
   const saidMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
   if (!trust.isVoid(view.routes.homeOf(sender), saidMs)) return NO_BAR;
   trust.refusedRevoked();
@@ -57,7 +57,7 @@ export function deadlineOf({ custody, threadDoubles }: ThreadView, slot: number)
   return extendedDeadline(threadDoubles[0], doubles[(at >>> 1) + FRAME_CREATED_F64], deadlineMs);
 }
 
-/** Whether a message of this type is not for the agent, nor its answer for anybody: its keys are revoked. */
+/** Whether the agent's keys are revoked, so that it may neither get nor answer a message of this type. */
 export function isShunned(marks: Uint16Array, { identity }: AgentCell, type: number): boolean {
   const isRevoked = (marks[identity] & REVOKED) !== 0;
   return isRevoked && frameKind(type) !== FrameKind.SIGNAL && (type & PROBE) === 0;

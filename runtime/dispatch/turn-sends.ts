@@ -19,7 +19,7 @@ import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Header } from "./header.ts";
 
-/** Of a digest's bytes so many, that a double holds them. */
+/** Bytes of the digest that are kept, so that it fits in a double. */
 const DIGEST_BYTES = 6;
 
 /** What an open turn has sent durably. */
@@ -27,13 +27,13 @@ export interface TurnSends {
   readonly agent: number;
   readonly sequence: number;
   readonly createdMs: number;
-  /** Under which the journal knows the turn: origin and sequence; undefined when a crash does not repeat it. */
+  /** The turn's key in the journal: origin and sequence; undefined if a crash does not repeat the turn. */
   readonly key: readonly [number, number] | undefined;
-  /** What an earlier try of the turn has sent, and this one has not come to yet: how often, by digest. */
+  /** Sends of an earlier try of the turn that this try has not repeated yet: counts by digest. */
   readonly left: Map<number, number>;
   /** Sent since the last commit. */
   fresh: number[];
-  /** Where the notes stand in custody, and the place of the next one. */
+  /** Custody slots of the send records; `place` is the position of the next one. */
   readonly slots: number[];
   place: number;
   isOver: boolean;
@@ -43,18 +43,18 @@ export interface TurnSends {
   isSettled: boolean;
 }
 
-/** What a predecessor's turn had sent: notes in custody. */
+/** A record in custody of a send by a predecessor's turn. */
 interface Left {
   readonly slot: number;
   readonly note: SentBelonging;
 }
 
 /**
- * Durable messages of turns that are still open when their cycle is committed, because they await something or wait
- * for room: on disk and on their way before the turn is over. If the worker or the process dies then, the turn is
- * repeated; what it had sent is not. A note of each stands in custody, and of those turns that the journal repeats in
- * the journal, from the commit that made it true until the commit that ends its turn. When another node takes the
- * message over it brings them along: `brought-sends.ts`.
+ * Deduplicates the durable sends of repeated turns. A turn that awaits or waits for capacity is still open when its
+ * cycle commits, so its durable messages are on disk and in transit before it ends. If the worker or process dies then,
+ * the turn is repeated but those sends are not. Each send is recorded in custody, and also in the journal if the
+ * journal repeats the turn, from the commit of the send until the commit that ends the turn. When another node takes
+ * the message over, the records travel with it: `brought-sends.ts`.
  */
 export class OpenSends {
   readonly #dispatcher: Dispatcher;
@@ -69,14 +69,14 @@ export class OpenSends {
   /** Digest of the prepared message, of which `length` bytes are the payload. */
   digest({ target, priority, flags, release }: Header, length: number): number {
     const shape = flags & (FrameFlag.NOTHING | FrameFlag.NUMBER);
-    // Priority 3 beyond an agent's share is 2, and the share is another one at the next try.
+    // Treat priority 3 as 2: the rate limit may lower it in one try and not in the next.
     const said = Math.min(priority, 2);
     const hash = createHash("sha256").update(Float64Array.of(target, said, shape, release));
     if (length > 0) hash.update(this.#dispatcher.codec.bytes.subarray(0, length));
     return hash.digest().readUIntBE(0, DIGEST_BYTES);
   }
 
-  /** A turn of the agent begins: what an earlier try of it has sent is known by what the turn is of now. */
+  /** At the start of a turn: looks up the sends of any earlier try, by the turn's current message. */
   begin(cell: AgentCell): void {
     if (this.#left.size > 0) this.of(cell);
   }
@@ -89,7 +89,7 @@ export class OpenSends {
     return more.sends;
   }
 
-  /** Whether an earlier try of the turn has sent the same already; then this try has come to it. */
+  /** Whether an earlier try of the turn already sent this message; consumes that record if so. */
   repeats({ left }: TurnSends, digest: number): boolean {
     const times = left.get(digest) ?? 0;
     if (times === 0) return false;
@@ -97,7 +97,7 @@ export class OpenSends {
     return true;
   }
 
-  /** The turn has sent something as of the open cycle. */
+  /** Records a send of the turn in the open cycle. */
   note(turn: TurnSends, digest: number): void {
     if (turn.isOver) return;
     turn.fresh.push(digest);
@@ -105,7 +105,7 @@ export class OpenSends {
     this.#dispatcher.journal?.expectSent();
   }
 
-  /** Before the commit: notes what turns have sent that go on. */
+  /** Before the commit: saves the send records of turns that are still open. */
   write(): void {
     if (this.#fresh.size === 0) return;
     for (const turn of this.#fresh) if (!turn.isOver) this.#write(turn);
@@ -121,7 +121,7 @@ export class OpenSends {
     delete cell.more.sends;
   }
 
-  /** The agent's turn is cut off in the open cycle: what it has sent stays noted for whoever repeats it. */
+  /** The agent's turn is cut off in the open cycle: keeps its send records for the repeat. */
   leave(cell: AgentCell): void {
     this.write();
     if (cell.extras?.sends === undefined && this.#left.size === 0) return;
@@ -132,7 +132,7 @@ export class OpenSends {
       this.adopt(slot, belongingIn(custody, slot) as SentBelonging);
   }
 
-  /** Digests of what the turn of the message in this slot had sent, if some of it was sent by this thread. */
+  /** Digests of what the turn for the message in this slot had sent, if this thread sent any of it. */
   notedOf(slot: number): readonly number[] {
     if (this.#left.size === 0) return [];
     const { custody } = this.#dispatcher.view;
@@ -147,9 +147,9 @@ export class OpenSends {
     return [...broughtSendsAt(custody, at), ...digests];
   }
 
-  /** What was found in custody, or put there from a cut. */
+  /** Takes over a record that was found in custody, or put there from a cut. */
   adopt(slot: number, note: SentBelonging): void {
-    // Of another mesh's cut: in one without a journal nothing durable is sent.
+    // It comes from another mesh's cut; a mesh without a journal sends nothing durable.
     if (this.#dispatcher.journal === undefined) {
       this.#dispatcher.giveBack(slot);
       return;
@@ -159,7 +159,7 @@ export class OpenSends {
     else others.push({ slot, note });
   }
 
-  /** Of what was found keeps what is of one of these messages; operations may be gone on with by main. */
+  /** Keeps only the adopted records of these messages, and those of operations, which main may resume. */
   keep(messages: readonly number[]): void {
     if (this.#left.size === 0) return;
     const { words } = this.#dispatcher.view.custody;
@@ -169,7 +169,7 @@ export class OpenSends {
     this.#drop(({ note }) => note.createdMs !== 0 && !names.has(nameOf(note.agent, note)));
   }
 
-  /** Whether the turn of the message in this slot was open, and had sent something, when its thread or node let go. */
+  /** Whether the turn for the message in this slot was open, and had sent something, on its previous thread or node. */
   isOpen(agent: number, slot: number): boolean {
     if (broughtSendsAt(this.#dispatcher.view.custody, slot + SLOT_FRAME).length > 0) return true;
     if (this.#left.size === 0) return false;
@@ -177,7 +177,7 @@ export class OpenSends {
     return this.#left.get(agent)?.some(({ note }) => nameOf(agent, note) === name) === true;
   }
 
-  /** The message in a slot has ended, whether or not it had a turn again. */
+  /** Drops the records of a message that has ended, whether or not its turn was repeated. */
   forget(slot: number): void {
     if (this.#left.size === 0) return;
     const target = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TARGET];
@@ -185,7 +185,7 @@ export class OpenSends {
     this.#drop(({ note }) => nameOf(note.agent, note) === name);
   }
 
-  /** The sector's part of an operation, by the number of its first attempt, has ended. */
+  /** Drops the records of an ended operation part, by the number of its first attempt. */
   forgetOperation(root: number): void {
     if (this.#left.size === 0) return;
     this.#drop(({ note }) => note.createdMs === 0 && Math.abs(note.sequence) === root);

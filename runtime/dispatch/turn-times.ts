@@ -10,7 +10,7 @@ export class TurnTimes {
   readonly #view: ThreadView;
   /** By agent: how long its open turn ran before its first `await`, ms. */
   readonly #beforeAwaitMs: Float32Array;
-  /** The agent's own time in the turn that ended last, at least, ms. */
+  /** A lower bound on the agent's own time in the latest finished turn, ms. */
   lastMs = 0.5;
 
   constructor(view: ThreadView) {

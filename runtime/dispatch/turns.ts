@@ -40,10 +40,10 @@ import { isTimeoutError } from "./timeout-error.ts";
 import { barOf, isShunned, NO_BAR, PROBE } from "./turn-bars.ts";
 import { TurnTimes } from "./turn-times.ts";
 
-/** Turns of one agent before the next one gets its own: what fairness costs and gives. */
+/** Consecutive turns of one agent before the next agent is served: trades fairness against throughput. */
 const TURNS_AN_AGENT = 16;
 /**
- * Turns before the cycle commits and timers, lanes and the event loop are looked at again. Each commit may wake another
+ * Turns before the cycle commits and checks timers, lanes and the event loop again. Each commit may wake another
  * thread, which costs as much as a hundred short turns.
  */
 const TURNS_A_CYCLE = 2048;
@@ -56,17 +56,17 @@ const FIRST_SUSPENSIONS = 64;
 const FEWEST_SUSPENSIONS = 4;
 const SHORT_GAP_MS = 20;
 const UNMEASURED = { rttMs: 0, processingMs: 0 };
-/** Time for them, ms, while releases are to be made, which are to be punctual to well under a millisecond. */
+/** Time budget for a cycle's turns while releases are pending, ms: those must be punctual to well under 1 ms. */
 const CYCLE_WITH_RELEASES_MS = 0.25;
 
 const { FROZEN } = RouteMark;
 
-/** Gives agents their turns: one message at a time each, everything after it accounted for. */
+/** Runs agents' turns, one message at a time per agent, and records each turn's outcome. */
 export class Turns {
   readonly times: TurnTimes;
   readonly #dispatcher: Dispatcher;
   readonly #marks: Uint16Array;
-  /** When the current turn began; the end of the one before, to read the clock once a turn. */
+  /** When the current turn began. It is the end of the previous one, so that the clock is read once per turn. */
   #sinceMs = 0;
   /** Turns that the next cycle may suspend, while there is a backlog; 0 when the last cycle left none. */
   #suspendable = 0;
@@ -74,7 +74,7 @@ export class Turns {
     this.#resume(cell, slot, value, error),
   );
 
-  /** How the turns end that wait for room for what they have sent. */
+  /** Continuations of the turns that wait for their sends to go out. */
   readonly #unsent = new WeakMap<AgentCell, () => void>();
 
   constructor(dispatcher: Dispatcher) {
@@ -94,7 +94,7 @@ export class Turns {
     );
   }
 
-  /** Serves those who have messages, oldest claim first, within the cycle's budget; returns the turns. */
+  /** Serves runnable agents in queue order, within the cycle's budget; returns the number of turns. */
   run(): number {
     const { runQueue, releases, trust } = this.#dispatcher;
     const startMs = this.#dispatcher.nowMs;
@@ -132,21 +132,21 @@ export class Turns {
     return TURNS_AN_AGENT;
   }
 
-  /** Puts a message back whose turn the journal would have no room for. */
+  /** Puts a message back if the journal has no space for its turn. */
   #isHeld(cell: AgentCell, slot: number): boolean {
     const { journal, mailboxes, view } = this.#dispatcher;
     if (journal === undefined || !this.#isPromised(cell, slot) || journal.hasRoom) return false;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
     const type = words[at + FRAME_TYPE];
-    // Of an operation the mailbox holds no bytes.
+    // An operation counts no bytes against the mailbox.
     const bytes = frameKind(type) === FrameKind.OPERATION ? 0 : words[at + FRAME_LENGTH];
     mailboxes.pushFront(cell.self, framePriority(type), slot, bytes);
     journal.hold(cell.self);
     return true;
   }
 
-  /** Whether what the turn does is promised to outlive the process. */
+  /** Whether the turn's effects must be journaled. */
   #isPromised(cell: AgentCell, slot: number): boolean {
     const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
     return (
@@ -198,7 +198,7 @@ export class Turns {
     }
     this.#dispatcher.ports.failpoint?.("turn-returned");
     control[CONTROL_CURRENT] = 0;
-    // The turn itself may have ended the incarnation (a child's escalation): its message was spent then.
+    // The turn itself may have ended the incarnation (a child's escalation), which consumed its message.
     if (!cell.alive) {
       if (isThenable(result)) result.then(undefined, ignore);
       return;
@@ -220,7 +220,7 @@ export class Turns {
       this.#hold(cell);
       this.#whenSent(cell, result);
     } else {
-      // What an agent sends itself holds nobody up, and is not to be lost either.
+      // Sends to itself do not block the agent, but are staged too so that they are not lost.
       if (cell.sendsLoose > 0) this.#stage(cell);
       this.#measure(cell);
       this.#complete(cell, result, snapshot);
@@ -233,7 +233,7 @@ export class Turns {
     if (snapshot !== 0) this.#dispatcher.agents.checkpoints.discard(cell.self, snapshot);
   }
 
-  /** Gives the message to the hook of the behavior that it is for. */
+  /** Passes the message to the right hook of the behavior. */
   #handle(cell: AgentCell, slot: number, type: number, message: unknown): unknown {
     const { behavior, state } = cell;
     const kind = frameKind(type);
@@ -242,7 +242,7 @@ export class Turns {
     if (kind === FrameKind.OPERATION && this.#dispatcher.operations.isActing(slot, cell.self))
       return behavior.act?.(state, message, cell.context);
     this.#dispatcher.ports.overhear?.(cell.address, EnclosedMessage.contentOf(message));
-    // A field that is nearly always absent, and a look at a prototype: what guards and tokens cost who has none.
+    // Fast path: without guards and tokens, the cost is one field test and one `instanceof`.
     if (behavior.guarded === undefined && !(message instanceof EnclosedMessage))
       return behavior.receive(state, message, cell.context);
     const refusal = this.#dispatcher.admittance.refusal(cell, slot, message);
@@ -250,14 +250,14 @@ export class Turns {
   }
 
   /**
-   * Puts those sends of the turn that wait for room into custody, so that it can end with them there: what it has sent
-   * and that it is done become true together. False when that cannot be; then it ends with the last of them.
+   * Stages the turn's waiting sends in custody, so that they commit together with the end of the turn. False if they do
+   * not fit; the turn then ends when the last of them is sent.
    */
   #stage(cell: AgentCell): boolean {
     return cell.sendsLoose === 0 || this.#dispatcher.outbox.stage(cell);
   }
 
-  /** A turn has ended of which some sends wait in custody: its agent takes no other before they have gone. */
+  /** After a turn whose sends wait in custody: blocks the agent's next turn until they have gone out. */
   #holdUntilSent(cell: AgentCell): void {
     if (cell.sendsWaiting === 0 || !cell.alive) return;
     this.#hold(cell);
@@ -278,9 +278,9 @@ export class Turns {
     this.#dispatcher.clockStale = false;
   }
 
-  /** A sign of life: that it got its turn, and that what it stands for, if it does for something, answers. */
+  /** Answers a liveness probe: the agent got its turn, and its remote system, if any, responds. */
   #answerProbe(cell: AgentCell): unknown {
-    // No measure of how long its work takes.
+    // A probe's duration says nothing about the agent's processing time.
     cell.more.measured ??= UNMEASURED;
     const probe = cell.behavior.probe?.(cell.state, cell.context);
     return isThenable(probe) ? probe.then(nothing) : undefined;
@@ -292,13 +292,13 @@ export class Turns {
     return cell.behavior.signal?.(cell.state, signal, cell.context);
   }
 
-  /** The turn goes on when the promise settles. */
+  /** Suspends the turn until the promise settles. */
   #suspend(cell: AgentCell, promise: PromiseLike<unknown>): void {
     this.#hold(cell);
     this.#suspensions.begin(cell, cell.slot, promise);
   }
 
-  /** The agent takes no other turn until this one goes on. */
+  /** Blocks the agent's other turns until this one resumes. */
   #hold(cell: AgentCell): void {
     const { view, ports } = this.#dispatcher;
     const { registry } = view;
@@ -325,7 +325,7 @@ export class Turns {
     const nowMs = ports.clock.nowMs();
     const continuedMs = (nowMs - this.#dispatcher.nowMs) / (this.#suspensions.size + 1);
     this.#dispatcher.nowMs = nowMs;
-    // Continuations run between cycles, and a long row of them is both a backlog and progress.
+    // Continuations run between cycles, and a long run of them is both a backlog and progress.
     this.#dispatcher.stalls?.busy(nowMs);
     view.control[CONTROL_CYCLES]++;
     let snapshot = 0;
@@ -362,21 +362,21 @@ export class Turns {
     this.#dispatcher.nudge();
   }
 
-  /** Puts an agent that has messages in line, if it can take a turn. */
+  /** Queues an agent that has messages, if it can take a turn. */
   wake(agent: number): void {
     const { mailboxes, runQueue } = this.#dispatcher;
     if (mailboxes.depth[agent] > 0 && !this.isBusy(agent)) runQueue.push(agent);
   }
 
-  /** The turn has nothing left to do but to send what waits for room. */
+  /** Completes the turn once its waiting sends have gone out. */
   #whenSent(cell: AgentCell, value: unknown): void {
     const { slot } = cell;
     this.#unsent.set(cell, () => this.#resume(cell, slot, value, undefined));
   }
 
   /**
-   * The last of a cell's waiting sends has found room. Its turn ends in the same cycle, not in a later one: a death in
-   * between would have the message delivered, and its sends made, again.
+   * Called when a cell's last waiting send has gone out. The turn must end in the same cycle: a death in between would
+   * redeliver its message and repeat its sends.
    */
   onSendsDone(cell: AgentCell): void {
     const end = this.#unsent.get(cell);
@@ -402,7 +402,7 @@ export class Turns {
       if (extras?.stopping === true) agents.failures.ended(cell);
       return;
     }
-    // Undefined for a refusal. Results have a state, so they are spared the slower look.
+    // Undefined for a refusal. Checking `state` first spares READY results the slower `isRefusal`.
     let result: Result | undefined;
     // Saving and answering can both fail, and neither may count unless both succeed.
     let snapshot = prepared;
@@ -450,7 +450,7 @@ export class Turns {
 
   /**
    * The current turn threw. A refusal, a snapshot that cannot be saved and a timeout end just this turn. Anything else
-   * is a failure: the message is spent, and the supervisor decides on the agent.
+   * is a failure: the message is consumed, and the supervisor decides what happens to the agent.
    */
   fail(cell: AgentCell, thrown: unknown): void {
     const { view, agents } = this.#dispatcher;
@@ -475,10 +475,10 @@ export class Turns {
       this.#expireRunning(cell);
       return;
     }
-    // It does not change over any more: whoever follows it begins with the version that holds, and with what is owed.
+    // Cancel the pending reload: the next incarnation starts with the current version and any rollback state.
     if (cell.extras?.nextBehavior !== undefined) delete cell.extras.nextBehavior;
     this.spend(cell, thrownMessage(error, MAX_REASON), error);
-    // An `init` that this brings about and that does not return is this message's doing.
+    // If the restart's `init` hangs, the watchdog blames this message.
     const { control } = view;
     control[CONTROL_CURRENT_SLOT] = slot;
     control[CONTROL_CURRENT] = cell.self + 1;
@@ -488,7 +488,7 @@ export class Turns {
 
   /** An answer or a sent message that cannot be copied: a restart would fix nothing. */
   #asRefusal(cell: AgentCell, { code, message }: UnsupportedValueError): RefusalError {
-    // Logged, because the sender of a tell hears nothing of it.
+    // Logged, because the sender of a tell gets no error.
     this.#dispatcher.ports.log.warn({ actor: cell.address, code }, message);
     return refuse(code, message);
   }
@@ -533,7 +533,7 @@ export class Turns {
     burials.bury(slot, DeadLetterCode.EXPIRED);
   }
 
-  /** Ends the message of a turn that will not complete, telling whoever asked why, and what was `thrown`. */
+  /** Consumes the message of a turn that will not complete. An asker gets the reason and what was `thrown`. */
   spend(cell: AgentCell, reason: string, thrown?: unknown): void {
     const { view, agents, answers, operations, outbox, ledger, plan } = this.#dispatcher;
     const slot = cell.slot;
@@ -555,9 +555,8 @@ export class Turns {
   }
 
   /**
-   * Ends an open turn as the death of its worker would: its message, if it is one agent's own, is the next in the
-   * mailbox again, for whoever has that next; an operation is as open as before. At the end of the mesh only what is
-   * promised to outlive it has somebody.
+   * Cuts off an open turn as its worker's death would. An ordinary message returns to the front of the mailbox for the
+   * agent's next host, and an operation stays open. At shutdown, only durable or journaled turns are cut off.
    */
   cutOff(cell: AgentCell, isMeshEnd: boolean): void {
     const { view, mailboxes, operations, sends } = this.#dispatcher;
@@ -570,11 +569,11 @@ export class Turns {
     const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0;
     if (isMeshEnd && !(isOperation ? operations.isJournaled(slot) : isDurable)) return;
     unstashRunning(cell);
-    // Whoever has the message next is to know what it has sent, also in the open cycle: that is not sent again.
+    // Keep the record of its sends, including those of the open cycle, so that the repeat does not resend them.
     sends.leave(cell);
     const controller = cell.extras?.controller;
     this.#endTurn(cell);
-    // The end of the incarnation, which follows, aborts what the turn still does.
+    // Keep the controller: the end of the incarnation, which follows, aborts the turn's remaining work.
     if (controller !== undefined) cell.more.controller = controller;
     if (isOperation) {
       operations.skip(slot, cell.self, true);

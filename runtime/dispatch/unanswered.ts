@@ -13,14 +13,14 @@ interface Silence {
   hasFailed: boolean;
 }
 
-/** Characters of what a failed probe says that are kept. */
+/** Characters of a failed probe's error that are kept. */
 const MAX_REASON = 200;
 const ESCALATE_AT = failureClass("TRANSIENT_NETWORK").escalateAt;
 
 /**
- * Probes of agents that stand for something elsewhere, and that failed or were not answered (spec 6.1): with each that
- * fails, and at each heartbeat that finds one owed, one more is missed and another is sent, after a wait that doubles;
- * after 30 s without an answer the agent has crashed.
+ * Tracks failed and unanswered probes of remote agents. Each failure, and each heartbeat that finds a probe unanswered,
+ * counts as a miss and schedules a retry with exponential back-off. After 30 s without an answer the agent counts as
+ * crashed.
  */
 export class Unanswered implements TimerTarget {
   readonly #dispatcher: Dispatcher;
@@ -40,12 +40,12 @@ export class Unanswered implements TimerTarget {
     else silence.hasFailed = false;
   }
 
-  /** Something was heard of it: the answer to a probe, or its end. */
+  /** Clears the agent's record: a probe was answered, or the agent has ended. */
   heard(agent: number): void {
     this.#silent.delete(agent);
   }
 
-  /** At a heartbeat: true when the agent owes an answer, so that no other probe goes out now. */
+  /** At a heartbeat: true if a probe is still unanswered, in which case no new one is sent now. */
   isMissed(agent: number): boolean {
     const silence = this.#silent.get(agent);
     if (silence === undefined) return false;
@@ -68,10 +68,10 @@ export class Unanswered implements TimerTarget {
     return true;
   }
 
-  /** A probe came back with an error: nothing is to be waited for, and a heartbeat is missed at once. */
+  /** A probe failed, which counts as a missed heartbeat immediately. */
   failed(agent: number, error: unknown): void {
     const silence = this.#silent.get(agent);
-    // Of a probe that was overtaken: the one that is owed now has not failed.
+    // Ignore the failure of a superseded probe.
     if (silence === undefined || silence.hasFailed) return;
     silence.hasFailed = true;
     this.#miss(agent, silence, String((error as Error)?.message ?? error));

@@ -5,8 +5,8 @@ import type { EndReason } from "./agents.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /**
- * Death watch: who wants to hear of whose end. Kept where the watched actor lives; a watch across threads is
- * asked for there, and asked for again when that thread comes back from the dead. Actors are named by ref, not by row.
+ * Death watch. A watch is kept on the watched actor's thread. A watch across threads is registered there by a request,
+ * which is repeated when that thread is replaced. Actors are named by ref, not by row.
  */
 export class Watches {
   readonly #dispatcher: Dispatcher;
@@ -39,13 +39,13 @@ export class Watches {
     this.#ask("unwatch", watcher, watched);
   }
 
-  /** The watcher of this thread has been told of the end: there is nothing to ask for again. */
+  /** A local watcher has received the signal, so its watch need not be registered again. */
   heard(watcher: number, watched: number): void {
     const watchers = this.#remote.get(watched);
     if (watchers?.delete(watcher) === true && watchers.size === 0) this.#remote.delete(watched);
   }
 
-  /** A thread has a new incarnation: what it was asked to watch it has forgotten. */
+  /** Registers watches again on a replaced thread, which has lost them. */
   renew(thread: number): void {
     const { placement } = this.#dispatcher.view;
     for (const [watched, watchers] of this.#remote) {
@@ -54,7 +54,7 @@ export class Watches {
     }
   }
 
-  /** Who of this thread watches whom, by row. Children whose row has been reused are left out. */
+  /** The watches of this thread's watchers, by row. Children whose row has been reused are left out. */
   *ofThisThread(): Iterable<readonly [watcher: number, watched: number]> {
     for (const [watcher, watched] of this.#pairs())
       if (this.#isCurrent(watcher) && this.#isCurrent(watched))
@@ -68,7 +68,7 @@ export class Watches {
       for (const watcher of watchers) yield [watcher, watched];
   }
 
-  /** The actor of this thread has ended. */
+  /** Notifies the watchers of a local actor that has ended. */
   ended(watched: number, reason: EndReason): void {
     const watchers = this.#watchers.get(watched);
     if (watchers === undefined) return;
@@ -77,8 +77,8 @@ export class Watches {
   }
 
   /**
-   * How an actor of this thread has ended; undefined while it lives. Who waits for a restart, or has yet to
-   * begin in the start of its worker, has no incarnation either, but will have one.
+   * How a local actor has ended; undefined while it lives. An agent that waits for a restart, or for its worker to
+   * start, has no incarnation but has not ended.
    */
   #endOf(ref: number): EndReason | undefined {
     if (!this.#isCurrent(ref)) return "stopped";

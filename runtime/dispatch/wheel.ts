@@ -14,13 +14,13 @@ const NODE_LIMIT = 0x400000;
 
 /**
  * The timers of a thread: a hashed wheel (Varghese and Lauck) of 4,096 slots of one tick, by default 1 ms. Scheduling
- * and cancelling take constant time and allocate nothing; a timer further away than a turn of the wheel is
- * looked at once a turn. Timers of one tick fire in the order in which they were scheduled.
+ * and cancelling take constant time and allocate nothing. A timer more than one revolution away is checked once per
+ * revolution. Timers of one tick fire in the order in which they were scheduled.
  */
 export class TimerWheel {
   readonly #first = new Int32Array(SLOTS);
   readonly #last = new Int32Array(SLOTS);
-  /** One bit a slot that has timers, so that the next one is found without walking. */
+  /** One bit per occupied slot, so that the next one is found without walking the slots. */
   readonly #occupied = new Int32Array(WORDS);
   #next = new Int32Array(1024);
   #previous = new Int32Array(1024);
@@ -37,7 +37,7 @@ export class TimerWheel {
   /** The tick up to which timers have fired. */
   #tick: number;
 
-  /** Timers that were scheduled since {@link stop}; undefined while the wheel turns. */
+  /** Timers that were scheduled since {@link stop}; undefined while the wheel runs. */
   #sinceStop: TimerId[] | undefined;
   #stoppedMs = 0;
 
@@ -87,7 +87,7 @@ export class TimerWheel {
       return 0;
     }
     let fired = 0;
-    // After a long sleep one turn of the wheel passes every slot.
+    // After a long sleep, one revolution visits every slot.
     if (now - this.#tick > SLOTS) this.#tick = now - SLOTS;
     while (this.#tick < now) {
       const slot = (this.#tick + 1) & MASK;
@@ -100,7 +100,7 @@ export class TimerWheel {
       this.#tick++;
       fired += this.#fire(slot, nowMs, limit - fired);
       if (fired < limit) continue;
-      // The slot may have more: it is looked at again.
+      // The slot may have more due timers, so visit it again.
       this.#tick--;
       break;
     }
@@ -114,8 +114,8 @@ export class TimerWheel {
   }
 
   /**
-   * Turns again. With `shift` the timers of before the stop are as much later as it lasted; those that were scheduled
-   * meanwhile, and all without `shift`, keep their time and fire at once where that has passed.
+   * Resumes the wheel. With `shift`, timers from before the stop are postponed by its length. Timers scheduled
+   * meanwhile, and all timers without `shift`, keep their time and fire at once if it has passed.
    */
   go(nowMs: number, shift: boolean): void {
     const begun = this.#sinceStop;
@@ -136,7 +136,7 @@ export class TimerWheel {
     }
   }
 
-  /** All timers and the wheel itself are `ticks` later. */
+  /** Postpones all timers, and the wheel itself, by `ticks`. */
   #turnBy(ticks: number): void {
     const lists: (readonly [first: number, last: number])[] = [];
     for (let slot = 0; slot < SLOTS; slot++) lists.push([this.#first[slot], this.#last[slot]]);
@@ -159,13 +159,13 @@ export class TimerWheel {
 
   /** The node of a timer that still waits, or 0. */
   #nodeOf(id: TimerId): number {
-    // No remainder operator: of numbers beyond 32 bits it is a call into the C library.
+    // Avoid `%`: for numbers beyond 32 bits it is a call into the C library.
     const generation = Math.floor(id / NODE_LIMIT);
     const node = id - generation * NODE_LIMIT;
     return this.#generation[node] === generation && this.#targets[node] !== undefined ? node : 0;
   }
 
-  /** Ms from `nowMs` until a slot with timers comes up (a timer there may be a later turn's); Infinity if none. */
+  /** Ms from `nowMs` to the next occupied slot, whose timers may be for a later revolution; Infinity if none. */
   nextDueMs(nowMs: number): number {
     if (this.#live === 0 || this.#sinceStop !== undefined) return Number.POSITIVE_INFINITY;
     const start = this.#tick + 1;
@@ -179,9 +179,9 @@ export class TimerWheel {
   }
 
   #fire(slot: number, nowMs: number, limit: number): number {
-    // What is due is noted before anything fires: a firing timer may schedule and cancel others.
+    // Collect the due timers first: a firing timer may schedule and cancel others.
     const due = this.#due;
-    // By a count: an array that is cut to no length gives its memory back, and allocates it again.
+    // Use a count: truncating the array would free its memory, to be allocated again next time.
     let count = 0;
     for (let node = this.#first[slot]; node !== 0 && count < limit; node = this.#next[node]) {
       if (this.#dueMs[node] <= nowMs) due[count++] = this.#generation[node] * NODE_LIMIT + node;
@@ -262,7 +262,7 @@ export class TimerWheel {
   }
 }
 
-/** Place of the lowest bit that is set in a word that is not 0. */
+/** Position of the lowest set bit of a nonzero word. */
 function lowestBit(word: number): number {
   return 31 - Math.clz32(word & -word);
 }

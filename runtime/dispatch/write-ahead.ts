@@ -20,9 +20,9 @@ export interface Replaced extends MessageName {
 }
 
 /**
- * Durable messages from outside the mesh go to disk before they go to their agent, so one that the disk refuses has
- * had no effect and can be rejected. They wait in the outbox's backlog meanwhile, which keeps later messages behind
- * them. Messages from agents take another way: they belong to their turn's transaction, and are never rejected later.
+ * Durable messages from outside the mesh go to disk before they go to their agent, so one that the disk refuses has had
+ * no effect and can be rejected. They wait in the outbox's backlog meanwhile, which keeps later messages behind them.
+ * Messages from agents are different: they belong to their turn's transaction, and are never rejected later.
  */
 export class WriteAhead {
   /** The journal has settled some of them since the backlog was last retried. */
@@ -52,7 +52,7 @@ export class WriteAhead {
     return earlier === 0;
   }
 
-  /** Hands an unwritten entry to the journal; false when there is no room. Overwrites the codec's scratch. */
+  /** Hands an unwritten entry to the journal; false if there is no space. Overwrites the codec's scratch buffer. */
   write(entry: WaitingSend): boolean {
     const { header, bytes, length, replaces } = entry;
     const { codec, view } = this.#dispatcher;
