@@ -30,9 +30,9 @@ export interface CoordinatorReport {
  * MESH_OTHER_NODE.
  *
  * - A role changes hands by a compare-and-swap that raises its term. Pending decisions of an earlier term are void.
- * - A lost lead is followed by an active agent that is neither slow nor spiking, with the lowest impedance. The seat
+ * - A lost lead is followed by an active agent that is neither slow nor spiking, with the lowest impedance. The role
  *   stays empty while there is none.
- * - A killed coordinator is followed by one on the same worker. While the worker is down, the backup holds the seat:
+ * - A killed coordinator is followed by one on the same worker. While the worker is down, the backup holds the role:
  *   the next running worker, or main.
  * - Restart counts start again with a new holder or worker, except when the lead's agent ended permanently.
  * - A cluster that escalates beyond its restart limit is adopted by the lead with the most active agents in its sector,

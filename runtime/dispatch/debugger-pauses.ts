@@ -6,7 +6,7 @@ import { CONTROL_DEBUG_FROM_F64, CONTROL_DEBUG_UNTIL_F64 } from "../../mailbox/l
 
 /** Pauses closer together than this are one session of stepping through code, ms. */
 const SESSION_GAP_MS = 30_000;
-/** Covers the time until the watchdog next notes that the pause goes on, ms. */
+/** Covers the time until the watchdog next notes that the pause continues, ms. */
 const SLACK_MS = 250;
 
 /** Notes that a debugger has held a thread from `fromMs` until `nowMs`. For the main thread only. */

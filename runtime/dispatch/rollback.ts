@@ -35,8 +35,9 @@ export function rollBackTurn(
 }
 
 /**
- * Sends what a turn has deferred, now that its handler has `returned`. First it does whatever could still fail the turn,
- * and throws what that throws. Returns the slot of the prepared snapshot, for the caller to commit or discard; 0 if none.
+ * Sends what a turn has deferred, now that its handler has `returned`. First it does whatever could still fail the
+ * turn, and throws what that throws. Returns the slot of the prepared snapshot, for the caller to commit or discard; 0
+ * if none.
  */
 export function confirmTurn(dispatcher: Dispatcher, cell: AgentCell, returned: unknown): number {
   const { view, agents, answers, operations, outbox } = dispatcher;
