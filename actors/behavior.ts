@@ -198,9 +198,9 @@ export interface Probe {
 }
 
 /**
- * A {@link Behavior} as {@link defineAgent} infers it. `Returned` is all that `receive` returns, so that its answers may
- * have several types. `Restored` and `InitMessage` default to `Snapshot` and `Message`; they are separate so that a hook
- * that is written earlier does not settle those.
+ * A {@link Behavior} as {@link defineAgent} infers it. `Returned` is all that `receive` returns, so that its answers
+ * may have several types. `Restored` and `InitMessage` default to `Snapshot` and `Message`; they are separate so that a
+ * hook that is written earlier does not settle those.
  */
 export interface AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage>
   extends Omit<Behavior<State, Message>, "init" | "receive" | "snapshot" | "restore"> {

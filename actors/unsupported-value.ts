@@ -1,6 +1,8 @@
 import { MeshError } from "./errors.ts";
 
-/** A message, answer or snapshot holds something that cannot be copied to another thread, such as a cycle or a symbol. */
+/**
+ * A message, answer or snapshot holds something that cannot be copied to another thread, such as a cycle or a symbol.
+ */
 export class UnsupportedValueError extends MeshError {
   /** Where the offending value is, such as `message.items[2]`. */
   readonly path: string;

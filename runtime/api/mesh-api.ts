@@ -107,7 +107,10 @@ export interface MeshStatus {
   readonly openCircuits?: OpenCircuits;
   /** Agents for which those circuits refuse traffic; they still count as active. Absent when there are none. */
   readonly isolatedAgents?: number;
-  /** Agents that are stopped because their snapshots could not be restored, and the first few; absent when there are none. */
+  /**
+   * Agents that are stopped because their snapshots could not be restored, and the first few; absent when there are
+   * none.
+   */
   readonly unrestored?: { readonly count: number; readonly addresses: readonly string[] };
   /** What is frozen, the mesh or parts of it; absent when nothing is. */
   readonly frozen?: readonly Frozen[];
@@ -427,8 +430,9 @@ export interface Mesh extends AsyncDisposable {
   liveCut(): Promise<LiveCut>;
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void;
   /**
-   * Drains within `deadlineMs` (default 10,000), then stops in reverse order of start. Rejects, after it has stopped, when
-   * the disk did not take the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log (MESH_CONFLICT_LOG).
+   * Drains within `deadlineMs` (default 10,000), then stops in reverse order of start. Rejects, after it has stopped,
+   * when the disk did not take the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log
+   * (MESH_CONFLICT_LOG).
    *
    * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. `stopped` hooks get 2 s. At
    * the deadline running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is

@@ -411,7 +411,9 @@ export class Agents {
     this.#failedToLoad(cell, error);
   }
 
-  /** A snapshot that cannot be restored is kept and its agent stopped; a child's failure is for its parent to handle. */
+  /**
+   * A snapshot that cannot be restored is kept and its agent stopped; a child's failure is for its parent to handle.
+   */
   #failedToLoad(cell: AgentCell, error: unknown): void {
     this.#stateless.add(cell);
     if (cell.parent >= 0 || !this.#hasSnapshot(cell)) {

@@ -326,7 +326,10 @@ export class Arrivals {
     return weight;
   }
 
-  /** Notes that an agent was READY `delayMs` after a message of `weight` was sent to it, of which it waited `waitedMs` for its worker. */
+  /**
+   * Notes that an agent was READY `delayMs` after a message of `weight` was sent to it, of which it waited `waitedMs`
+   * for its worker.
+   */
   observe(agent: number, delayMs: number, weight: number, queuedWork: number, waitedMs = 0): void {
     if (agent < this.#firstAgent || agent >= this.#lastAgent) return;
     const seen = this.#observation;

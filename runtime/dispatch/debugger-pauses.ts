@@ -1,6 +1,6 @@
 /**
- * Extends deadlines by the time that a debugger held a thread. The watchdog notes the pauses in the main thread's control
- * block, and every thread looks there when a deadline comes.
+ * Extends deadlines by the time that a debugger held a thread. The watchdog notes the pauses in the main thread's
+ * control block, and every thread looks there when a deadline comes.
  */
 import { CONTROL_DEBUG_FROM_F64, CONTROL_DEBUG_UNTIL_F64 } from "../../mailbox/layout.ts";
 

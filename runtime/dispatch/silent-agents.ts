@@ -7,8 +7,8 @@ import { stalledMs } from "./stalls.ts";
 
 /**
  * Whether it is the agent's own fault that a message sent `waitedMs` ago has no answer: one of its turns has run for
- * much longer than the agent needs. A message that only waited for the worker is no evidence, and neither is a turn that
- * waits for another agent. False for an agent of another node. Reads shared memory only, from any thread.
+ * much longer than the agent needs. A message that only waited for the worker is no evidence, and neither is a turn
+ * that waits for another agent. False for an agent of another node. Reads shared memory only, from any thread.
  */
 export function isSilent(dispatcher: Dispatcher, agent: number, waitedMs: number): boolean {
   const { registry, routes, placement } = dispatcher.view;

@@ -10,8 +10,8 @@ const HELD_MS = 10_000;
 const CHECK_MS = 2;
 
 /**
- * Lets the agents whose turns were all open at several deaths of their worker take those turns one after another. If the
- * worker dies again, the turn that began last caused it, and the others need not become dead letters with it.
+ * Lets the agents whose turns were all open at several deaths of their worker take those turns one after another. If
+ * the worker dies again, the turn that began last caused it, and the others need not become dead letters with it.
  */
 export class SuspectReplay implements TimerTarget {
   readonly #dispatcher: Dispatcher;

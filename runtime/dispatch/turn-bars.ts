@@ -46,8 +46,8 @@ export function barOf(dispatcher: Dispatcher, cell: AgentCell, slot: number): nu
 }
 
 /**
- * The deadline of the message in `slot`, ms of the mesh clock; Infinity when it has none. A debugger's pause extends it,
- * except for an operation, which is due at one moment everywhere.
+ * The deadline of the message in `slot`, ms of the mesh clock; Infinity when it has none. A debugger's pause extends
+ * it, except for an operation, which is due at one moment everywhere.
  */
 export function deadlineOf({ custody, threadDoubles }: ThreadView, slot: number): number {
   const { words, doubles } = custody;

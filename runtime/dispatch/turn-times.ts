@@ -31,8 +31,8 @@ export class TurnTimes {
   }
 
   /**
-   * The agent's suspended turn ends at `nowMs`. `continuedMs` is its share of the time that the thread has just spent in
-   * continuations: that is the agent's own work, although it stalled the worker.
+   * The agent's suspended turn ends at `nowMs`. `continuedMs` is its share of the time that the thread has just spent
+   * in continuations: that is the agent's own work, although it stalled the worker.
    */
   resumed(agent: number, nowMs: number, continuedMs: number, learns: boolean): void {
     const { registry, threadDoubles } = this.#view;
