@@ -290,7 +290,7 @@ export interface Mesh extends AsyncDisposable {
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt;
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
   /**
-   * Asks a sample of the selected agents and groups their answers by value. Rejects with MESH_NO_AGENT if no agent
+   * Asks a sample of the selected agents and groups their answers by value. Rejects with MESH_NOBODY if no agent
    * matches.
    */
   ask<Value = unknown>(
