@@ -12,7 +12,7 @@ import { EXIT } from "./terminal/exit.ts";
 /** `--role`: lets the user restrict their own session to a lower role. */
 export const ROLE_PARAMETER: Parameter<Role | undefined> = Object.freeze({
   schema: choice(ROLES).optional(),
-  help: `do no more than this role may: ${ROLES.join(", ")} (default: what the mesh gives its owner)`,
+  help: `limit this session to a role: ${ROLES.join(", ")} (default: the role of the socket's owner)`,
   value: "role",
   complete: ROLES,
 });
@@ -20,10 +20,10 @@ export const ROLE_PARAMETER: Parameter<Role | undefined> = Object.freeze({
 /** `attach [--data DIR] [--role ROLE]`. */
 export const attachCommand: FaceCommand = faceCommand({
   name: "attach",
-  help: "Open the REPL of a running mesh; leaving it leaves the mesh running.",
+  help: "Open a REPL on a running mesh. The mesh keeps running when you leave.",
   details:
-    "Commands are read from stdin, one a line, also from a pipe: each ends before the next begins, and " +
-    "the exit code is 1 when one of them failed. With --json each prints one line of JSON.",
+    "Reads one command per line from stdin, which may be a pipe. Each command finishes before the next starts. " +
+    "With --json, each prints one line of JSON. Exit code 1 if any command failed.",
   parameters: {
     data: {
       schema: text("the path of a folder").optional(),

@@ -17,10 +17,10 @@ export const mcpCommand: FaceCommand = faceCommand({
   name: "mcp",
   help: "Serve a running mesh to an MCP client over stdin and stdout: commands as tools, agents as resources.",
   details:
-    "For the configuration of the client, which starts it by itself. What changes the mesh is done only when " +
-    "it is confirmed: by the person where the client can ask them, else by a second call with a token. It ends " +
-    "when stdin ends, and with exit code 69 when the mesh does. Needs @modelcontextprotocol/sdk installed, as does " +
-    "/mcp of the HTTP face, where a running mesh serves clients over HTTP by itself.",
+    "Put this command in the MCP client's configuration; the client starts it. Commands that change the mesh " +
+    "need confirmation: from the user if the client can ask, otherwise by a second call with a token. Exits when " +
+    "stdin ends, or with code 69 when the mesh stops. Needs @modelcontextprotocol/sdk installed. So does the " +
+    "/mcp endpoint, where a running mesh serves MCP clients directly over HTTP.",
   parameters: {
     data: {
       schema: text("the path of a folder").optional(),

@@ -32,23 +32,22 @@ export interface StartOutcome {
 /** `start [--config FILE] [--sectors N] …`. */
 export const startCommand: FaceCommand = faceCommand({
   name: "start",
-  help: "Boot a mesh and open its REPL.",
+  help: "Start a mesh and open its REPL.",
   details:
-    "Every option but --config, --run, --beside, --no-repl and --no-http can also be set by a variable (--log-file " +
-    "is MESH_LOG_FILE) and by a key of the YAML file of --config (log-file); a flag wins over a " +
-    "variable, a variable over the file. Without --agent the agents replay measured latencies. " +
-    "On a terminal, leaving the REPL (.exit, Ctrl-D) stops the mesh. From a pipe, commands are read " +
-    "line by line, and the end of the pipe stops the mesh unless --for is given; /dev/null never " +
-    "does. The mesh goes on with the states and messages that its data folder has (--fresh sets them aside). " +
-    "SIGINT and SIGTERM stop it in good order (exit code 0), a second one at once (130, 143). " +
-    "With --json the last status is printed as one JSON document. " +
-    "The dashboard and the HTTP API answer on this machine only, and to whoever has the token of the " +
-    "URL that is printed; when the default port is taken, another one is. Beyond this machine they speak TLS 1.3 " +
-    "only (--tls-cert, --tls-key) and let in only whoever has logged in. " +
-    "With --run nothing is read from stdin: the commands run in order on the fresh mesh, which then " +
-    "stops in good order, or stays for the time of --for. Each prints what it prints in a REPL; with " +
-    '--json one document a line, {"command": …} with the members of its data, and no last status ' +
-    "(--run status asks for one). Exit code 1 when one of them failed or could not run.",
+    "Every option except --config, --run, --fresh, --beside, --no-repl and --no-http can also be set by a " +
+    "variable (--log-file is MESH_LOG_FILE) or a key in the --config YAML file (log-file). Flags override " +
+    "variables, and variables override the file. Without --agent, the agents replay measured latencies. On a " +
+    "terminal, leaving the REPL (.exit, Ctrl-D) stops the mesh. From a pipe, commands are read line by line, and " +
+    "the end of input stops the mesh unless --for is given; /dev/null never stops it. The mesh resumes with the " +
+    "states and messages in its data folder (--fresh sets them aside). SIGINT and SIGTERM stop it gracefully " +
+    "(exit code 0); a second signal stops it immediately (130, 143). With --json, the final status is printed as " +
+    "one JSON document. By default, the dashboard and HTTP API listen on this machine only and require the token " +
+    "in the printed URL. If the default port is in use, another is chosen. Remote access requires a login, and " +
+    "TLS 1.3 (--tls-cert, --tls-key) unless --http-plain is given. " +
+    "With --run, stdin is not read: the commands run in order on the new " +
+    "mesh, which then stops gracefully, or keeps running for the time of --for. Each command prints what it " +
+    'would in a REPL. With --json, each prints one line, {"command": …} with its data fields, and there is no ' +
+    "final status (use --run status for one). Exit code 1 if a command failed or could not run.",
   parameters: startParameters(),
   examples: [
     "start",
@@ -138,7 +137,7 @@ function startParameters(): Record<string, Parameter> {
   const parameters: Record<string, Parameter> = {
     config: {
       schema: text("the path of a YAML file").optional(),
-      help: "YAML file of settings; relative paths in it start from its folder",
+      help: "YAML file of settings; relative paths in it resolve against its folder",
       value: "file",
     },
   };
@@ -148,26 +147,31 @@ function startParameters(): Record<string, Parameter> {
     const schema = text(value).optional();
     parameters[key] = { schema, help: help + standard, value };
     if (alias !== undefined)
-      parameters[alias] = { schema, help: `another name of --${flagOf(key)}`, value };
+      parameters[alias] = { schema, help: `alias of --${flagOf(key)}`, value };
   }
   parameters.run = {
     schema: lines("commands").optional(),
-    help: "run a command on the fresh mesh; may be given several times",
+    help: "run a command on the new mesh; can be repeated",
     value: "command",
     repeats: true,
   };
   parameters.fresh = {
     schema: flag().optional(),
-    help: "set aside what the data folder has of states and messages, and begin anew",
+    help: "set aside the states and messages in the data folder, and start empty",
   };
   parameters.beside = {
     schema: flag().optional(),
-    help: `run beside a mesh with the same variables and file: leave out its ${NOT_SHARED.map(flagOf).join(", ")}`,
+    help:
+      "run alongside a mesh with the same variables and config file, ignoring its " +
+      NOT_SHARED.map(flagOf).join(", "),
   };
   for (const key of ["httpPlain", "requireLogin", "watch", "logBodies"] as const)
     parameters[key] = { schema: flag().optional(), help: SETTINGS[key].help };
-  parameters.noRepl = { schema: flag().optional(), help: "read no commands from stdin" };
-  parameters.noHttp = { schema: flag().optional(), help: "serve no dashboard and no HTTP API" };
+  parameters.noRepl = { schema: flag().optional(), help: "do not read commands from stdin" };
+  parameters.noHttp = {
+    schema: flag().optional(),
+    help: "do not serve the dashboard or the HTTP API",
+  };
   return parameters;
 }
 

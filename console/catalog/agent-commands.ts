@@ -28,9 +28,9 @@ export const ADDRESS: Parameter<string> = Object.freeze({
 /** `inspect`: shows everything about one address. */
 export const inspectCommand: MeshCommand = meshCommand({
   name: "inspect",
-  help: "Show all about an agent, cluster or sector: state, current message, queue, restarts.",
+  help: "Show an agent, cluster or sector in detail: state, current message, queue, restarts.",
   details:
-    "It answers while every worker is blocked; only the agent's own state is then not to be had.",
+    "Works even when every worker is blocked; only the agent's own state is then unavailable.",
   parameters: { address: ADDRESS },
   examples: ["inspect sector-7/cluster-4/agent-12", "inspect sector-7/cluster-4 --json"],
   changes: false,
@@ -41,35 +41,35 @@ export const inspectCommand: MeshCommand = meshCommand({
 /** `agents`: lists rows of the registry. */
 export const agentsCommand: MeshCommand = meshCommand({
   name: "agents",
-  help: "List agents with what the registry knows of them.",
+  help: "List agents with their registry data.",
   parameters: {
     class: {
       schema: choice(CLASS_WORDS).optional(),
-      help: `only of a class: ${CLASSES.join(", ")}, or its letter`,
+      help: `filter by class, or its letter: ${CLASSES.join(", ")}`,
       value: "class",
       complete: CLASSES,
     },
     state: {
       schema: choice(STATES).optional(),
-      help: `only in a state: ${STATES.join(", ")}`,
+      help: `filter by state: ${STATES.join(", ")}`,
       value: "state",
       complete: STATES,
     },
     capability: {
       schema: text("the name of a capability").optional(),
-      help: "only with a capability",
+      help: "filter by capability",
       value: "name",
     },
     within: {
       schema: text("an address such as sector-7 or sector-7/cluster-4").optional(),
-      help: "only in a sector or cluster",
+      help: "filter by sector or cluster",
       value: "address",
       complete: "address",
     },
     slow: { schema: flag().optional(), help: "slowest first" },
     limit: {
       schema: wholeNumber(1, 10_000_000).optional(),
-      help: "at most so many (default: 100)",
+      help: "maximum number of agents to list (default: 100)",
       value: "N",
     },
   },
@@ -94,13 +94,14 @@ export const restartCommand: MeshCommand = meshCommand({
   name: "restart",
   help: "Restart an agent, a cluster or a sector: new state, same mailbox.",
   details:
-    "Stored states are reset, unless --keep-state is given. `undo` brings them back for as long as their workers run.",
+    "Resets stored states unless --keep-state is given. `undo` restores them as long as their workers are still " +
+    "running.",
   parameters: {
     address: ADDRESS,
     keepState: { schema: flag().optional(), help: "restart from the last snapshot" },
     restore: {
       schema: text("the reset id of an earlier restart").optional(),
-      help: "bring back the stored states that an earlier restart reset",
+      help: "restore the stored states that an earlier restart reset",
       value: "id",
     },
   },
@@ -129,10 +130,10 @@ export const restartCommand: MeshCommand = meshCommand({
 /** `kill`: injects a failure, to exercise the supervisors. */
 export const killCommand: MeshCommand = meshCommand({
   name: "kill",
-  help: "Kill an agent, a lead, a coordinator or a worker; their supervisors decide what follows.",
+  help: "Kill an agent, lead, coordinator or worker, and let its supervisor respond.",
   details:
-    "The address of a cluster kills its lead, that of a sector its coordinator: the role alone, another takes over. " +
-    "A worker of another node has its name before its own: two/worker-1.",
+    "A cluster's address kills its lead, and a sector's address its coordinator. Only the role ends, and another " +
+    "takes it over. For a worker on another node, prefix the node's name: two/worker-1.",
   parameters: {
     target: {
       schema: text("an address, or a worker such as worker-1"),

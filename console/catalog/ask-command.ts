@@ -39,12 +39,12 @@ type AskOutcome = (Answer & { readonly address: string; readonly elapsedMs: numb
 /** `ask <address> <message>`, `ask <message>`, `ask --sample N <message>`. */
 export const askCommand: MeshCommand = meshCommand({
   name: "ask",
-  help: "Send a message to an agent, or to a sample of agents, and print what they answer.",
+  help: "Send a message to an agent, or to a sample of agents, and print the answers.",
   details:
-    "With an address: READY, CONFLICT or TRANSIT, and exit code 1 when no answer came in time " +
-    "(TRANSIT); a CONFLICT is an answer. A question alone, in quotes, goes to 100 agents that are drawn at " +
-    "random, or to whom --sample, --capability and --select say; their answers are grouped by value, the " +
-    "largest group first; exit code 1 when none of them answered.",
+    "With an address, prints READY, CONFLICT or TRANSIT. Exit code 1 if no answer came in time (TRANSIT); " +
+    "CONFLICT counts as an answer. A quoted message without an address goes to 100 random agents, or to those " +
+    "chosen by --sample, --capability and --select. Their answers are grouped by value, largest group first. " +
+    "Exit code 1 if none answered.",
   parameters: {
     address: {
       ...ADDRESS,
@@ -56,12 +56,12 @@ export const askCommand: MeshCommand = meshCommand({
     message: MESSAGE,
     sample: {
       schema: wholeNumber(1, 1_000_000).optional(),
-      help: "ask so many agents (default: 100, without an address)",
+      help: "number of agents to ask when there is no address (default: 100)",
       value: "N",
     },
     capability: {
       schema: text("the name of a capability").optional(),
-      help: "draw the sample from agents with a capability",
+      help: "sample only agents with this capability",
       value: "name",
     },
     select: SELECT,

@@ -59,14 +59,15 @@ interface Given {
 /** `audit [list|show N|verify]`. */
 export const auditCommand: MeshCommand = meshCommand({
   name: "audit",
-  help: "List, show and verify the log of every command: who, with which role, by which face, what came of it.",
+  help: "List, show or verify the audit log: each command with its user, role, front end and outcome.",
   details:
-    "It lies under audit/ of the data folder, hash-chained and signed at checkpoints, its oldest segments let go " +
-    "beyond 256 MiB. What changes the mesh is written down before it is done, and again with what came of it; a look " +
-    "that is repeated within a minute is counted. verify finds what was changed, cut off, taken out or reordered: " +
-    "note the head that it prints elsewhere and give it back with --head, and pin the signer with --signer. With a " +
-    "--store the log is copied there, and --shared lists what was done at all nodes. Works where no mesh runs, too " +
-    "(--shared: with MESH_STORE). Exit code 1 when the log is not what was written.",
+    "The log is stored under audit/ in the data folder, hash-chained and signed at checkpoints. Beyond 256 MiB, " +
+    "the oldest segments are deleted. A command that changes the mesh is logged before it runs, and again with " +
+    "its outcome. Repeats of a read-only command within a minute are only counted. verify detects changed, " +
+    "truncated, removed and reordered entries. Save the head that it prints somewhere else, pass it back with " +
+    "--head, and pin the signer with --signer. With --store, the log is also copied to the store, and --shared " +
+    "lists the entries of all nodes. Works without a running mesh (--shared then needs MESH_STORE). Exit code 1 " +
+    "if verification fails or the entry to show does not exist.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -79,35 +80,35 @@ export const auditCommand: MeshCommand = meshCommand({
       help: "the number of the entry to show",
       place: "positional",
     },
-    who: { schema: text("a name").optional(), help: "only of them", value: "name" },
+    who: { schema: text("a name").optional(), help: "filter by user", value: "name" },
     what: {
       schema: text("a command").optional(),
-      help: "only this command or event",
+      help: "filter by command or event",
       value: "name",
     },
     outcome: {
       schema: choice(OUTCOMES).optional(),
-      help: `only with this outcome: ${OUTCOMES.join(", ")}`,
+      help: `filter by outcome: ${OUTCOMES.join(", ")}`,
       value: "outcome",
       complete: OUTCOMES,
     },
     limit: {
       schema: wholeNumber(1, 100_000).optional(),
-      help: `the newest so many (default: ${LISTED})`,
+      help: `number of newest entries to list (default: ${LISTED})`,
       value: "N",
     },
     shared: {
       schema: flag().optional(),
-      help: "of all nodes that share the store, as far as it is among its newest 10,000 entries",
+      help: "list entries of all nodes that share the store, from among its newest 10,000",
     },
     signer: {
       schema: text("the fingerprint of a key").optional(),
-      help: "verify: the fingerprint of the key that has to have signed",
+      help: "verify: fingerprint of the expected signing key",
       value: "fingerprint",
     },
     head: {
       schema: chainHead().optional(),
-      help: "verify: a head that was noted earlier, N:HASH",
+      help: "verify: a head saved earlier, as N:HASH",
       value: "N:HASH",
     },
   },

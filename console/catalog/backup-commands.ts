@@ -45,12 +45,13 @@ type Outcome =
 /** `backup [now|list]`. */
 export const backupCommand: MeshCommand = meshCommand({
   name: "backup",
-  help: "Copy states, learned impedance and the log of conflicts to a folder, or list such copies.",
+  help: "Back up states, learned impedance and the conflict log to a folder, or list backups.",
   details:
-    "The mesh stands still for as long as a cut of it is taken, not while it is written; one that is frozen stays " +
-    "so. The copy is read again before it gets its name, under backups/ of the data folder or under --to. It holds " +
-    "the state, what the registry and the predictors have learned, messages that wait, routes, and the log of " +
-    "conflicts with its quarantine. `backup list` also works where no mesh runs. Over HTTP and MCP there is no --to.",
+    "The mesh pauses while the snapshot is taken, but not while it is written. A frozen mesh stays frozen. The " +
+    "backup is read back before it gets its final name, under backups/ in the data folder or under --to. It " +
+    "contains the state, what the registry and predictors have learned, queued messages, routes, and the " +
+    "conflict log with its quarantine. `backup list` works without a running mesh. --to is not available over " +
+    "HTTP or MCP.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -60,7 +61,7 @@ export const backupCommand: MeshCommand = meshCommand({
     },
     to: {
       schema: text("the path of a folder").optional(),
-      help: "folder of the backups (default: backups/ of the data folder)",
+      help: "folder for backups (default: backups/ in the data folder)",
       value: "dir",
       file: "elsewhere",
     },
@@ -141,22 +142,22 @@ function sizeOf({ files }: Backup): number {
 /** `restore DIR [--data DIR]`. */
 export const restoreCommand: FaceCommand = faceCommand({
   name: "restore",
-  help: "Fill an empty data folder from a backup, from which start --thaw begins.",
+  help: "Restore a backup into an empty data folder, ready for start --thaw.",
   details:
-    "Every file is compared with the manifest before anything is written. A folder that has anything in it is " +
+    "Every file is checked against the manifest before anything is written. A folder that is not empty is " +
     "refused: name a new one with --data.",
   parameters: {
     from: {
       schema: text("the path of a backup"),
-      help: "folder of the backup, as backup list has it",
+      help: "folder of the backup, as shown by backup list",
       place: "positional",
     },
     data: {
       schema: text("the path of a folder").optional(),
-      help: "the data folder to fill (default: MESH_DATA, or .mesh-30k here)",
+      help: "data folder to restore into (default: MESH_DATA, or .mesh-30k here)",
       value: "dir",
     },
-    dryRun: { schema: flag().optional(), help: "look through the backup, and write nothing" },
+    dryRun: { schema: flag().optional(), help: "check the backup without writing anything" },
   },
   examples: ["restore .mesh-30k/backups/2026-11-24T20-55-50.728Z --data /srv/mesh"],
   inRepl: true,

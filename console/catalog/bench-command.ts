@@ -9,10 +9,10 @@ import { ConsoleError, EXIT } from "../terminal/exit.ts";
 /** `bench [NAME…] [--json] [--smoke]`. */
 export const benchCommand: FaceCommand = faceCommand({
   name: "bench",
-  help: "Run the benches; all words after it go to them as they are.",
+  help: "Run the benchmarks. All arguments are passed to them unchanged.",
   details:
-    "Without a name all benches run. --json prints one line a metric, --smoke runs a small size. " +
-    "The benches are in the repository, not in the npm package.",
+    "Without a name, runs all benchmarks. --json prints one line per metric, and --smoke runs at a small size. " +
+    "The benchmarks are in the repository, not in the npm package.",
   parameters: {},
   examples: ["bench", "bench heartbeat.cross --json", "bench --smoke"],
   raw: true,

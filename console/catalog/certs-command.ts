@@ -49,16 +49,17 @@ interface Given {
 /** `certs [init|list|issue NAME|rotate [NAME|all|ca]]`. */
 export const certsCommand: MeshCommand = meshCommand({
   name: "certs",
-  help: "Make, list and renew the certificates of TLS between machines.",
+  help: "Create, list and renew the TLS certificates used between machines.",
   details:
-    "They lie under certs/ of the data folder: ca.pem, whom all trust; NAME.pem, certificate and key of one machine, " +
-    "its owner's alone; and the authority's key, sealed as those of keys are (MESH_KEYS_PASSPHRASE, or the key file " +
-    "keys/seal.key or MESH_KEYS_FILE). init makes the authority, and certificates of a server (nats-server, " +
-    "PostgreSQL), the orchestrator and a first node; issue NAME one for a further machine. They hold for 30 days, " +
-    "to be renewed monthly; longer (--days) only where nobody can do that, for none can be revoked. rotate renews " +
-    "those of which less than a third of that is left; with a name, that one; with all, " +
-    "all; the old ones hold until they end. rotate ca makes a new authority: hand out ca.pem, which then has both, " +
-    "before rotate all. Exit code 1 of list when one has ended.",
+    "The files are under certs/ in the data folder. ca.pem is the certificate authority (CA) that all machines " +
+    "trust. NAME.pem is one machine's certificate and key, readable only by its owner. The CA's key is encrypted " +
+    "as for `keys`: with MESH_KEYS_PASSPHRASE, or the key file keys/seal.key or MESH_KEYS_FILE. init creates the " +
+    "CA and certificates for a server (nats-server, PostgreSQL), the orchestrator and a first node. issue NAME " +
+    "creates one for another machine. Certificates are valid for 30 days and cannot be revoked, so use a longer " +
+    "--days only if monthly renewal is impossible. rotate renews those with less than a third of their lifetime " +
+    "left, rotate NAME renews one, and rotate all renews all. Old certificates stay valid until they expire. " +
+    "rotate ca creates a new CA: distribute ca.pem, which then contains both CAs, before you run rotate all. " +
+    "list exits with code 1 if a certificate has expired.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -68,7 +69,7 @@ export const certsCommand: MeshCommand = meshCommand({
     },
     name: {
       schema: text("a name").optional(),
-      help: "issue: of the machine; rotate: of the machine, all, or ca",
+      help: "issue: the machine's name; rotate: a machine's name, all, or ca",
       place: "positional",
     },
     tier: {
@@ -79,15 +80,15 @@ export const certsCommand: MeshCommand = meshCommand({
     },
     hosts: {
       schema: text("names or addresses with commas between them").optional(),
-      help: "names and addresses of a server (init default: localhost,127.0.0.1,::1)",
+      help: "host names and addresses of a server (init default: localhost,127.0.0.1,::1)",
       value: "a,b",
     },
     days: {
       schema: wholeNumber(1, MOST_DAYS).optional(),
-      help: `how long they hold (default: 30, renewed monthly; at most ${MOST_DAYS}; rotate: as long as before)`,
+      help: `days of validity, at most ${MOST_DAYS} (default: 30; rotate: same as before)`,
       value: "N",
     },
-    dryRun: { schema: flag().optional(), help: "show what it would make, and do nothing" },
+    dryRun: { schema: flag().optional(), help: "show what would be created, without creating it" },
   },
   examples: [
     "certs init --hosts nats,localhost,127.0.0.1",

@@ -29,7 +29,7 @@ interface Outcome {
 /** `circuits [list|show TARGET|trip TARGET|reset TARGET]`. */
 export const circuitsCommand: MeshCommand = meshCommand({
   name: "circuits",
-  help: "List the circuit breakers that are not closed, or open and close one.",
+  help: "List circuit breakers that are not closed, or show, trip or reset one.",
   details: "A target is the address of a cluster or a sector, or `orchestrator` for the mesh.",
   parameters: {
     action: {
@@ -44,7 +44,7 @@ export const circuitsCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "address",
     },
-    reason: { schema: text("a reason").optional(), help: "why it is tripped", value: "text" },
+    reason: { schema: text("a reason").optional(), help: "reason for tripping it", value: "text" },
   },
   examples: [
     "circuits",

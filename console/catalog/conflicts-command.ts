@@ -65,13 +65,12 @@ const COLUMNS: readonly Column[] = [
 /** `conflicts [list|show ID|resolve ID|verify]`. */
 export const conflictsCommand: MeshCommand = meshCommand({
   name: "conflicts",
-  help: "List conflicts, show one, resolve it, or verify that their log is what was recorded.",
+  help: "List, show or resolve conflicts, or verify the conflict log.",
   details:
-    "list, show and verify also read what a mesh that no longer runs left in its --data folder, or in the " +
-    "store that MESH_STORE names. " +
-    "verify finds what was changed, cut off or added by anybody but the signer of the log: note the head that it " +
-    "prints elsewhere and give it back with --head, and pin the signer with --signer. " +
-    "Exit code 1 when the log is not what was recorded, and when a conflict is left to people.",
+    "Without a running mesh, list, show and verify read the --data folder, or the store named by MESH_STORE. " +
+    "verify detects entries that were changed, truncated or added by anyone but the log's signer. Save the head " +
+    "that it prints somewhere else, pass it back with --head, and pin the signer with --signer. Exit code 1 if " +
+    "verification fails, or if resolve leaves the conflict to a person.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -81,67 +80,71 @@ export const conflictsCommand: MeshCommand = meshCommand({
     },
     id: {
       schema: text("the id of a conflict").optional(),
-      help: "a conflict",
+      help: "id of a conflict",
       place: "positional",
     },
     agent: {
       schema: text("an address").optional(),
-      help: "only of an agent",
+      help: "filter by agent",
       value: "address",
       complete: "address",
     },
     type: {
       schema: choice(CONFLICT_TYPES).optional(),
-      help: `only of a type: ${CONFLICT_TYPES.join(", ")}`,
+      help: `filter by type: ${CONFLICT_TYPES.join(", ")}`,
       value: "type",
       complete: CONFLICT_TYPES,
     },
     priority: {
       schema: wholeNumber(0, 4).optional(),
-      help: "only of a priority: 0 background to 4 critical",
+      help: "filter by priority: 0 (background) to 4 (critical)",
       value: "0-4",
     },
     state: {
       schema: choice(CONFLICT_STATES).optional(),
-      help: `only in a state: ${CONFLICT_STATES.join(", ")}`,
+      help: `filter by state: ${CONFLICT_STATES.join(", ")}`,
       value: "state",
       complete: CONFLICT_STATES,
     },
     last: {
       schema: duration(1, TEN_YEARS_MS).optional(),
-      help: "only of the last while, counted back from the newest that fits",
+      help: "only conflicts in this period, counted back from the newest match",
       value: "duration",
     },
     limit: {
       schema: wholeNumber(1, 1_000_000).optional(),
-      help: "at most so many (default: 50)",
+      help: "maximum number of conflicts to list (default: 50)",
       value: "N",
     },
     method: {
       schema: choice(RESOLUTION_METHODS).optional(),
-      help: "resolve by this strategy (default: the suggested one)",
+      help: "resolve with this strategy (default: the suggested one)",
       value: "method",
       complete: RESOLUTION_METHODS,
     },
     value: {
       schema: anything("a value").optional(),
-      help: "resolve by saying which value holds: JSON, or text",
+      help: "resolve by giving the correct value: JSON, or text",
       value: "value",
     },
     outcome: {
       schema: text("a sentence").optional(),
-      help: "resolve by saying what was done",
+      help: "resolve by describing what was done",
       value: "text",
     },
-    by: { schema: text("a name").optional(), help: "who resolves it", value: "name" },
+    by: {
+      schema: text("a name").optional(),
+      help: "name of the person who resolves it",
+      value: "name",
+    },
     signer: {
       schema: words("fingerprints of keys, separated by commas", MAX_SIGNERS).optional(),
-      help: "verify: the fingerprint of the key that has to have signed; of a shared store, those of all nodes",
+      help: "verify: fingerprint of the expected signing key; for a shared store, those of all nodes",
       value: "fingerprint",
     },
     head: {
       schema: chainHead().optional(),
-      help: "verify: a head that was noted earlier, N:HASH",
+      help: "verify: a head saved earlier, as N:HASH",
       value: "N:HASH",
     },
   },

@@ -31,7 +31,7 @@ const COLUMNS: readonly Column[] = [
 /** `dead-letters [list|summary|replay ID]`. */
 export const deadLettersCommand: MeshCommand = meshCommand({
   name: "dead-letters",
-  help: "List messages that could not be delivered, count them, or send one again.",
+  help: "List, count or replay messages that could not be delivered.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -46,24 +46,24 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     },
     node: {
       schema: text("the name of a node").optional(),
-      help: "the node that has the dead letter to replay (default: the one that is asked)",
+      help: "node that holds the dead letter to replay (default: this node)",
       value: "name",
     },
     reason: {
       schema: choice(DEAD_LETTER_REASONS).optional(),
-      help: `only for a reason: ${DEAD_LETTER_REASONS.join(", ")}`,
+      help: `filter by reason: ${DEAD_LETTER_REASONS.join(", ")}`,
       value: "reason",
       complete: DEAD_LETTER_REASONS,
     },
     target: {
       schema: text("an address").optional(),
-      help: "only to an address",
+      help: "filter by target address",
       value: "address",
       complete: "address",
     },
     limit: {
       schema: wholeNumber(1, 1_000_000).optional(),
-      help: "at most so many (default: 50)",
+      help: "maximum number of dead letters to list (default: 50)",
       value: "N",
     },
   },

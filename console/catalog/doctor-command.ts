@@ -37,14 +37,14 @@ const COARSE_CLOCK_MS = 0.1;
 /** `doctor [--port N] [--data DIR]`. */
 export const doctorCommand: FaceCommand = faceCommand({
   name: "doctor",
-  help: "Check this machine: cores, memory, Node, limits, clock, native parts, data folder, port, socket.",
+  help: "Check this machine: cores, memory, Node, limits, clock, native modules, data folder, port, socket.",
   details:
-    "It needs no mesh. Each line is ok, warn or fail, with the cure. Exit code 1 when something fails; " +
-    "a port that the mesh of this data folder itself holds is a warning.",
+    "Needs no running mesh. Each check is ok, warn or fail, with a fix for any problem. A port in use is only a " +
+    "warning, since this data folder's mesh may hold it. Exit code 1 if a check fails.",
   parameters: {
     port: {
       schema: wholeNumber(1, 65_535).optional(),
-      help: `port that has to be free (default: ${STANDARD_PORT})`,
+      help: `port that should be free (default: ${STANDARD_PORT})`,
       value: "N",
     },
     data: {

@@ -58,36 +58,36 @@ interface Named {
 /** `fork`, `fork FILE`, `fork --stop ID`. */
 export const forkCommand: MeshCommand = meshCommand({
   name: "fork",
-  help: "Run a copy of the mesh, or of a frozen one, beside the original, in a process of its own.",
+  help: "Run a copy of the live mesh, or of a frozen one, in a separate process.",
   details:
-    "Without a file the mesh stands still for as long as a cut of it is taken, goes on, and the copy starts from the " +
-    "cut, with the same agents and settings but for the HTTP address, store, nodes and log file. What --config " +
-    "names holds instead. The copy has a data folder, a socket and a log of its own, under forks/ of " +
-    "the data folder, and runs until it is stopped, whatever becomes of this terminal. What its agents " +
-    "do to the outside world they do a second time: fork what may. With a file it needs no running mesh; where none " +
-    "runs, agents and settings are those of --agent, --config and MESH_* variables.",
+    "Without a file, the mesh pauses for a snapshot and resumes, and the copy starts from that snapshot. The " +
+    "copy has the same agents and settings, except for the HTTP address, store, nodes and log file. Settings in " +
+    "--config override them. The copy has its own data folder, socket and log under forks/ in the data folder, " +
+    "and runs until stopped, even if this terminal closes. Its agents repeat their external side effects, so " +
+    "fork only when that is safe. With a file, no running mesh is needed; agents and settings then come from " +
+    "--agent, --config and MESH_* variables.",
   parameters: {
     file: {
       schema: text("the path of a file").optional(),
-      help: "a frozen mesh (default: the mesh that runs)",
+      help: "file of a frozen mesh (default: the running mesh)",
       place: "positional",
       file: "reads",
       fromText: (written) => resolve(written),
     },
     agent: {
       schema: text("the path of a module").optional(),
-      help: "module of the agents' behavior, as for start",
+      help: "module that defines the agents' behavior, as for start",
       value: "module.js",
       fromText: (written) => resolve(written),
     },
     workers: {
       schema: wholeNumber(1, 254).optional(),
-      help: "threads that run agents",
+      help: "number of worker threads",
       value: "N",
     },
     config: {
       schema: text("the path of a YAML file").optional(),
-      help: "YAML file of settings that the copy has instead of the original's",
+      help: "YAML file of settings that override the original's",
       value: "file",
       fromText: (written) => resolve(written),
     },

@@ -24,27 +24,26 @@ const ALL = "all";
 /** `freeze [scope]`. */
 export const freezeCommand: MeshCommand = meshCommand({
   name: "freeze",
-  help: "Stop all agents, or those of a sector or cluster, between two messages; preserve the state.",
+  help: "Pause all agents, or a sector or cluster, between messages, and save the state.",
   details:
-    "Messages wait, times to live and timers stand still. Of the whole mesh the state is preserved " +
-    "in a file under frozen/ of the data folder, from which start --thaw FILE begins elsewhere; a " +
-    "part of a mesh is frozen in memory only, and operations go around it. Exit code 1 when a worker " +
-    "did not stop in time: it is named, and stops as soon as it can. Over HTTP and MCP --to names a new file " +
-    "under frozen/ only.",
+    "Messages stay queued, and TTLs and timers pause. Freezing the whole mesh saves its state to a file under " +
+    "frozen/ in the data folder; start --thaw FILE resumes from it elsewhere. A part of the mesh is frozen in " +
+    "memory only, and operations skip it. Exit code 1 if a worker did not pause in time; the output names it, " +
+    "and it pauses as soon as it can. Over HTTP and MCP, --to can only name a new file under frozen/.",
   parameters: {
     scope: {
       schema: text("`all` or an address").optional(),
-      help: "all (default), or a sector, a cluster, an agent",
+      help: "all (default), or a sector, cluster or agent",
       place: "positional",
       complete: "address",
     },
     to: {
       schema: text("the path of a file").optional(),
-      help: "preserve the state in this file (relative to where the mesh runs)",
+      help: "save the state to this file (relative to the mesh's working directory)",
       value: "file",
       file: "writes",
     },
-    noFile: { schema: flag().optional(), help: "preserve the state nowhere" },
+    noFile: { schema: flag().optional(), help: "do not save the state to a file" },
   },
   examples: ["freeze", "freeze sector-7", "freeze --to /mesh/frozen/before-the-change.mesh"],
   changes: true,
@@ -104,12 +103,12 @@ function frozenIn(mesh: Mesh): readonly string[] {
 /** `thaw [scope]`. */
 export const thawCommand: MeshCommand = meshCommand({
   name: "thaw",
-  help: "Let what is frozen go on: all of it, or one part.",
-  details: "A file of a frozen mesh is thawed by start --thaw FILE.",
+  help: "Resume everything that is frozen, or one part.",
+  details: "To resume from the file of a frozen mesh, use start --thaw FILE.",
   parameters: {
     scope: {
       schema: text("`all` or an address").optional(),
-      help: "all (default), or what was frozen by itself",
+      help: "all (default), or a part that was frozen separately",
       place: "positional",
       complete: "address",
     },
@@ -153,22 +152,22 @@ function pathOf(written: string): string {
 /** `diff A B`, `diff A`. */
 export const diffCommand: MeshCommand = meshCommand({
   name: "diff",
-  help: "Compare two frozen meshes, or one with the mesh that runs: agents, messages, estimates, counts.",
+  help: "Compare two frozen meshes, or one with the running mesh: agents, messages, estimates, counts.",
   details:
-    "Without a second file, or with `live` in its place, the mesh that runs is compared: it stands still for as " +
-    "long as a cut of it is taken, and one that is frozen stays so. Two files are compared where no mesh runs, too. " +
-    "Over HTTP and MCP they are those of the data folder.",
+    "If the second file is omitted or is `live`, compares with the running mesh, which pauses for a snapshot. A " +
+    "frozen mesh stays frozen. Comparing two files needs no running mesh. Over HTTP and MCP, the files must be " +
+    "in the data folder.",
   parameters: {
     first: {
       schema: text("the path of a file"),
-      help: "frozen before",
+      help: "file of the earlier frozen mesh",
       place: "positional",
       file: "reads",
       fromText: pathOf,
     },
     second: {
       schema: text("the path of a file, or live").optional(),
-      help: "frozen after, or live (default): the mesh that runs",
+      help: "file of the later frozen mesh, or live (default) for the running mesh",
       place: "positional",
       file: "reads",
       orWord: LIVE,
@@ -176,7 +175,7 @@ export const diffCommand: MeshCommand = meshCommand({
     },
     limit: {
       schema: wholeNumber(0, 1_000_000).optional(),
-      help: "at most so many agents and messages by name (default: 20)",
+      help: "maximum number of agents and messages to list by name (default: 20)",
       value: "N",
     },
   },

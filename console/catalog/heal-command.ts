@@ -29,11 +29,11 @@ const LEFT: ReadonlySet<HealRemedy> = new Set(["wait", "leave-open", "none"]);
 /** `heal [auto|sector-12|sector-12/cluster-3|…/agent-4|worker-1] [--dry-run]`. */
 export const healCommand: MeshCommand = meshCommand({
   name: "heal",
-  help: "Find what is wrong, put it right, and see whether that helped.",
+  help: "Find problems, repair them, and check the result.",
   details:
-    "Agents that have stopped or are offline are restarted, those in quarantine replaced, workers that are " +
-    "blocked or were given up begin anew, clusters in another's care come home, circuits are reset. Each " +
-    "agent must then take a turn. Exit code 1 when something is not well for all that.",
+    "Restarts stopped and offline agents, replaces quarantined agents and blocked or abandoned workers, returns " +
+    "adopted clusters to their own lead, and resets circuit breakers. Each agent must then complete a turn. Exit " +
+    "code 1 if anything is still unhealthy.",
   parameters: {
     target: {
       schema: text("auto, an address or a worker such as worker-1").optional(),
@@ -41,7 +41,7 @@ export const healCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "worker",
     },
-    dryRun: { schema: flag().optional(), help: "only say what it would do" },
+    dryRun: { schema: flag().optional(), help: "show the plan without running it" },
   },
   examples: ["heal auto --dry-run", "heal sector-12", "heal sector-7/cluster-4", "heal worker-1"],
   changes: true,

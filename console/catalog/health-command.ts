@@ -12,10 +12,10 @@ const MOST_TODO = 5;
 /** `health`. */
 export const healthCommand: MeshCommand = meshCommand({
   name: "health",
-  help: "Make the daily check: threats, breakers, keys, KPIs, conflicts, churn, impedance, workers, backups; and what to do.",
+  help: "Run the daily check of threats, breakers, keys, KPIs, conflicts, churn, impedance, workers and backups.",
   details:
-    "Each line is ok, attention (within the day) or critical (now), with the command that does something about it. " +
-    "Exit code 0 when all is ok, 1 when anything needs attention.",
+    "Each check is ok, attention (act today) or critical (act now), and names the command to run. Exit code 0 if " +
+    "all are ok, otherwise 1.",
   parameters: {},
   examples: ["health", "health --json"],
   changes: false,

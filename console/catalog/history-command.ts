@@ -30,15 +30,16 @@ interface Outcome {
 /** `history [--limit N]`. */
 export const historyCommand: MeshCommand = meshCommand({
   name: "history",
-  help: "Tell how operations went, newest first.",
+  help: "List finished operations and their results, newest first.",
   details:
-    "With a --store all that have ended, of every node that shares it, also before this process began; NODE names " +
-    "another one. Without, the last 60 of this mesh. Where no mesh runs, those of the store that " +
-    "MESH_STORE names. trace tells the way of one that this mesh remembers.",
+    "With --store, covers all finished operations of every node that shares the store, including those from " +
+    "before this process started; the NODE column names other nodes. Without a store, covers this mesh's last " +
+    "60. Without a running mesh, reads the store named by MESH_STORE. Use trace to see the paths of an operation " +
+    "that this mesh still has in memory.",
   parameters: {
     limit: {
       schema: wholeNumber(1, MOST).optional(),
-      help: "at most so many (default: 50)",
+      help: "maximum number of operations to list (default: 50)",
       value: "N",
     },
   },

@@ -24,8 +24,8 @@ const COLUMNS: readonly Column[] = [
 /** `inbox [list|show ID|approve ID|deny ID|comment ID TEXT]`. */
 export const inboxCommand: MeshCommand = meshCommand({
   name: "inbox",
-  help: "List what waits for a person, show it, approve or deny it, comment on it.",
-  details: "Nothing in the mesh stands still for it: who asked goes on when there is an answer.",
+  help: "List, show, approve, deny or comment on items that wait for a person.",
+  details: "An open item does not block the mesh. The requester continues when the answer arrives.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -33,14 +33,22 @@ export const inboxCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: ACTIONS,
     },
-    id: { schema: text("the id of an item").optional(), help: "an item", place: "positional" },
+    id: {
+      schema: text("the id of an item").optional(),
+      help: "id of an item",
+      place: "positional",
+    },
     comment: {
       schema: text("a comment").optional(),
-      help: "why it is decided so, or what is to be said of it",
+      help: "reason for the decision, or a comment",
       value: "text",
     },
-    by: { schema: text("a name").optional(), help: "who speaks", value: "name" },
-    all: { schema: flag().optional(), help: "list the decided ones too" },
+    by: {
+      schema: text("a name").optional(),
+      help: "name of the person who decides or comments",
+      value: "name",
+    },
+    all: { schema: flag().optional(), help: "include items that are already decided" },
   },
   examples: [
     "inbox",

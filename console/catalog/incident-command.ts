@@ -43,10 +43,10 @@ export interface IncidentReport {
 /** `incident TARGET [--yes]`. */
 export const incidentCommand: MeshCommand = meshCommand({
   name: "incident",
-  help: "Walk the runbook for a sector that does not respond: look, isolate, recover, note.",
+  help: "Follow the runbook for an unresponsive sector: inspect, isolate, recover, record.",
   details:
-    "What only looks is done at once. What changes the mesh is shown as the command to type, and done with --yes; " +
-    "what a person has to decide is asked. Exit code 1 while anything is wrong there.",
+    "Read-only steps run immediately. Steps that change the mesh are printed as commands, and run only with " +
+    "--yes. Decisions that need a person are printed as questions. Exit code 1 while the sector is unhealthy.",
   parameters: {
     target: {
       schema: text("an address such as sector-12"),
@@ -54,7 +54,7 @@ export const incidentCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "address",
     },
-    yes: { schema: flag().optional(), help: "do what the runbook wants, not only look" },
+    yes: { schema: flag().optional(), help: "also run the steps that change the mesh" },
   },
   examples: ["incident sector-12", "incident sector-12 --yes"],
   changes: ({ yes }) => yes === true,

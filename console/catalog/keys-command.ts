@@ -87,17 +87,17 @@ interface Given {
 /** `keys [init|list|rotate [SCOPE]|revoke SCOPE]`. */
 export const keysCommand: MeshCommand = meshCommand({
   name: "keys",
-  help: "Make, list, renew and revoke the identities of agents.",
+  help: "Create, list, rotate and revoke agent identities.",
   details:
-    "They lie under keys/ of the data folder: certificates in the open, seeds sealed with AES-256-GCM under the " +
-    "passphrase in MESH_KEYS_PASSPHRASE or, without one, under the key file that MESH_KEYS_FILE names (default: " +
-    "keys/seal.key, made by init, its owner's alone; keep it on another disk). A rotation issues new keys while old " +
-    "ones hold until they end; a mesh that runs does it by itself unless its trust is off, on their twentieth day. " +
-    "What was revoked is refused at once and stays revoked, until rotate names it: new keys for a whole sector " +
-    "are none for an agent of it that was revoked by itself. A mesh that was started " +
-    "before init, or with its trust off, does not use them, and revoke fails there: start it again first. Works " +
-    "where no mesh runs; sizes are those of the mesh, or of --sectors, " +
-    "--clusters and --agents. Made before a first start they leave no room to add agents (`scale`): rather make them " +
+    "The files are under keys/ in the data folder. Certificates are public. Seeds are encrypted with " +
+    "AES-256-GCM, using the passphrase in MESH_KEYS_PASSPHRASE or else the key file named by MESH_KEYS_FILE " +
+    "(default: keys/seal.key, created by init and readable only by its owner; keep it on another disk). Rotation " +
+    "issues new keys, and the old ones stay valid until they expire. Unless trust is off, a running mesh rotates " +
+    "keys automatically on their twentieth day. Revocation takes effect immediately and lasts until rotate names " +
+    "the revoked scope: rotating a sector does not reinstate an agent that was revoked individually. A mesh " +
+    "started before init, or with trust off, does not use the keys, and revoke fails until you restart it with " +
+    "trust. Works without a running mesh. Sizes come from the mesh, or from --sectors, --clusters and --agents. " +
+    "Keys created before the first start leave no capacity to add agents (`scale`), so prefer to create them " +
     "while the mesh runs.",
   parameters: {
     action: {
@@ -108,7 +108,7 @@ export const keysCommand: MeshCommand = meshCommand({
     },
     scope: {
       schema: text("`all` or an address").optional(),
-      help: "all (default, but for revoke), or a sector, a cluster, an agent",
+      help: "all (default, except for revoke), or a sector, cluster or agent",
       place: "positional",
       complete: "address",
     },
@@ -119,15 +119,18 @@ export const keysCommand: MeshCommand = meshCommand({
     },
     clusters: {
       schema: wholeNumber(1, 65_536).optional(),
-      help: "init without a mesh: clusters a sector (default: 10)",
+      help: "init without a mesh: clusters per sector (default: 10)",
       value: "N",
     },
     agents: {
       schema: wholeNumber(1, 1_000).optional(),
-      help: "init without a mesh: agents a cluster (default: 30)",
+      help: "init without a mesh: agents per cluster (default: 30)",
       value: "N",
     },
-    dryRun: { schema: flag().optional(), help: "show what it would touch, and do nothing" },
+    dryRun: {
+      schema: flag().optional(),
+      help: "show what would be affected, without changing anything",
+    },
   },
   examples: [
     "keys init",

@@ -45,12 +45,13 @@ export const kpisCommand: MeshCommand = meshCommand({
   name: "kpis",
   help: "Show the key performance indicators: success, arrival, prediction, conflicts, recovery.",
   details:
-    "Shows them since the start and for the last hour, against their targets; with --by, their history. SKIPPED is " +
-    "the share of the selected agents that a rate leaves out. A dash means not measured yet. JSON always has all of it.",
+    "Shows values since the start and for the last hour, against their targets. --by shows their history. " +
+    "SKIPPED is the share of selected agents that a rate excludes. A dash means not yet measured. JSON output " +
+    "always includes everything.",
   parameters: {
     by: {
       schema: choice(SPANS).optional(),
-      help: `show them for each ${SPANS.join(", ")} in which something was measured`,
+      help: `show history per period, omitting those without measurements: ${SPANS.join(", ")}`,
       value: "span",
       complete: SPANS,
     },

@@ -17,11 +17,11 @@ const ADDRESS = /^(?:sector|worker|spawned)-\d[\w/-]*$/;
 /** `logs [address] [--level L] [--since D] [--grep TEXT] [--limit N]`. */
 export const logsCommand: MeshCommand = meshCommand({
   name: "logs",
-  help: "Show the newest lines of the log, of all threads.",
+  help: "Show the newest log lines from all threads.",
   details:
-    `The mesh keeps its last ${formatNumber(RECENT_LINES)} log lines in memory, wherever the log is written, from ` +
-    "the level of start --log upwards. A line over 4 KiB is shortened. Each node has its own log. Lines can hold " +
-    "stack traces and agents' data, so this command needs the role operate. `watch logs` follows the log.",
+    `The mesh keeps its last ${formatNumber(RECENT_LINES)} log lines in memory, at the level of start --log and ` +
+    "above, wherever the log is written. Lines over 4 KiB are truncated. Each node has its own log. Lines can " +
+    "contain stack traces and agent data, so this command needs the operate role. `watch logs` follows the log.",
   parameters: {
     about: {
       schema: text("an address or a worker such as worker-1").optional(),
@@ -42,12 +42,12 @@ export const logsCommand: MeshCommand = meshCommand({
     },
     grep: {
       schema: text("some text").optional(),
-      help: "only lines that contain this text, in any case",
+      help: "only lines that contain this text, ignoring case",
       value: "text",
     },
     limit: {
       schema: wholeNumber(1, RECENT_LINES).optional(),
-      help: `at most so many of the newest (default: ${DEFAULT_LIMIT})`,
+      help: `number of newest lines to show (default: ${DEFAULT_LIMIT})`,
       value: "N",
     },
   },

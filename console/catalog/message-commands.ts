@@ -52,16 +52,17 @@ export const tellCommand: MeshCommand = meshCommand({
 /** `broadcast`: sends to all agents and counts acknowledgements. */
 export const broadcastCommand: MeshCommand = meshCommand({
   name: "broadcast",
-  help: "Send a message to all agents, or to a selection, and count who acknowledged it.",
+  help: "Send a message to all agents, or to a selection, and count the acknowledgements.",
   details:
-    "Received are the agents that it was sent to, acknowledged those that answered READY or " +
-    "CONFLICT in time. With --quorum, exit code 1 when fewer acknowledged.",
+    "The received count is the agents that the message was sent to. The acknowledged count is those that " +
+    "answered READY or CONFLICT in time. Exit code 1 if it was sent to no agent, or if fewer than --quorum " +
+    "acknowledged.",
   parameters: {
     message: MESSAGE,
     select: SELECT,
     quorum: {
       schema: share(0, 1).optional(),
-      help: "share of the agents that has to acknowledge (default: as many as will)",
+      help: "share of agents that must acknowledge (default: no minimum)",
       value: "share",
     },
     timeout: timeoutParameter("5s"),

@@ -17,7 +17,7 @@ type Outcome = ModeStatus & { readonly before?: Pick<ModeStatus, "mode" | "force
 /** `mode [show|set MODE|auto]`. */
 export const modeCommand: MeshCommand = meshCommand({
   name: "mode",
-  help: "Show the operating mode with its restrictions, set one, or let it follow the mesh again.",
+  help: "Show the operating mode and its restrictions, set a mode, or return to automatic selection.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),

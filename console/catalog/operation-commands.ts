@@ -30,19 +30,19 @@ const SKIPS_LISTED = 10;
 /** Minimum interval between progress updates, ms. */
 const PROGRESS_EVERY_MS = 100;
 const REPORT_HELP =
-  "p50Ms to p99Ms are of the time until the quorum was READY. With --count, counts are totals and errors over agents " +
-  "are the medians of what they were in each. Exit code 1 when a quorum was missed.";
+  "p50Ms to p99Ms are percentiles of the time until the quorum was READY. With --count, counts are totals, and " +
+  "errors across agents are the medians of the runs. Exit code 1 if a quorum was missed.";
 
 /** `forecast`: predicts the result of an operation. */
 export const forecastCommand: MeshCommand = meshCommand({
   name: "forecast",
-  help: "Tell how many agents an operation would have READY in time; sends nothing.",
+  help: "Predict how many agents would be READY in time for an operation, without sending anything.",
   details: WORDS_HELP,
   parameters: {
     ...OPERATION,
     limit: {
       schema: wholeNumber(0, 1_000_000).optional(),
-      help: `list at most so many skipped agents, slowest first (default: ${SKIPS_LISTED})`,
+      help: `maximum number of skipped agents to list, slowest first (default: ${SKIPS_LISTED})`,
       value: "N",
     },
   },
@@ -63,7 +63,7 @@ export const forecastCommand: MeshCommand = meshCommand({
 /** `scatter`: a scatter-gather. */
 export const scatterCommand: MeshCommand = meshCommand({
   name: "scatter",
-  help: "Have agents READY at the same time, and gather how they were.",
+  help: "Get agents READY at the same time, and gather their results.",
   details: `${WORDS_HELP} ${REPORT_HELP}`,
   parameters: { ...OPERATION, ...GATHER },
   examples: [
@@ -94,11 +94,11 @@ export const cascadeCommand: MeshCommand = meshCommand({
     ...OPERATION,
     quorum: {
       ...OPERATION.quorum,
-      help: "share of the agents that has to be READY (default: 0.95; parallel 0.9; priority-first by class)",
+      help: "share of agents that must be READY (default: 0.95; parallel: 0.9; priority-first: per class)",
     },
     strategy: {
       schema: choice(STRATEGIES).optional(),
-      help: "wave (tier by tier), parallel, or priority-first (class by class; default: wave)",
+      help: "wave (default; tier by tier), parallel, or priority-first (class by class)",
       value: "strategy",
       complete: STRATEGIES,
     },

@@ -66,14 +66,15 @@ export function gateOf({ watch }: MeshSession, command: string): Gate {
 /** `operators [list|invite NAME [--role R]|limit NAME|remove NAME|break-glass|no-break-glass]`. */
 export const operatorsCommand: MeshCommand = meshCommand({
   name: "operators",
-  help: "List, invite and remove those who may log in to the dashboard; set up break-glass.",
+  help: "List, invite and remove dashboard operators, and set up break-glass access.",
   details:
-    "An invitation opens a page on which a security key, a phone or this computer is enrolled; it is good once, for " +
-    "15 minutes. Operators log in by an assertion of it, with its own check of the person (PIN, finger, face). " +
-    "`break-glass` makes a passphrase and a TOTP secret, shown once: with both, somebody without an authenticator " +
-    "may look and freeze, nothing else. From the first operator on the token of the printed URL only looks " +
-    "(--token-role). `limit` says where somebody logs in from and at what hours they destroy, grant or revoke: " +
-    "anything else suspends them and freezes the mesh (threats). They are kept under operators/ of the data folder.",
+    "An invitation opens a page for enrolling a security key, a phone or this computer. It works once, within 15 " +
+    "minutes. Operators log in with that authenticator, which verifies them by PIN, fingerprint or face. " +
+    "`break-glass` creates a passphrase and a TOTP secret, shown once. With both, someone without an " +
+    "authenticator can view and freeze the mesh, and nothing else. Once an operator is enrolled, the token in " +
+    "the printed URL is read-only (see --token-role). `limit` sets the addresses an operator may log in from, " +
+    "and the hours in which they may destroy, grant or revoke. A violation suspends the operator and freezes the " +
+    "mesh (see threats). Operators are stored under operators/ in the data folder.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -83,26 +84,26 @@ export const operatorsCommand: MeshCommand = meshCommand({
     },
     name: {
       schema: text("the name of an operator").optional(),
-      help: "whom",
+      help: "name of the operator",
       place: "positional",
     },
     role: {
       schema: choice(ROLES).optional(),
-      help: `what they may: ${ROLES.join(", ")} (default: operate)`,
+      help: `invite: the operator's role: ${ROLES.join(", ")} (default: operate)`,
       value: "role",
       complete: ROLES,
     },
     from: {
       schema: words("addresses, separated by commas", 64).optional(),
-      help: "limit: the addresses that they log in from (default: any)",
+      help: "limit: addresses the operator may log in from (default: any)",
       value: "address,…",
     },
     hours: {
       schema: hours().optional(),
-      help: "limit: the hours, UTC, at which they may destroy, grant and revoke (default: any)",
+      help: "limit: hours (UTC) in which the operator may destroy, grant and revoke (default: any)",
       value: "8-18",
     },
-    dryRun: { schema: flag().optional(), help: "show what it would do, and do nothing" },
+    dryRun: { schema: flag().optional(), help: "show what would be done, without doing it" },
   },
   examples: [
     "operators",

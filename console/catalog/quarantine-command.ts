@@ -31,10 +31,10 @@ const COLUMNS: readonly Column[] = [
 /** `quarantine [list|show ID|release ID|discard ID]`. */
 export const quarantineCommand: MeshCommand = meshCommand({
   name: "quarantine",
-  help: "List conflicting data that is held, show it, let it go or throw it away.",
+  help: "List, show, release or discard quarantined conflict data.",
   details:
-    "release tells the message to its agent again, or prints the data (--to caller). Exit code 1 " +
-    "when the agent refuses it, and when there was nothing to discard.",
+    "release sends the message to its agent again, or prints the data with --to caller. Exit code 1 if the agent " +
+    "refuses the message, or if there was nothing to discard.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -44,20 +44,28 @@ export const quarantineCommand: MeshCommand = meshCommand({
     },
     id: {
       schema: text("the id of a conflict").optional(),
-      help: "a conflict",
+      help: "id of a conflict",
       place: "positional",
     },
     to: {
       schema: choice(RECEIVERS).optional(),
-      help: "who gets what is released (default: the agent, when it is its message)",
+      help: "recipient of the released data (default: the agent, if the data is its message)",
       value: "agent|caller",
       complete: RECEIVERS,
     },
-    reason: { schema: text("a reason").optional(), help: "why it is discarded", value: "text" },
-    by: { schema: text("a name").optional(), help: "who decides", value: "name" },
+    reason: {
+      schema: text("a reason").optional(),
+      help: "reason for discarding it",
+      value: "text",
+    },
+    by: {
+      schema: text("a name").optional(),
+      help: "name of the person who decides",
+      value: "name",
+    },
     limit: {
       schema: wholeNumber(1, 1_000_000).optional(),
-      help: "at most so many (default: 50)",
+      help: "maximum number of items to list (default: 50)",
       value: "N",
     },
   },

@@ -13,11 +13,11 @@ const DAY_MS = 86_400_000;
 /** `reassign <agent[,agent…]>`. */
 export const reassignCommand: MeshCommand = meshCommand({
   name: "reassign",
-  help: "Take delegated tasks from agents that are stuck on them, and give them to the next best.",
+  help: "Move delegated tasks from stuck agents to the next best agents.",
   details:
-    "Whoever delegated a task gets the answer of the agent that does it now. A turn that is at such a task is ended: " +
-    "its agent goes on from its last snapshot, or anew. A task that nobody else can take stays. Exit code 1 when a " +
-    "task was not finished.",
+    "The delegator gets its answer from the new agent. A turn that is running such a task is aborted, and its " +
+    "agent continues from its last snapshot, or from its initial state. A task that no other agent can take " +
+    "stays where it is. Exit code 1 if a task did not finish.",
   parameters: {
     agents: {
       schema: words("addresses of agents, separated by commas", MOST),
@@ -27,7 +27,7 @@ export const reassignCommand: MeshCommand = meshCommand({
     },
     timeout: {
       schema: duration(1, DAY_MS).optional(),
-      help: "how long the tasks are waited for (default: 60s)",
+      help: "how long to wait for the tasks (default: 60s)",
       value: "duration",
     },
   },

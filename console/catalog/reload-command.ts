@@ -16,21 +16,21 @@ interface Reloaded {
 /** `reload [agent.js] [--window 5s]`. */
 export const reloadCommand: MeshCommand = meshCommand({
   name: "reload",
-  help: "Change agents over to what their module says now, their states kept.",
+  help: "Switch agents to the current version of their module, keeping their states.",
   details:
-    "A version that cannot be loaded is refused; one whose agents fail within the window is taken back, and they " +
-    "have their states again. What the module imports is not loaded again. Exit code 1 when a module was " +
-    "refused or taken back.",
+    "A version that fails to load is refused. If agents fail within --window, the new version is rolled back and " +
+    "their states are restored. The module's imports are not reloaded. Exit code 1 if a module was refused or " +
+    "rolled back.",
   parameters: {
     module: {
       schema: text("the name, path or URL of a module").optional(),
-      help: "the file of a module, by name, path or URL (default: all that are files)",
+      help: "name, path or URL of a module (default: all modules that are files)",
       place: "positional",
       fromText: moduleOf,
     },
     window: {
       schema: duration(0, HOUR_MS).optional(),
-      help: "how long a failure takes the new version back (default: 2s)",
+      help: "period in which a failure rolls the new version back (default: 2s)",
       value: "duration",
     },
   },

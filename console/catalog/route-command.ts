@@ -40,9 +40,10 @@ type Outcome =
 /** `route [list|avoid TARGET|allow TARGET]`. */
 export const routeCommand: MeshCommand = meshCommand({
   name: "route",
-  help: "Lead operations, delegations and selections around an agent or a class, or back.",
+  help: "Route operations, delegations and selections around an agent or class, or stop doing so.",
   details:
-    "The agents themselves go on working. Exit code 1 when what is to be allowed was not avoided.",
+    "Avoided agents keep running. allow exits with code 1 if the target was not avoided, or if a conflict still " +
+    "keeps it avoided.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -63,7 +64,7 @@ export const routeCommand: MeshCommand = meshCommand({
     },
     reason: {
       schema: text("a reason", true).optional(),
-      help: "why it is avoided (default: the reason that it has)",
+      help: "reason for avoiding it (default: its current reason)",
       value: "text",
     },
   },

@@ -25,14 +25,14 @@ interface Said {
 /** `say "what is happening in sector 7?"`. */
 export const sayCommand: FaceCommand = faceCommand({
   name: "say",
-  help: "Show which command plain words stand for; nothing is done.",
+  help: "Show the command that a plain-English sentence means, without running it.",
   details:
-    "In a REPL plain words need no `say`: what only looks is done at once, what changes the mesh is shown with all " +
-    "that it touches, and asks first. Exit code 1 when the words were not understood. With --llm-url a " +
-    "language model " +
-    "is asked then; it hears the sentence and the commands, nothing of the mesh.",
+    "In a REPL, type the sentence without `say`. Read-only commands then run immediately; commands that change " +
+    "the mesh show what they affect and ask first. With --llm-url, a sentence that the grammar does not " +
+    "understand goes to a language model, which receives the sentence and the list of commands but no mesh data. " +
+    "Exit code 1 if the sentence was not understood.",
   parameters: {
-    words: { schema: text("a sentence"), help: "what you would say", place: "rest" },
+    words: { schema: text("a sentence"), help: "the sentence to interpret", place: "rest" },
     ...MODEL_PARAMETERS,
   },
   examples: [`say "what's happening in sector 7?"`, `say "route around cluster 7-4" --json`],

@@ -35,15 +35,16 @@ const PHASES: Readonly<Record<ScaleProgress["phase"], string>> = Object.freeze({
 /** `scale [status|add N|admit|remove N]`. */
 export const scaleCommand: MeshCommand = meshCommand({
   name: "scale",
-  help: "Add agents to the running mesh or remove some, or show how many it has and can have.",
+  help: "Add agents to the running mesh, remove agents, or show its size and capacity.",
   details:
-    "New agents fill clusters that have room, then new ones in the least loaded sectors; there must be places in " +
-    "reserve: for a thirtieth of the agents, or as many as `start --growth N` says. They are routed around until " +
-    "each has sent heartbeats, has a stable profile and takes a turn, then let in step by step. Those that are " +
-    "clearly worse than their class or report conflicts are held back, and when many conflict no more are let in. " +
-    "`admit` tries again with those. `remove` takes whoever came last: they are routed around, finish what they have " +
-    "and stop. It goes on when whoever asked has gone. Exit code 0 when at most one in twenty of the new ones is " +
-    "held back and all that were to go are gone, else 1.",
+    "New agents fill clusters with free slots first, then new clusters in the least loaded sectors. The slots " +
+    "must be reserved at start: a thirtieth of the agents, or the number given by `start --growth N`. Traffic " +
+    "avoids each new agent until it has sent heartbeats, has a stable profile and has taken a turn; the agents " +
+    "are then admitted gradually. Agents that are clearly worse than their class or report conflicts are held " +
+    "back, and admission stops if many conflict. `admit` retries those held back. `remove` takes the newest " +
+    "agents: traffic avoids them, and they finish their work and stop. Scaling continues if the caller " +
+    "disconnects. Exit code 0 if at most one in twenty new agents is held back and all agents to remove are " +
+    "gone, otherwise 1.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -53,7 +54,7 @@ export const scaleCommand: MeshCommand = meshCommand({
     },
     count: {
       schema: wholeNumber(1, 10_000_000).optional(),
-      help: "how many agents",
+      help: "number of agents",
       place: "positional",
       value: "N",
     },
@@ -65,15 +66,15 @@ export const scaleCommand: MeshCommand = meshCommand({
     },
     stableBeats: {
       schema: wholeNumber(1, 1_000).optional(),
-      help: "heartbeats on end with a steady impedance before an agent is let in (default: 3)",
+      help: "consecutive heartbeats with steady impedance before an agent is admitted (default: 3)",
       value: "N",
     },
     timeout: {
       schema: duration(1, DAY_MS).optional(),
-      help: "how long they may take to become stable (default: 10m), or to finish (default: 30s)",
+      help: "time allowed for agents to become stable (default: 10m), or to finish their work (default: 30s)",
       value: "duration",
     },
-    dryRun: { schema: flag().optional(), help: "only say what it would do" },
+    dryRun: { schema: flag().optional(), help: "show the plan without running it" },
   },
   examples: [
     "scale",

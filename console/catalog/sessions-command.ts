@@ -32,10 +32,10 @@ interface Outcome {
 /** `sessions [list|kill ID|OPERATOR|all]`. */
 export const sessionsCommand: MeshCommand = meshCommand({
   name: "sessions",
-  help: "List who is logged in to the dashboard, and end sessions.",
+  help: "List or end dashboard login sessions.",
   details:
-    "A session ends 15 minutes after it was last used and 8 hours after it began, at another login of its operator, " +
-    "at a logout and when it is killed: its page then sees nothing more.",
+    "A session ends after 15 minutes without use, 8 hours after it began, when its operator logs in again or " +
+    "logs out, or when it is killed. Its page then receives no more data.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -48,7 +48,10 @@ export const sessionsCommand: MeshCommand = meshCommand({
       help: "a session such as s-0a1b2c3d4e5f, an operator, or all",
       place: "positional",
     },
-    dryRun: { schema: flag().optional(), help: "show which would be ended, and end none" },
+    dryRun: {
+      schema: flag().optional(),
+      help: "show which sessions would end, without ending them",
+    },
   },
   examples: ["sessions", "sessions kill s-0a1b2c3d4e5f", "sessions kill all"],
   changes: ({ action = "list", dryRun }) => action === "kill" && dryRun !== true,

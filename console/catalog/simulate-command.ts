@@ -58,51 +58,51 @@ type Outcome = { readonly run: RunDocument } | { readonly sweep: Sweep };
 /** `simulate [--agents N] [--hours H] [--faults NAME] [--seed N | --seeds A..B]`. */
 export const simulateCommand: FaceCommand = faceCommand({
   name: "simulate",
-  help: "Run a mesh in virtual time, with faults, and check what must always hold.",
+  help: "Run a mesh in virtual time with injected faults, and check its invariants.",
   details:
-    "The runtime's own code runs on one thread under a virtual clock. All that is left to chance follows from the " +
-    "seed, so the same seed gives the same run, byte for byte: its digest says so. Prints the key performance " +
-    "indicators against their targets and what really went wrong. " +
-    `With --seeds many short runs of a small mesh (${SWEEP_AGENTS} agents, ${SWEEP_MS / 1000} s, faults storm) ` +
-    "look for a broken invariant, on all cores; the smallest seed that fails is printed with the " +
-    "command that replays it. Exit code 1 when an invariant broke, 3 when none did but a target was missed.",
+    "Runs the real runtime code on one thread with a virtual clock. All randomness comes from the seed, so the " +
+    "same seed gives the same run, byte for byte, as its digest shows. Prints the key performance indicators " +
+    "against their targets, and the faults that occurred. --seeds searches for a broken invariant with many " +
+    `short runs of a small mesh (${SWEEP_AGENTS} agents, ${SWEEP_MS / 1000} s, faults storm) on all cores, and ` +
+    "prints the smallest failing seed with the command that replays it. Exit code 1 if an invariant broke, or 3 " +
+    "if none did but a single run missed a target.",
   parameters: {
     agents: {
       schema: wholeNumber(2, MAX_SIMULATED_AGENTS).optional(),
-      help: `how many agents (default: ${formatNumber(AGENTS)})`,
+      help: `number of agents (default: ${formatNumber(AGENTS)})`,
       value: "N",
     },
     scale: {
       schema: wholeNumber(2, MAX_SIMULATED_AGENTS).optional(),
       help:
-        `as many agents, up to ${formatNumber(MAX_SIMULATED_AGENTS)}, ` +
-        `for ${SCALE_MS / 1000} s unless said otherwise`,
+        `like --agents, up to ${formatNumber(MAX_SIMULATED_AGENTS)}, but the run lasts ${SCALE_MS / 1000} s by ` +
+        "default",
       value: "N",
     },
     hours: {
       schema: wholeNumber(1, 24 * 31).optional(),
-      help: "how many hours of virtual time (default: 1)",
+      help: "hours of virtual time (default: 1)",
       value: "N",
     },
     for: {
       schema: duration(1, 31 * 24 * HOUR_MS).optional(),
-      help: "how much virtual time, instead of --hours",
+      help: "duration in virtual time, instead of --hours",
       value: "duration",
     },
     faults: {
       schema: choice(PROFILE_NAMES).optional(),
-      help: `what goes wrong: ${PROFILE_NAMES.join(", ")} (default: default)`,
+      help: `fault profile: ${PROFILE_NAMES.join(", ")} (default: default)`,
       value: "name",
       complete: PROFILE_NAMES,
     },
     workers: {
       schema: wholeNumber(1, 254).optional(),
-      help: "how many worker threads are simulated (default: 4; 3 in a small mesh)",
+      help: "number of simulated worker threads (default: 4; 3 in a small mesh)",
       value: "N",
     },
     seed: {
       schema: wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(),
-      help: "what all chance follows from (default: 1)",
+      help: "random seed (default: 1)",
       value: "N",
     },
     seeds: {
@@ -112,7 +112,7 @@ export const simulateCommand: FaceCommand = faceCommand({
     },
     jobs: {
       schema: wholeNumber(1, 256).optional(),
-      help: "how many processes share the seeds (default: one a core)",
+      help: "number of processes that share the seeds (default: one per core)",
       value: "N",
     },
   },

@@ -18,11 +18,11 @@ import { UsageError } from "../terminal/exit.ts";
 /** `status [target]`: the status box of the mesh, or a report on one sector or cluster. */
 export const statusCommand: MeshCommand = meshCommand({
   name: "status",
-  help: "Show how the mesh is, or one sector or cluster: agents, impedance, conflicts, what stands out.",
+  help: "Show the status of the mesh, a sector or a cluster: agents, impedance, conflicts, anomalies.",
   parameters: {
     target: {
       schema: group().optional(),
-      help: "how this sector or cluster is; 7 or 7/4 will do (default: the whole mesh)",
+      help: "a sector or cluster; 7 and 7/4 also work (default: the whole mesh)",
       place: "positional",
       complete: "address",
     },
@@ -42,11 +42,11 @@ export const treeCommand: MeshCommand = meshCommand({
   name: "tree",
   help: "Show the tree of the mesh, or of one sector or cluster.",
   details:
-    "Without an address it shows the sectors; of a sector its clusters, of a cluster its agents.",
+    "Without an address, shows the sectors. For a sector it shows the clusters, and for a cluster the agents.",
   parameters: {
     address: {
       schema: group().optional(),
-      help: "where to start; 7 or 7/4 will do (default: the whole mesh)",
+      help: "root of the tree; 7 and 7/4 also work (default: the whole mesh)",
       place: "positional",
       complete: "address",
     },
@@ -67,24 +67,23 @@ export const treeCommand: MeshCommand = meshCommand({
 /** `top`: the slowest, busiest or least reliable agents, clusters or sectors, live. */
 export const topCommand: MeshCommand = meshCommand({
   name: "top",
-  help: "Watch the agents, clusters or sectors of the mesh live, full screen, once a second.",
+  help: "Show a live full-screen list of agents, clusters or sectors, updated every second.",
   details:
-    "Keys: g for the next list (agents, clusters, sectors), space to hold, q to leave, and a letter " +
-    "for each column to sort by, which the last line names. " +
-    `Agents are sorted by ${sortsOf("agent").join(", ")}; clusters and sectors by ${sortsOf("sector").join(", ")}. ` +
-    "TOTAL is the time until a new message would be handled: latency, queued work and processing. " +
-    "Agents that have not been measured yet come last. " +
-    "Where the output is not a terminal, and with --json, it prints one picture.",
+    "Keys: g switches lists (agents, clusters, sectors), space pauses, and q quits. The bottom line shows the " +
+    `key that sorts by each column. Agents can be sorted by ${sortsOf("agent").join(", ")}; clusters and sectors ` +
+    `by ${sortsOf("sector").join(", ")}. TOTAL is the time until a new message would be handled: latency, queued ` +
+    "work and processing. Agents that have not been measured yet come last. With --json, or if the output is not " +
+    "a terminal, prints a single frame.",
   parameters: {
     per: {
       schema: choice(TOP_LISTS).optional(),
-      help: "what a line is: agent (default), cluster or sector, whose agents are added up",
+      help: "one line per agent (default), cluster or sector; the last two aggregate their agents",
       value: "what",
       complete: TOP_LISTS,
     },
     sort: {
       schema: choice(TOP_SORTS).optional(),
-      help: "the column whose worst come first, such as queue (default: total)",
+      help: "column to sort by, worst first, such as queue (default: total)",
       value: "key",
       complete: TOP_SORTS,
     },

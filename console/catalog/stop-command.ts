@@ -7,9 +7,9 @@ export const stopCommand: MeshCommand = meshCommand({
   name: "stop",
   help: "Shut the mesh down gracefully, as SIGTERM does.",
   details:
-    "Work under way gets the time of start --drain, and stored state is kept. On the command line and in attach, " +
-    "stop returns when the mesh has stopped; over HTTP and MCP, when it begins to. Of several nodes, only this one " +
-    "stops. In the REPL, stop asks first. To pause agents instead, use freeze.",
+    "Work in progress gets the time set by start --drain, and stored state is kept. On the command line and in " +
+    "attach, stop returns when the mesh has stopped; over HTTP and MCP, when shutdown begins. With several " +
+    "nodes, only this one stops. In the REPL, stop asks first. To pause agents instead, use freeze.",
   parameters: {},
   examples: ["stop", "stop --dry-run"],
   changes: true,

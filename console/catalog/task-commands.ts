@@ -23,10 +23,10 @@ const STAGE_COLUMNS: readonly Column[] = [
 /** `delegate`: one task for one agent. */
 export const delegateCommand: MeshCommand = meshCommand({
   name: "delegate",
-  help: "Give a task to the agent that will have it done first, and print the result.",
+  help: "Give a task to the agent expected to finish it first, and print the result.",
   details:
-    "Exit code 1 when no result came in time (TRANSIT). A CONFLICT is an answer. With " +
-    "--idempotent a slow agent gets a competitor, and the first result counts.",
+    "Exit code 1 if no result came in time (TRANSIT); CONFLICT counts as an answer. With --idempotent, a slow " +
+    "agent's task is also sent to another agent, and the first result wins.",
   parameters: {
     task: { ...MESSAGE, help: "the task: JSON, or text when it is not JSON" },
     to: {
@@ -40,7 +40,7 @@ export const delegateCommand: MeshCommand = meshCommand({
       help: "capabilities that the agent must have, separated by commas",
       value: "a,b",
     },
-    idempotent: { schema: flag().optional(), help: "the task may be done twice" },
+    idempotent: { schema: flag().optional(), help: "the task is safe to run twice" },
     timeout: timeoutParameter("5m"),
     priority: PRIORITY,
   },
@@ -70,10 +70,10 @@ export const delegateCommand: MeshCommand = meshCommand({
 /** `pipeline`: one message through several agents. */
 export const pipelineCommand: MeshCommand = meshCommand({
   name: "pipeline",
-  help: "Pass a message through stages: what one answers is asked of the next.",
+  help: "Pass a message through stages, sending each stage's answer to the next.",
   details:
-    "A stage is an address, an impedance class or a capability; of the latter two the best agent " +
-    "is taken. Exit code 1 when a stage did not answer in time (TRANSIT).",
+    "A stage is an address, an impedance class or a capability. For a class or capability, the best agent is " +
+    "chosen. Exit code 1 if a stage did not answer in time (TRANSIT).",
   parameters: {
     stages: {
       schema: words("stages, separated by commas, at most 64", MAX_WORDS),
@@ -81,7 +81,7 @@ export const pipelineCommand: MeshCommand = meshCommand({
       place: "positional",
     },
     message: MESSAGE,
-    timeout: timeoutParameter("5s", "of the whole pipeline"),
+    timeout: timeoutParameter("5s", "time limit for the whole pipeline"),
   },
   examples: [
     `pipeline decode,rank,sector-1/cluster-1/agent-3 '{"id": 7}'`,

@@ -32,13 +32,13 @@ type Outcome =
 /** `threats [list|show ID|lift ID]`. */
 export const threatsCommand: MeshCommand = meshCommand({
   name: "threats",
-  help: "List the threats that were found, show one with its evidence, or lift it.",
+  help: "List detected threats, show one with its evidence, or lift one.",
   details:
-    "To lift one says, as a person, that it is over: locked weights learn again, a suspended operator may act, " +
-    "circuits that were opened for it close, and a mesh that was frozen for it may be thawed. That of an operator is " +
-    "lifted at the console of the mesh's machine only, with the root key (--root-secret) or within 15 minutes after " +
-    "another operator has signed for it: they run the same `threats lift` in the dashboard. Where there are neither " +
-    "keys nor another operator, it is lifted by whoever is at the console and not suspended.",
+    "Lifting a threat declares it over: locked weights resume learning, a suspended operator can act again, " +
+    "circuits opened for it close, and a mesh frozen for it can be thawed. A threat from an operator can be " +
+    "lifted only at the console on the mesh's machine. That needs the root key (--root-secret), or another " +
+    "operator's signature from the last 15 minutes, given by running the same `threats lift` in the dashboard. " +
+    "If there are no keys and no other operator, anyone at the console who is not suspended can lift it.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
@@ -53,19 +53,19 @@ export const threatsCommand: MeshCommand = meshCommand({
     },
     by: {
       schema: text("a name").optional(),
-      help: "the person who lifts it (default: you, as the audit log names you)",
+      help: "name of the person who lifts it (default: your name in the audit log)",
       value: "name",
     },
-    reason: { schema: text("a reason").optional(), help: "why it is over", value: "text" },
+    reason: { schema: text("a reason").optional(), help: "reason for lifting it", value: "text" },
     rootSecret: {
       schema: text("the path of a file").optional(),
-      help: "a file of yours alone with the passphrase, or the key file, that opens the root key",
+      help: "file, readable only by you, with the passphrase or key that decrypts the root key",
       value: "file",
       fromText: (written) => resolve(written),
     },
     limit: {
       schema: wholeNumber(1, 1_000).optional(),
-      help: "at most so many, newest first (default: 50)",
+      help: "maximum number of threats to list, newest first (default: 50)",
       value: "N",
     },
   },

@@ -22,13 +22,13 @@ interface Outcome {
 /** `tokens grant AGENT | narrow TOKEN AGENT | show TOKEN`. */
 export const tokensCommand: MeshCommand = meshCommand({
   name: "tokens",
-  help: "Grant an agent leave to have others do what they guard, narrow such a token for another, or show one.",
+  help: "Grant an agent a token for guarded capabilities, narrow a token for another agent, or show one.",
   details:
-    "A token is no secret: only its holder can use it, for the agents, capabilities and minutes that it names. Give " +
-    "it to the holder in a message, and it brings it along with what it sends (docs/agents.md). narrow gives a part " +
-    "of it to another agent, as its holder could, three times at most. It ends with its time, and at once with " +
-    "`keys revoke` of any who held it. Needs the keys of the data folder (`keys init`) and trust: all. Exit code 1 " +
-    "when one that is shown does not hold.",
+    "A token is not secret: only its holder can use it, and only for the agents, capabilities and period that it " +
+    "names. Send it to the holder in a message; the holder attaches it to what it sends (docs/agents.md). narrow " +
+    "passes a subset of it to another agent, as its holder could, at most three times. A token ends when it " +
+    "expires, or immediately when `keys revoke` revokes any of its holders. Needs keys in the data folder (`keys " +
+    "init`) and trust: all. Exit code 1 if the token shown is not valid.",
   parameters: {
     action: {
       schema: choice(ACTIONS),
@@ -38,30 +38,30 @@ export const tokensCommand: MeshCommand = meshCommand({
     },
     subject: {
       schema: text("an agent, or a token"),
-      help: "grant: the agent that is to hold it; else the token",
+      help: "grant: the agent that will hold the token; otherwise the token",
       place: "positional",
       complete: "address",
     },
     to: {
       schema: text("the address of an agent").optional(),
-      help: "narrow: the agent that is to hold the part",
+      help: "narrow: the agent that will hold the narrowed token",
       value: "address",
       complete: "address",
     },
     capabilities: {
       schema: words("names of what is guarded, separated by commas", MAX_TOKEN_NAMES).optional(),
-      help: "what may be asked with it; narrow: as much as it names, or less",
+      help: "capabilities that the token allows; narrow: the same or fewer",
       value: "name,…",
     },
     audience: {
       schema: text("all, or an address").optional(),
-      help: "whom: an agent, a cluster, a sector or all (default: all; narrow: as it is)",
+      help: "where the token is valid: an agent, cluster, sector or all (default: all; narrow: unchanged)",
       value: "address",
       complete: "address",
     },
     ttl: {
       schema: duration(1, TOKEN_LIFETIME_MS).optional(),
-      help: "how long, up to 15m (default: 5m; narrow: as long as it holds)",
+      help: "lifetime, up to 15m (default: 5m; narrow: the remaining lifetime)",
       value: "duration",
     },
   },

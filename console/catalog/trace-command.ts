@@ -23,12 +23,12 @@ const NEWEST = "last";
 /** `trace TARGET`. */
 export const traceCommand: MeshCommand = meshCommand({
   name: "trace",
-  help: "Follow a message to where it began and what it led to, or an operation down the tree and back.",
+  help: "Trace a message's causes and effects, or an operation's paths down the tree and back.",
   details:
-    "Of an agent, the last message that it was sent. AFTER is the time from the sending of the message before: its " +
-    "way, its wait and its turn; each thread remembers its last 16,384 sends. Of an operation, by its id or as " +
-    "`last`, the slowest paths from orchestrator to sector, cluster and agent and back, each time after its " +
-    "beginning: of those that are out, and of the last 60 that have ended.",
+    "For an agent, traces the last message sent to it. AFTER is the time since the previous message was sent, " +
+    "covering its transit, queueing and turn. Each thread remembers its last 16,384 sends. For an operation, " +
+    "given by id or as `last`, shows the slowest paths from the orchestrator to sector, cluster and agent and " +
+    "back, timed from the operation's start. Running operations and the last 60 finished ones can be traced.",
   parameters: {
     target: {
       schema: text("an address, or the id of a message or an operation"),
@@ -38,12 +38,12 @@ export const traceCommand: MeshCommand = meshCommand({
     },
     limit: {
       schema: wholeNumber(1, MOST_PATHS).optional(),
-      help: "of an operation: how many paths, the slowest first (default: 20)",
+      help: "for an operation: number of paths, slowest first (default: 20)",
       value: "N",
     },
     within: {
       schema: text("the address of a sector, a cluster or an agent").optional(),
-      help: "of an operation: only paths to agents of a sector, a cluster, or one of them",
+      help: "for an operation: only paths to this sector, cluster or agent",
       value: "address",
       complete: "address",
     },

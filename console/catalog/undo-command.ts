@@ -27,14 +27,14 @@ interface Undone {
 /** `undo`. */
 export const undoCommand: MeshCommand = meshCommand({
   name: "undo",
-  help: "Take the last change back that was made from a console of this mesh.",
+  help: "Undo the last change made from a console of this mesh.",
   details:
     "Only the last change is undone; if that is not possible, undo says so and leaves earlier changes alone. " +
     "Routes, circuits, the mode, freezing, thawing, scaling, forks and a restart's reset of stored states can be " +
-    "undone; messages, operations, decisions and backups cannot. Everything that one yes did is one change. " +
-    "Nothing is undone while a change is under way. In the REPL, undo asks first.",
+    "undone; messages, operations, decisions and backups cannot. Commands confirmed together count as one " +
+    "change. Nothing is undone while a change is in progress. In the REPL, undo asks first.",
   parameters: {
-    dryRun: { schema: flag().optional(), help: "show what it would do, and do nothing" },
+    dryRun: { schema: flag().optional(), help: "show what would be done, without doing it" },
   },
   examples: ["undo", "undo --dry-run"],
   changes: ({ dryRun }) => dryRun !== true,

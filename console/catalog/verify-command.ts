@@ -37,16 +37,16 @@ interface NoEvidence {
 /** `evidence ADDRESS [--within D]`. */
 export const evidenceCommand: MeshCommand = meshCommand({
   name: "evidence",
-  help: "Wait for the next message from or to an agent, and print what proves it to an outsider.",
+  help: "Wait for an agent's next message, sent or received, and print proof of it for a third party.",
   details:
-    "The message has to cross a thread of a mesh whose trust is all, as it is by default. What is printed is JSON " +
-    "with the message, its proof, and the certificates up to the root; `verify` checks it anywhere. With keys of " +
-    "the data folder the sender's own identity vouches for it, without them its thread does. Exit code 1 when " +
-    "there was no such message in time.",
+    "The message must cross threads, and trust must be all (the default). Prints JSON with the message, its " +
+    "proof and the certificate chain; `verify` can check it anywhere. If the data folder has keys, the sender's " +
+    "own identity vouches for the message; otherwise its thread does. Exit code 1 if no such message came in " +
+    "time.",
   parameters: {
     address: {
       schema: text("the address of an agent"),
-      help: "the agent that sends it or is sent it",
+      help: "the sending or receiving agent",
       place: "positional",
       complete: "address",
     },
@@ -89,26 +89,27 @@ interface Verdict {
 /** `verify FILE [--root FINGERPRINT]`. */
 export const verifyCommand: FaceCommand = faceCommand({
   name: "verify",
-  help: "Check evidence of one message: its proof, its signature, its certificates up to the root.",
+  help: "Verify the evidence for a message: its proof, signature and certificate chain.",
   details:
-    "It needs no mesh. The root is compared with --root, or with the root of the keys in the data folder; where " +
-    "there is neither, compare its fingerprint with the one that `keys list` prints for whom you believe. Evidence " +
-    "of an agent that was revoked since does not hold: by the list of the data folder, if it is that mesh's, else " +
-    "by the one in the file, which may lack the latest. Exit code 1, with the reason, when it does not hold.",
+    "Needs no running mesh. The root is compared with --root, or with the root of the keys in the data folder. " +
+    "With neither, compare its fingerprint yourself with the one that `keys list` prints for the mesh you trust. " +
+    "Evidence from an agent that has since been revoked is invalid. The data folder's revocation list is used if " +
+    "it belongs to the same mesh; otherwise only the list in the file, which may be out of date. Exit code 1, " +
+    "with the reason, if the evidence is invalid.",
   parameters: {
     file: {
       schema: text("the path of a file"),
-      help: "what `evidence` printed",
+      help: "file with the output of `evidence`",
       place: "positional",
     },
     root: {
       schema: text("32 hexadecimal digits").optional(),
-      help: "fingerprint of the root that you believe",
+      help: "fingerprint of the trusted root",
       value: "fingerprint",
     },
     data: {
       schema: text("the path of a folder").optional(),
-      help: "data folder whose root is believed (default: MESH_DATA, or .mesh-30k here)",
+      help: "data folder whose root is trusted (default: MESH_DATA, or .mesh-30k here)",
       value: "dir",
     },
   },

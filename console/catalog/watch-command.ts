@@ -29,10 +29,11 @@ interface WatchArguments {
 /** `watch COMMAND …`. */
 export const watchCommand: MeshCommand = meshCommand({
   name: "watch",
-  help: "Run a command that looks every two seconds until q, Ctrl-C or --times.",
+  help: "Repeat a read-only command every two seconds until q, Ctrl-C or --times.",
   details:
-    "Flags of the watched command stand in quotes with it, or behind --. A terminal is drawn on in place, " +
-    "elsewhere one follows the other, with --json one JSON document a line. What changes the mesh is refused.",
+    "Quote the watched command with its flags, or put it after --. On a terminal, the output is redrawn in " +
+    "place; otherwise each result follows the last. --json prints one JSON document per line. Commands that " +
+    "change the mesh are refused.",
   parameters: {
     line: {
       schema: text("a command"),
@@ -42,12 +43,12 @@ export const watchCommand: MeshCommand = meshCommand({
     },
     every: {
       schema: duration(100, 86_400_000).optional(),
-      help: "from one run to the next (default: 2s)",
+      help: "interval between runs (default: 2s)",
       value: "duration",
     },
     times: {
       schema: wholeNumber(1, 1_000_000).optional(),
-      help: "end after so many pictures",
+      help: "stop after this many runs",
       value: "N",
     },
   },

@@ -56,13 +56,13 @@ export interface WhatIfDocument {
 /** `what-if [LINE] [--kill TARGET] [--hours N]`. */
 export const whatIfCommand: MeshCommand = meshCommand({
   name: "what-if",
-  help: "Predict what a cascade or scatter would come to, on a simulated mesh that is like this one.",
+  help: "Predict the result of a cascade or scatter on a simulated copy of this mesh.",
   details:
-    "The simulated mesh runs the same code in virtual time, in a process of its own: this mesh is only looked at. It " +
-    "has this one's agents by number and class, what the registry says of their latency and work now, who is away, " +
-    "frozen, avoided or behind an open circuit, its operating mode, and learns the rest from thirty seconds of " +
-    "heartbeats; what is in mailboxes and what agents do with messages it does not know. Exit code 1 when the line " +
-    "would miss its quorum.",
+    "The simulation runs the same code in virtual time, in a separate process, and does not change this mesh. It " +
+    "copies the number and classes of agents, their current latency and load from the registry, the operating " +
+    "mode, and which agents are absent, frozen, avoided or behind an open circuit. It learns the rest from " +
+    "thirty seconds of heartbeats. It does not model mailbox contents or what agents do with messages. Exit code " +
+    "1 if the command would miss its quorum, or if the simulation broke an invariant.",
   parameters: {
     line: {
       schema: text("a command").optional(),
@@ -71,29 +71,29 @@ export const whatIfCommand: MeshCommand = meshCommand({
     },
     kill: {
       schema: text("a worker or a sector").optional(),
-      help: "lose this worker, or the way to this sector, as the line is first run",
+      help: "lose this worker, or the connection to this sector, when the command first runs",
       value: "worker-N|sector-N",
       complete: "worker",
     },
     hours: {
       schema: wholeNumber(1, 24).optional(),
-      help: "run the line again and again for so many hours of virtual time (default: once)",
+      help: "repeat the command for this many hours of virtual time (default: run once)",
       value: "N",
     },
     every: {
       schema: duration(1000, 24 * HOUR_MS).optional(),
-      help: "from one run of the line to the next, with --hours (default: 1m)",
+      help: "interval between runs, with --hours (default: 1m)",
       value: "duration",
     },
     faults: {
       schema: choice(PROFILE_NAMES).optional(),
-      help: `what else goes wrong: ${PROFILE_NAMES.join(", ")} (default: none)`,
+      help: `fault profile for additional faults: ${PROFILE_NAMES.join(", ")} (default: none)`,
       value: "name",
       complete: PROFILE_NAMES,
     },
     seed: {
       schema: wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(),
-      help: "what all chance follows from (default: 1)",
+      help: "random seed (default: 1)",
       value: "N",
     },
   },

@@ -20,12 +20,12 @@ export interface WhyReport {
 /** `why <agent[,agent…]>`. */
 export const whyCommand: MeshCommand = meshCommand({
   name: "why",
-  help: "Tell what agents are at and what keeps them: message, whom they wait for, a blocked worker's stack.",
+  help: "Show what agents are doing and what blocks them: message, what they wait for, a blocked worker's stack.",
   details:
-    "An agent can say itself what it waits for (`ctx.waitsFor`); of a message whose time was over by then that is " +
-    "told, too. Where its worker does not answer, the turn that holds the worker is named, with a sample of its " +
-    "stack. Where agents have delegated tasks that their class never finishes and another class is there for, that " +
-    "is told as the root cause; reassign gives such tasks to others.",
+    "An agent can report what it waits for with `ctx.waitsFor`; this is also shown for a message that timed out " +
+    "while waiting. If a worker does not respond, shows the turn that blocks it, with a stack sample. If agents " +
+    "have delegated tasks that their class never finishes and another class is suited to, reports that as the " +
+    "root cause; reassign moves such tasks to other agents.",
   parameters: {
     agents: {
       schema: words("addresses of agents, separated by commas", MOST),

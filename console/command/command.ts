@@ -297,7 +297,7 @@ function needOf<P extends Parameters, Data>(
 /** `--dry-run`, added to every command that changes the mesh. */
 const DRY_RUN: Parameter<boolean | undefined> = {
   schema: flag().optional(),
-  help: "show what it would touch, and do nothing",
+  help: "show what would be affected, without changing anything",
 };
 
 /** Defines a command that runs in the user's process. */

@@ -11,7 +11,7 @@ import { text } from "./values.ts";
 /** `help [command]`; with --json the table of commands, arguments as JSON Schema. */
 export const helpCommand: FaceCommand = faceCommand({
   name: "help",
-  help: "Show all commands, or all about one.",
+  help: "List all commands, or show the help for one.",
   parameters: {
     command: {
       schema: text("the name of a command").optional(),

@@ -29,7 +29,7 @@ export const PRIORITY: Parameter<number | undefined> = Object.freeze({
 /** `--ttl`. */
 export const TTL: Parameter<number | undefined> = Object.freeze({
   schema: duration(1, 366 * DAY_MS).optional(),
-  help: "dropped when its turn has not begun after this time (default: never)",
+  help: "drop the message if its turn has not started within this time (default: never)",
   value: "duration",
 } as const);
 

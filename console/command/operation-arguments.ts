@@ -19,9 +19,9 @@ import {
 
 /** Help text that explains the positional arguments of these commands. */
 export const WORDS_HELP: string =
-  "The first word is the verb when it is one of observe, orient, decide, act, record, sync; what " +
-  "follows, or else all of it, is the message, as JSON or as text. Say the verb with --verb when " +
-  "the message begins with one of these words; without any it is sync.";
+  "If the first word is observe, orient, decide, act, record or sync, it is the verb; the default is sync. " +
+  "The remaining words are the message, as JSON or text. If the message itself starts with one of these " +
+  "words, give the verb with --verb.";
 
 /** `--select`. */
 export const SELECT: Parameter<string | undefined> = Object.freeze({
@@ -33,7 +33,7 @@ export const SELECT: Parameter<string | undefined> = Object.freeze({
 
 const QUORUM: Parameter<number | undefined> = Object.freeze({
   schema: share(0, 1).optional(),
-  help: "share of the agents that has to be READY (default: 0.95)",
+  help: "share of agents that must be READY (default: 0.95)",
   value: "share",
 } as const);
 
@@ -48,7 +48,7 @@ export const OPERATION: {
 } = Object.freeze({
   verb: {
     schema: choice(VERBS).optional(),
-    help: `what it asks of the agents: ${VERBS.join(", ")} (default: sync)`,
+    help: `what the agents are asked to do: ${VERBS.join(", ")} (default: sync)`,
     place: "word",
     value: "verb",
     complete: VERBS,
@@ -62,14 +62,14 @@ export const OPERATION: {
   at: {
     schema: arrivalTime().optional(),
     help:
-      'when agents should be READY: "in 500ms", a time, earliest-quorum (the soonest the quorum ' +
-      "is expected) or now (as soon as each can; default: earliest-quorum)",
+      'when agents should be READY: "in 500ms", a time, earliest-quorum (default; the soonest the quorum is ' +
+      "expected) or now (each as soon as it can)",
     value: "time",
     complete: ["earliest-quorum", "now"],
   },
   readyBy: {
     schema: share(0.5, 0.999).optional(),
-    help: "probability with which each agent shall be READY by then (default: 0.95)",
+    help: "target probability that each agent is READY by then (default: 0.95)",
     value: "share",
   },
   select: SELECT,
@@ -88,23 +88,23 @@ export const GATHER: {
 } = Object.freeze({
   window: {
     schema: duration(0, DAY_MS).optional(),
-    help: "READY so long before or after that time counts as in time (default: 500ms)",
+    help: "how early or late READY still counts as on time (default: 500ms)",
     value: "duration",
   },
-  timeout: timeoutParameter("5s, or longer when --at needs it", "the latest end"),
+  timeout: timeoutParameter("5s, or longer when --at needs it", "time limit for the operation"),
   hold: {
     schema: flag().optional(),
-    help: "agents that are READY early wait and act at that very time (default: when --at is a time)",
+    help: "agents that are READY early wait, and act at the target time (default: on when --at is a time)",
   },
   noHold: { schema: flag().optional(), help: "agents act as soon as they are READY" },
   priority: PRIORITY,
   ttl: {
     ...TTL,
-    help: "work that has not begun after this time is not begun (default: --timeout)",
+    help: "skip work that has not started within this time (default: --timeout)",
   },
   count: {
     schema: wholeNumber(1, 100_000).optional(),
-    help: "do it so often, one after another, and report over all (default: 1)",
+    help: "run this many times in sequence, and report on all runs (default: 1)",
     value: "N",
   },
 } as const);

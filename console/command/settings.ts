@@ -129,14 +129,14 @@ const POLICIES = ["block", "drop-oldest", "drop-newest", "reject"] as const;
 /** The settings table. Ranges match the mesh's limits; the total of at most 10,000,000 agents is checked separately. */
 export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.freeze({
   total: setting(
-    "agents in all; picks the sectors, clusters and agents that are not given",
+    "total number of agents; determines whichever of sectors, clusters and agents are not given",
     "N",
     wholeNumber(1, MAX_AGENTS),
   ),
-  sectors: setting("sectors of the mesh", "N", wholeNumber(1, 65_536), 100),
+  sectors: setting("number of sectors", "N", wholeNumber(1, 65_536), 100),
   clusters: setting("clusters in each sector", "N", wholeNumber(1, 65_536), 10),
   agents: setting(
-    "agents in each cluster, not in all: see --total",
+    "agents in each cluster; for the overall number, see --total",
     "N",
     wholeNumber(1, 1_000),
     30,
@@ -147,12 +147,12 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     classShares(),
   ),
   growth: setting(
-    "agents by which the mesh can grow while it runs, in whole clusters of every sector (default: as many as the " +
-      "mesh of the data folder, else a thirtieth of the agents; 0 with --join)",
+    "number of agents that can be added at run time, in whole clusters per sector (default: as stored in the " +
+      "data folder, otherwise a thirtieth of the agents; 0 with --join)",
     "N",
     wholeNumber(0, 1_000_000),
   ),
-  workers: setting("threads that run agents (default: one a core)", "N", wholeNumber(1, 254)),
+  workers: setting("number of worker threads (default: one per core)", "N", wholeNumber(1, 254)),
   agent: {
     ...setting(
       "module whose default export is the agents' behavior, or a kind as JSON (default: agents that replay traces)",
@@ -168,7 +168,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   },
   thaw: {
     ...setting(
-      "start from this frozen mesh; sectors, clusters and agents are then its own",
+      "start from this frozen mesh, which also determines sectors, clusters and agents",
       "file",
       text("the path of a file"),
     ),
@@ -178,7 +178,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   // is deleted with the project.
   data: {
     ...setting(
-      "folder of the control socket and of what outlives the process",
+      "folder for the control socket and persistent data",
       "dir",
       text("the path of a folder"),
       ".mesh-30k",
@@ -186,122 +186,126 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     path: "new",
   },
   store: setting(
-    "PostgreSQL database in which several nodes keep their conflicts together; password: MESH_STORE_PASSWORD",
+    "PostgreSQL database in which nodes share their conflicts; password: MESH_STORE_PASSWORD",
     "postgres://user@host/database",
     text("the address of a database"),
   ),
   storeNode: setting(
-    "name of this node there (default: --node, else one that the data folder keeps)",
+    "name of this node in the store (default: --node, otherwise a name kept in the data folder)",
     "name",
     text("a name"),
   ),
-  for: setting("stop in good order after this time", "duration", duration(1, 24 * DAY_MS)),
+  for: setting("stop gracefully after this time", "duration", duration(1, 24 * DAY_MS)),
   repl: setting("read commands from stdin", "true|false", flag(), true),
   http: setting(
-    "serve the dashboard and the HTTP API there, or off (--run: off unless it is said)",
+    "address for the dashboard and HTTP API, or off (with --run: off unless set)",
     "host:port",
     listenAddress(),
     { host: "127.0.0.1", port: 7_300 },
   ),
   httpTokenFile: {
     ...setting(
-      "file of the token that opens them; made when it is not there (default: a new token each start)",
+      "file with the HTTP access token; created if missing (default: a new token on each start)",
       "file",
       text("the path of a file"),
     ),
     path: "new",
   },
   httpName: setting(
-    "name under which browsers reach them, for authenticators (default: localhost, or the host of --http)",
+    "host name that browsers use, for authenticators (default: localhost, or the host of --http)",
     "name",
     hostName(),
   ),
   tlsCert: {
     ...setting(
-      "certificate chain (PEM): they then speak TLS 1.3; needed beyond this machine",
+      "certificate chain (PEM) for serving HTTP over TLS 1.3; required for remote access",
       "file",
       text("the path of a file"),
     ),
     path: "file",
   },
   tlsKey: {
-    ...setting("its private key (PEM), its owner's alone", "file", text("the path of a file")),
+    ...setting(
+      "private key (PEM) for --tls-cert, readable only by its owner",
+      "file",
+      text("the path of a file"),
+    ),
     path: "file",
   },
   httpPlain: setting(
-    "speak plain HTTP beyond this machine: a proxy in front has TLS, or a container's port is published to its own " +
-      "machine",
+    "allow plain HTTP on a non-local address: behind a TLS proxy, or in a container whose port is published only " +
+      "to its host",
     "true|false",
     flag(),
   ),
   requireLogin: setting(
-    "let in only whoever has logged in with an authenticator (always so beyond this machine)",
+    "require login with an authenticator (always on for remote access)",
     "true|false",
     flag(),
   ),
   authenticators: setting(
-    "makes of authenticators that may be enrolled, by their AAGUID (default: all that verify their user)",
+    "authenticator models that may be enrolled, by AAGUID (default: any that verifies its user)",
     "aaguid,…",
     words("AAGUIDs such as 2fc0579f-8113-47ea-b116-bb5a8db9202a, separated by commas", 100),
   ),
   authenticatorRoots: {
     ...setting(
-      "certificates of their makers (PEM): an authenticator then has to prove its make",
+      "root certificates (PEM) of authenticator vendors; authenticators must then attest their model",
       "file",
       text("the path of a file"),
     ),
     path: "file",
   },
   tokenRole: setting(
-    `what the token may do: ${TOKEN_ROLES.join(", ")} (default: admin while nobody is enrolled, then observe, none ` +
-      "where a login is required)",
+    `role of the HTTP token: ${TOKEN_ROLES.join(", ")} (default: admin until an operator is enrolled, then ` +
+      "observe; none if login is required)",
     "role",
     choice(TOKEN_ROLES),
   ),
   socketRole: setting(
-    `what the owner of the control socket may do: ${ROLES.join(", ")} (default: admin)`,
+    `role of the control socket's owner: ${ROLES.join(", ")} (default: admin)`,
     "role",
     choice(ROLES),
   ),
   drain: setting(
-    "how long a stopping mesh may finish its work",
+    "time allowed for finishing work at shutdown",
     "duration",
     duration(0, DAY_MS),
     10_000,
   ),
-  heartbeat: setting("period of heartbeats (default: 5s)", "duration", duration(50, HOUR_MS)),
+  heartbeat: setting("heartbeat interval (default: 5s)", "duration", duration(50, HOUR_MS)),
   watchdog: setting(
-    "a turn that has not yielded for this long costs its worker (default: 2s)",
+    "replace a worker when a turn has not yielded for this long (default: 2s)",
     "duration",
     duration(50, HOUR_MS),
   ),
   checkpoint: setting(
-    "how often changed states are put on disk: what a crash may cost of them (default: 1s)",
+    "interval for writing changed states to disk, and so how much a crash can lose (default: 1s)",
     "duration",
     duration(10, HOUR_MS),
   ),
   mailboxMessages: setting(
-    "messages that may wait at one agent (default: 1,024)",
+    "maximum messages queued per agent (default: 1,024)",
     "N",
     wholeNumber(1, 1_000_000),
   ),
   mailboxBytes: setting(
-    "bytes that may wait at one agent (default: 1MiB)",
+    "maximum bytes queued per agent (default: 1MiB)",
     "size",
     byteSize(1_024, 1_073_741_824),
   ),
   mailboxOverflow: setting(
-    `what to do at those bounds, for priorities 0 to 3: four of ${POLICIES.join(", ")}`,
+    `policies for a full mailbox, one for each priority 0 to 3: ${POLICIES.join(", ")}`,
     "p0,p1,p2,p3",
     choices(POLICIES, 4),
   ),
   maxPayload: setting(
-    "bytes of one encoded message (default: 64KiB)",
+    "maximum size of an encoded message (default: 64KiB)",
     "size",
     byteSize(1_024, 67_108_864),
   ),
   maxDeliveries: setting(
-    "deliveries to dying workers before a message is quarantined as poison (default: 3)",
+    "deliveries that end in a worker crash before a message is quarantined as poison (default: 3)",
     "N",
     wholeNumber(1, 100),
   ),
@@ -311,7 +315,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     byteSize(1_048_576, 1_073_741_824),
   ),
   restart: setting(
-    `whether an agent that ends is started again: ${RESTARTS.join(", ")} (default: transient)`,
+    `restart policy for an agent that stops: ${RESTARTS.join(", ")} (default: transient)`,
     "type",
     choice(RESTARTS),
   ),
@@ -326,77 +330,86 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     choice(TRUST_LEVELS),
   ),
   join: setting(
-    "run the mesh with other nodes, over the NATS server there (several: a,b); each has its own --data",
+    "join other nodes through this NATS server (several: a,b); each node needs its own --data",
     "nats://host:4222",
     text("the URL of a NATS server"),
   ),
   node: setting(
-    "name of this node, unlike that of any other (default: host and process)",
+    "unique name of this node (default: derived from the host and process)",
     "name",
     text("the name of a node"),
   ),
   nodes: setting(
-    "nodes that will join: until they are there each takes only its share (default: 1)",
+    "expected number of nodes; until all have joined, each takes only its share (default: 1)",
     "N",
     wholeNumber(1, 1_000),
   ),
   meshName: setting(
-    "name of the mesh among those on one NATS server (default: mesh)",
+    "name that distinguishes this mesh from others on the NATS server (default: mesh)",
     "name",
     text("the name of a mesh"),
   ),
   lease: setting(
-    `a node that is silent for so long loses its sectors to others (default: ${DEFAULT_LEASE_MS / 1_000}s)`,
+    "other nodes take over the sectors of a node that is silent for this long (default: " +
+      `${DEFAULT_LEASE_MS / 1_000}s)`,
     "duration",
     duration(200, 600_000),
   ),
   frames: setting(
-    "how messages go to other nodes: core, or jetstream, through a stream of the server (default: core)",
+    "transport between nodes: core, or jetstream for a stream on the NATS server (default: core)",
     "way",
     choice(FRAME_WAYS),
   ),
   joinSecret: setting(
-    "what nodes know each other by (rather MESH_JOIN_SECRET; default: that of ~/.mesh-30k/join.secret)",
+    "shared secret that authenticates nodes; prefer MESH_JOIN_SECRET (default: read from ~/.mesh-30k/join.secret)",
     "words",
     text("the same words for all nodes"),
   ),
   joinCreds: { ...joining("credentials file (.creds) for the NATS server"), path: "file" },
-  joinUser: setting("user at the NATS server", "name", text("a name")),
-  joinPassword: setting("and the password (rather MESH_JOIN_PASSWORD)", "word", text("a password")),
-  joinToken: setting("or a token (rather MESH_JOIN_TOKEN)", "token", text("a token")),
-  joinCa: { ...joining("PEM of who signed the server's certificate"), path: "file" },
-  joinCert: { ...joining("PEM of this node's certificate"), path: "file" },
-  joinKey: { ...joining("and of its key"), path: "file" },
+  joinUser: setting("user name for the NATS server", "name", text("a name")),
+  joinPassword: setting(
+    "password for the NATS server; prefer MESH_JOIN_PASSWORD",
+    "word",
+    text("a password"),
+  ),
+  joinToken: setting(
+    "token for the NATS server, instead of a password; prefer MESH_JOIN_TOKEN",
+    "token",
+    text("a token"),
+  ),
+  joinCa: { ...joining("CA certificate (PEM) for verifying the NATS server"), path: "file" },
+  joinCert: { ...joining("this node's client certificate (PEM)"), path: "file" },
+  joinKey: { ...joining("private key (PEM) for --join-cert"), path: "file" },
   values: setting(
     "exact: messages and states keep Map, Set, typed arrays and errors (default: convert)",
     "mode",
     choice(VALUE_MODES),
   ),
-  seed: setting("seed of every agent's random numbers", "N", wholeNumber(0, 4_294_967_295)),
+  seed: setting("seed for the agents' random numbers", "N", wholeNumber(0, 4_294_967_295)),
   log: {
-    ...setting(`one of ${LEVELS.join(", ")}`, "level", choice(LEVELS), "info"),
+    ...setting(`log level: ${LEVELS.join(", ")}`, "level", choice(LEVELS), "info"),
     alias: "logLevel",
   },
   logFile: {
     ...setting(
-      "where the log goes (default: stderr, or mesh.log in the data folder beside a REPL)",
+      "log file (default: stderr, or mesh.log in the data folder when a REPL is open)",
       "file",
       text("the path of a file"),
     ),
     path: "new",
   },
   logBodies: setting(
-    "also log each message that an agent receives, with all that is in it",
+    "also log every message that an agent receives, with its full contents",
     "true|false",
     flag(),
   ),
   llmUrl: setting(
-    "ask this OpenAI-compatible endpoint what the grammar of plain words does not understand (default: nobody)",
+    "OpenAI-compatible endpoint for sentences that the grammar does not understand (default: none)",
     "url",
     httpUrl(),
   ),
   llmModel: setting(
-    "model to ask there (default: default); its key is taken from MESH_LLM_KEY",
+    "model to use at that endpoint (default: default); the API key comes from MESH_LLM_KEY",
     "name",
     text("the name of a model"),
   ),

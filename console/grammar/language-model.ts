@@ -57,12 +57,14 @@ export const MODEL_PARAMETERS: {
 } = {
   llmUrl: {
     schema: httpUrl().optional(),
-    help: "ask this OpenAI-compatible endpoint what the grammar does not understand (default: MESH_LLM_URL, or nobody)",
+    help:
+      "OpenAI-compatible endpoint for sentences that the grammar does not understand (default: MESH_LLM_URL, or " +
+      "none)",
     value: "url",
   },
   llmModel: {
     schema: text("the name of a model").optional(),
-    help: "model to ask there (default: MESH_LLM_MODEL, or default); its key is taken from MESH_LLM_KEY",
+    help: "model to use at that endpoint (default: MESH_LLM_MODEL, or default); the API key comes from MESH_LLM_KEY",
     value: "name",
   },
 };
