@@ -95,7 +95,7 @@ export function statusOf(error: unknown): number {
   const code = codeOf(error);
   const known = STATUSES[code];
   if (known !== undefined) return known;
-  // MESH_NO_AGENT, MESH_NO_CONFLICT, …: the target does not exist.
+  // MESH_NO_CONFLICT and the like: the target does not exist.
   if (code.startsWith("MESH_NO_")) return 404;
   // Other known errors depend on the mesh's current state, hence 409.
   return /^(?:MESH|CONSOLE)_/.test(code) && code !== UNEXPECTED_CODE ? 409 : 500;

@@ -105,7 +105,9 @@ describe("at another node", () => {
       circuits: [`${sectors.b}/cluster-1`],
       healthy: true,
     });
-    expect((await count(a, agentOf("b", 3))).total).toBe(0);
+    // Node a learns that the breaker has closed from b's next report.
+    const answer = await until("it answers", () => count(a, agentOf("b", 3)).catch(() => false));
+    expect(answer.total).toBe(0);
     expect(await a.do("heal", "b/worker-1")).toMatchObject({ target: "b/worker-1", found: 0 });
   });
 });
