@@ -34,8 +34,8 @@ export interface KpiSet {
 /** The indicators of the last 60 minutes. */
 export interface LastHourKpis extends KpiSet {
   /**
-   * Keys of the indicators that miss their target through a fault of the mesh or its agents. Two causes are excused:
-   * the predictor's warm-up for the two arrival rates, and the wait for T for the latency of cascades.
+   * Keys of the indicators that miss their target. Cascade latency is not listed if it misses only because callers
+   * chose a later T.
    */
   readonly missed: readonly KpiKey[];
 }
@@ -64,11 +64,7 @@ const COUNTS = [
   "quorumSkipped",
   "timedSelected",
   "timedSkipped",
-  // Without warm-up operations: agents with a T, those within the window, those within 50 ms.
-  "warmTimed",
-  "warmHits",
-  "warmWithin50",
-  // Cascades that missed the latency target even without their wait for T.
+  // Cascades that missed the latency target even without their wait for a T that the caller chose.
   "slowCascades",
 ] as const;
 
@@ -124,7 +120,7 @@ export class KpiPeriod {
 
   addOperation(record: OperationRecord, errors: Histogram): void {
     const counts = this.#counts;
-    const { skipped = 0, plannedWaitMs = 0, isWarmUp = false } = record;
+    const { skipped = 0, plannedWaitMs = 0 } = record;
     const selected = record.addressed + skipped;
     counts.selected += selected;
     counts.skipped += skipped;
@@ -143,11 +139,6 @@ export class KpiPeriod {
     counts.within50 += record.within50;
     counts.answers += record.ready + record.conflict;
     counts.conflicts += record.conflict;
-    if (!isWarmUp) {
-      counts.warmTimed += record.timed;
-      counts.warmHits += record.hits;
-      counts.warmWithin50 += record.within50;
-    }
     if (errors.count > 0) this.#errors = merged(this.#errors, errors);
     if (record.kind === "cascade") {
       this.#cascades ??= new Histogram();
@@ -256,19 +247,16 @@ export class KpiPeriod {
     };
   }
 
-  /** The indicators, with those that are missed and not excused. */
+  /** The indicators, with the list of those that are missed. */
   judged(): LastHourKpis {
     const kpis = this.kpis();
-    const { warmTimed, warmHits, warmWithin50, slowCascades } = this.#counts;
-    const excused: Partial<Record<KpiKey, boolean>> = {
-      arrivalWindowHitRate: warmHits >= kpis.arrivalWindowHitRate.target * warmTimed,
-      impedancePredictionAccuracy:
-        warmWithin50 >= kpis.impedancePredictionAccuracy.target * warmTimed,
-      cascadeLatencyP95: slowCascades <= (1 - CASCADE_QUANTILE) * kpis.cascadeLatencyP95.count,
-    };
     const { arrivalErrorMs: _, ...indicators } = kpis;
     const keys = Object.keys(indicators) as KpiKey[];
-    return { ...kpis, missed: keys.filter((key) => kpis[key].met === false && !excused[key]) };
+    const areCascadesSlow =
+      this.#counts.slowCascades > (1 - CASCADE_QUANTILE) * kpis.cascadeLatencyP95.count;
+    const isMissed = (key: KpiKey): boolean =>
+      kpis[key].met === false && (key !== "cascadeLatencyP95" || areCascadesSlow);
+    return { ...kpis, missed: keys.filter(isMissed) };
   }
 
   recoveries(): Readonly<Record<RecoveryScope, RecoveryTimes>> {

@@ -324,11 +324,9 @@ describe("the last hour", () => {
     });
   });
 
-  test("excuses the warm-up and the wait for T, and nothing else", () => {
+  test("excuses the wait for a requested T, and nothing else", () => {
     const slow = { ...healthy, kind: "cascade", elapsedMs: 2_100 } as const;
-    book.addOperation(
-      operation({ ...slow, hits: 30, within50: 0, isWarmUp: true, plannedWaitMs: 1_500 }),
-    );
+    book.addOperation(operation({ ...slow, plannedWaitMs: 1_500 }));
     book.addOperation(operation({ ...slow, plannedWaitMs: 2_000 }));
     expect(book.kpis(NOON).lastHour).toMatchObject({
       cascadeLatencyP95: { met: false },

@@ -28,10 +28,8 @@ export interface OperationRecord {
   readonly elapsedMs: number;
   /** From the start until the quorum was READY; undefined when it never was. */
   readonly quorumMs?: number | undefined;
-  /** How much of that was the wait for T. Default 0. */
+  /** How much of that was the wait for a T that the caller chose. Default 0. */
   readonly plannedWaitMs?: number;
-  /** It was planned for agents whose timing had hardly been measured yet. */
-  readonly isWarmUp?: boolean;
 }
 
 /** Validates and returns the record. Throws a RangeError that names any invalid field. */

@@ -163,12 +163,9 @@ function kpiLine(mesh: Mesh): HealthLine {
   const skipped =
     skippedShare > 0 ? `; ${percentOf(skippedShare)} of the selected agents were skipped` : "";
   if (lastHour.missed.length === 0) {
-    const arrivals = [lastHour.arrivalWindowHitRate, lastHour.impedancePredictionAccuracy];
-    const excused = [
-      arrivals.some(({ met }) => met === false) ? ", apart from the predictor's warm-up" : "",
-      lastHour.cascadeLatencyP95.met === false ? ", not counting the wait for T in cascades" : "",
-    ];
-    return line("KPIs", "ok", `none missed in the last hour${excused.join("")}${skipped}`, "");
+    const isWaiting = lastHour.cascadeLatencyP95.met === false;
+    const excused = isWaiting ? ", not counting the wait for a requested T" : "";
+    return line("KPIs", "ok", `none missed in the last hour${excused}${skipped}`, "");
   }
   const missed = lastHour.missed.map((key) => {
     const { name, value = 0, target, unit } = lastHour[key];

@@ -2,6 +2,7 @@ import type { RecoveryScope } from "../../coordination/kpi.ts";
 import type { KpiChanges } from "../../coordination/kpi-shares.ts";
 import { type ArrivalErrorCounts, KpiBook, type Kpis } from "../../coordination/kpis.ts";
 import type { OperationKind } from "../../coordination/operation-record.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Ended } from "./ended.ts";
 import { punctualityOf } from "./gather-outcome.ts";
 
@@ -10,8 +11,6 @@ const SAMPLE_MS = 60_000;
 const SAMPLES = 60;
 /** An arrival within this time of T counts as accurate, ms. */
 const CLOSE_MS = 50;
-/** Operations with a T that the predictor of a sector needs before its accuracy says anything about the mesh. */
-const WARM_UP_OPERATIONS = 5;
 
 /** Counts of the agents' answers; the rest is TRANSIT. */
 export interface Answered {
@@ -35,16 +34,11 @@ export type ScoreAnswers = (
  * An arrival is a hit when the agent was READY by T or within the window, and accurate within 50 ms of T; for an agent
  * that holds, the time of acting counts. A cascade's latency lasts until its quorum was READY and T had come. The
  * conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
- *
- * `lastHour.missed` excuses hit rate and accuracy in a sector's first five operations with a T, and the part of a
- * cascade's latency that was spent waiting for T.
  */
 export class Scorekeeper {
   readonly #book = new KpiBook();
   /** Conflicts since the start, as of each of the last minutes; the oldest first. */
   readonly #conflicts: number[] = [0];
-  /** Operations with a T so far, by sector. */
-  readonly #timedBySector = new Map<number, number>();
   #sampledMs: number;
   #cascadeMs: number | undefined;
 
@@ -88,21 +82,8 @@ export class Scorekeeper {
     }
     const achieved = attempts.every(({ outcome }) => outcome.quorum.achieved);
     const times = { elapsedMs, quorumMs, plannedWaitMs: plannedWaitMs(attempts) };
-    const isWarmUp = this.#countWarmUp(attempts);
-    this.#book.addOperation({ endedMs, kind, achieved, ...sum, ...times, isWarmUp }, errors);
+    this.#book.addOperation({ endedMs, kind, achieved, ...sum, ...times }, errors);
     if (kind === "cascade") this.#cascadeMs = endedMs;
-  }
-
-  /** Counts an operation at its sectors; true when it had a T and is among the first ones of any of them. */
-  #countWarmUp(attempts: readonly Ended[]): boolean {
-    const timed = attempts.filter(({ gather }) => gather.plan.arrivalMs > 0);
-    let isWarmUp = false;
-    for (const sector of new Set(timed.flatMap(({ gather }) => [...gather.shares.keys()]))) {
-      const before = this.#timedBySector.get(sector) ?? 0;
-      this.#timedBySector.set(sector, before + 1);
-      if (before < WARM_UP_OPERATIONS) isWarmUp = true;
-    }
-    return isWarmUp;
   }
 
   /** Records a broadcast, sample or delegation, which has neither a T nor a quorum. */
@@ -166,10 +147,11 @@ export class Scorekeeper {
   }
 }
 
-/** How long the attempts of an operation waited for their T, ms. One that reached no agent did not wait. */
+/** How long the attempts of an operation waited for a T that the caller chose, ms. One that reached no agent did not wait. */
 function plannedWaitMs(attempts: readonly Ended[]): number {
   let waitMs = 0;
   for (const { gather, nobody } of attempts)
-    if (nobody === undefined) waitMs += Math.max(0, gather.plan.arrivalMs - gather.plan.createdMs);
+    if (nobody === undefined && (gather.plan.flags & OperationFlag.EARLIEST) === 0)
+      waitMs += Math.max(0, gather.plan.arrivalMs - gather.plan.createdMs);
   return waitMs;
 }
