@@ -4,8 +4,8 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { createMesh } from "../mesh.ts";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { call, createMesh } from "../mesh.ts";
 import { Program } from "../program.ts";
 
 const { readCut } = await import(new URL("../../dist/index.js", import.meta.url).href);
@@ -114,5 +114,27 @@ describe.each(releases)("stored by %s", (release) => {
     const [file] = fs.readdirSync(join(copy, "restored/frozen"));
     const from = await readCut(join(copy, "restored/frozen", file));
     await open("restored", { from, workers: 2 }, checkConflicts);
+  });
+});
+
+test("a journal with exact values opens whole", async () => {
+  const copy = fs.mkdtempSync(join(tmpdir(), "mesh-stored-"));
+  onTestFinished(() => fs.rmSync(copy, { recursive: true }));
+  fs.cpSync(join(FIXTURES, "exact-values"), copy, { recursive: true });
+  const [agent, dataDir] = [join(copy, "holder.mjs"), join(copy, "data")];
+  fs.chmodSync(dataDir, 0o700);
+  await using mesh = await createMesh({
+    agent,
+    dataDir,
+    values: "exact",
+    topology: { total: 1 },
+    log: "silent",
+  });
+  expect(await call(mesh, "sector-1/cluster-1/agent-1", {})).toEqual({
+    map: new Map([[{ id: 1 }, new Set(["a"])]]),
+    floats: Float32Array.of(0.5),
+    pattern: /a+/giu,
+    zero: -0,
+    surrogate: "\ud800",
   });
 });
