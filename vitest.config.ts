@@ -14,6 +14,7 @@ const EACH: TestProjectInlineConfiguration["test"] = {
   pool: "forks",
   // The built package is plain JavaScript: Node loads it as it does for users, and sooner than the runner would.
   server: { deps: { external: [/\/dist\//] } },
+  setupFiles: ["test/property-seed.ts"],
   testTimeout: 60_000,
   // Servers and their thousands of files go there, on a disk that others use too.
   hookTimeout: 60_000,

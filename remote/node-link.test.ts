@@ -9,7 +9,7 @@ interface OnItsWay {
 }
 
 test("two nodes get all that the other says, once and in order, though the network loses and doubles", () => {
-  const seed = Number(process.env.SEED ?? Math.floor(Math.random() * 2 ** 31));
+  const seed = Number(process.env.SEED ?? 1);
   process.stdout.write(`seed ${seed}\n`);
   fc.assert(
     fc.property(

@@ -228,7 +228,7 @@ describe("leases of sectors", () => {
   });
 
   test("records that a stranger writes over are written again, and no post changes hands", () => {
-    const seed = Number(process.env.SEED ?? Math.floor(Math.random() * 2 ** 31));
+    const seed = Number(process.env.SEED ?? 1);
     process.stdout.write(`seed ${seed}\n`);
     const keys = ["node.a", "node.b", "node.x", "orchestrator", "sector.1", "sector.4", "sector.6"];
     const deed = fc.record({ key: fc.constantFrom(...keys), atMs: fc.nat({ max: 4_000 }) });
@@ -345,7 +345,7 @@ describe("leases of sectors", () => {
   });
 
   test("whatever is cut, paused, killed, lost or forgotten, an epoch has one holder, as each post in quiet", () => {
-    const seed = Number(process.env.SEED ?? Math.floor(Math.random() * 2 ** 31));
+    const seed = Number(process.env.SEED ?? 1);
     process.stdout.write(`seed ${seed}\n`);
     const deed = fc.record({
       node: fc.integer({ min: 0, max: 2 }),

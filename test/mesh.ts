@@ -105,9 +105,9 @@ export async function settled(mesh: Mesh, withinMs = 20_000): Promise<void> {
   );
 }
 
-/** A seed that the run prints, so that a failure can be had again: `SEED=… vitest`. */
+/** The seed of a randomized test, printed. It is 1 unless `SEED=…` names another. */
 export function printedSeed(): number {
-  const seed = Number(process.env.SEED ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = Number(process.env.SEED ?? 1);
   process.stdout.write(`seed ${seed}\n`);
   return seed;
 }

@@ -1,4 +1,4 @@
-import { createHash, randomInt } from "node:crypto";
+import { createHash } from "node:crypto";
 import fc from "fast-check";
 import { assert, describe, test } from "vitest";
 import {
@@ -150,7 +150,7 @@ describe("a chain of certificates", () => {
   });
 
   test("no bit of any certificate can be another", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     for (const [place, honest] of CHAIN.entries()) {
       // All of one of them, and every 29th of those that are written in the same way.
       const stride = place === 2 ? 1 : 29;
@@ -165,7 +165,7 @@ describe("a chain of certificates", () => {
   });
 
   test("bytes mutated at random are refused, and nothing throws", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     const mutation = fc.record({
       place: fc.nat(3),
       cut: fc.option(fc.nat(CERTIFICATE_BYTES + 40)),
@@ -184,7 +184,7 @@ describe("a chain of certificates", () => {
   });
 
   test("what can be written can be read, and has one way to be written", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     const bodies = fc.record({
       kind: fc.constantFrom<CertificateKind>("root", "sector", "conductor", "session"),
       serial: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),

@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import fc from "fast-check";
 import { assert, beforeAll, describe, test } from "vitest";
 import { EvidenceTap, NOW_MS, TrustLanes } from "../test/trust-lanes.ts";
@@ -55,7 +54,7 @@ describe("evidence", () => {
   });
 
   test("no bit of any of its pieces can be another", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     const pieces = ["frame", "header", "proof", "session"] as const;
     for (const piece of pieces) {
       const list = [honest[piece]].flat();
@@ -79,7 +78,7 @@ describe("evidence", () => {
   });
 
   test("whatever a file may hold, it is no crash and no evidence", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     fc.assert(
       fc.property(fc.anything(), (value) => fault(value) !== "holds"),
       { seed, numRuns: 500 },

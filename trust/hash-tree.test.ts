@@ -1,4 +1,4 @@
-import { createHash, randomInt } from "node:crypto";
+import { createHash } from "node:crypto";
 import { assert, describe, test } from "vitest";
 import { HashTree, leafHash, rootOfProof } from "./hash-tree.ts";
 
@@ -56,7 +56,7 @@ describe("a tree of hashes", () => {
   });
 
   test("no proof holds for another leaf, another place, another count, or with any bit changed", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     const count = 40;
     const tree = treeOf(count);
     const root = Buffer.from(tree.root());

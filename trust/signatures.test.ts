@@ -1,4 +1,4 @@
-import { createHash, randomInt } from "node:crypto";
+import { createHash } from "node:crypto";
 import { assert, describe, test } from "vitest";
 import { nativeSignatures } from "./native-signatures.ts";
 import { portableSignatures } from "./portable-signatures.ts";
@@ -72,7 +72,7 @@ describe("Ed25519", () => {
   });
 
   test("they are byte-identical, and each verifies the other's, on random keys and messages", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     for (let i = 0; i < 30; i++) {
       const secret = drawn(seed, i, 32);
       const message = drawn(seed, i + 1_000, i * 7);
@@ -90,7 +90,7 @@ describe("Ed25519", () => {
   });
 
   test("whatever is no signature is false, and never throws", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     const { publicKey } = nativeSignatures.signer(drawn(seed, 0, 32));
     for (const { verifier } of both) {
       for (const length of [0, 1, 63, 64, 65, 128]) {

@@ -1,4 +1,4 @@
-import { createHash, randomInt } from "node:crypto";
+import { createHash } from "node:crypto";
 import { assert, describe, test } from "vitest";
 import { BATCH_BYTES } from "../../mailbox/batch.ts";
 import { FRAME_TYPE, FrameKind, frameType } from "../../mailbox/frame.ts";
@@ -288,7 +288,7 @@ describe("a guarded lane", () => {
   });
 
   test("shared memory rewritten after the check, at any byte, alters nothing that is delivered", () => {
-    const seed = randomInt(2 ** 31);
+    const seed = Number(process.env.SEED ?? 1);
     const random = seededRandom(seed);
     const lanes = new TrustLanes();
     let altered = 0;

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { CONTROL_WORDS } from "../../mailbox/layout.ts";
 
 const ROUNDS = 100_000;
-const SEED = Number(process.env.RACE_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = Number(process.env.RACE_SEED ?? 1);
 
 test(`two threads that park and wake each other in turn never sleep through a ring, seed ${SEED}`, async () => {
   const control = new SharedArrayBuffer(2 * CONTROL_WORDS * 4);

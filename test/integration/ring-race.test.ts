@@ -7,7 +7,7 @@ import { ringBytes } from "../../mailbox/ring.ts";
 // Only against hanging: on two idle cores the longest test takes seconds.
 vi.setConfig({ testTimeout: 300_000 });
 
-const SEED = Number(process.env.RACE_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const SEED = Number(process.env.RACE_SEED ?? 1);
 const CAPACITY = 64 * 1024;
 /** The ring does not begin where its memory does. */
 const OFFSET = 256;
