@@ -5,7 +5,7 @@ export {
   defineAgent,
   type Probe,
   type Received,
-} from "./actors/behavior.ts";
+} from "./api/actor/behavior.ts";
 export type {
   ActorContext,
   AskOptions,
@@ -17,8 +17,8 @@ export type {
   Timer,
   Timers,
   TokenWish,
-} from "./actors/context.ts";
-export type { ErrorDetails } from "./actors/error-details.ts";
+} from "./api/actor/context.ts";
+export type { ErrorDetails } from "./api/actor/error-details.ts";
 export {
   AgentFailedError,
   AskCycleError,
@@ -28,7 +28,7 @@ export {
   PayloadTooLargeError,
   UndeliverableError,
   UnknownActorError,
-} from "./actors/errors.ts";
+} from "./api/actor/errors.ts";
 export {
   type AcknowledgeMessage,
   type AnswerMessage,
@@ -46,11 +46,11 @@ export {
   type ThawMessage,
   VERBS,
   type Verb,
-} from "./actors/message.ts";
-export type { Clock, Log, Random } from "./actors/ports.ts";
-export type { Receipt, ReceiptStatus } from "./actors/receipt.ts";
-export type { ActorRef, Target } from "./actors/ref.ts";
-export { RefusalError, type RefusalReason, refuse } from "./actors/refusal.ts";
+} from "./api/actor/message.ts";
+export type { Clock, Log, Random } from "./api/actor/ports.ts";
+export type { Receipt, ReceiptStatus } from "./api/actor/receipt.ts";
+export type { ActorRef, Target } from "./api/actor/ref.ts";
+export { RefusalError, type RefusalReason, refuse } from "./api/actor/refusal.ts";
 export {
   type Answer,
   type Conflict,
@@ -62,19 +62,19 @@ export {
   ready,
   type Transit,
   type Trinary,
-} from "./actors/result.ts";
-export type { Signal } from "./actors/signal.ts";
-export { UnsupportedValueError } from "./actors/unsupported-value.ts";
+} from "./api/actor/result.ts";
+export type { Signal } from "./api/actor/signal.ts";
+export { UnsupportedValueError } from "./api/actor/unsupported-value.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
 export type { ArrivalTime } from "./coordination/arrival-time.ts";
 export type { Kpi } from "./coordination/kpi.ts";
 export type { Kpis } from "./coordination/kpis.ts";
 export type { QuorumDecision } from "./coordination/quorum.ts";
-export type { Belonging } from "./mailbox/belonging.ts";
+export type { Belonging } from "./mailbox/actor-resource.ts";
 export type { ValueMode } from "./mailbox/value-rewriter.ts";
-export type * from "./runtime/api/agent-api.ts";
-export type * from "./runtime/api/circuit-api.ts";
-export type * from "./runtime/api/conflict-api.ts";
+export type * from "./api/mesh/agent-api.ts";
+export type * from "./api/mesh/circuit-api.ts";
+export type * from "./api/mesh/conflict-api.ts";
 export type {
   Cut,
   CutGather,
@@ -82,40 +82,40 @@ export type {
   CutOperation,
   CutShare,
   CutSnapshot,
-} from "./runtime/api/cut.ts";
-export { CutError } from "./runtime/api/cut.ts";
-export type * from "./runtime/api/failure-api.ts";
-export type * from "./runtime/api/freeze-api.ts";
-export type * from "./runtime/api/heal-api.ts";
-export type * from "./runtime/api/incident-api.ts";
-export type { Journal, JournalRestored, JournalStatus } from "./runtime/api/journal-api.ts";
-export type * from "./runtime/api/live-api.ts";
-export type * from "./runtime/api/log-api.ts";
-export type * from "./runtime/api/mesh-api.ts";
-export type * from "./runtime/api/mode-api.ts";
+} from "./api/mesh/cut.ts";
+export { CutError } from "./api/mesh/cut.ts";
+export type * from "./api/mesh/failure-api.ts";
+export type * from "./api/mesh/freeze-api.ts";
+export type * from "./api/mesh/heal-api.ts";
+export type * from "./api/mesh/incident-api.ts";
+export type { Journal, JournalRestored, JournalStatus } from "./api/mesh/journal-api.ts";
+export type * from "./api/mesh/live-api.ts";
+export type * from "./api/mesh/log-api.ts";
+export type * from "./api/mesh/mesh-api.ts";
+export type * from "./api/mesh/mode-api.ts";
 export type {
   FrameWay,
   NodeOptions,
   NodeStatus,
   Nodes,
   NodesStatus,
-} from "./runtime/api/node-api.ts";
-export type * from "./runtime/api/operation-api.ts";
-export type * from "./runtime/api/reload-api.ts";
-export type * from "./runtime/api/restart-api.ts";
-export type * from "./runtime/api/roles-api.ts";
-export type * from "./runtime/api/scale-api.ts";
-export type * from "./runtime/api/store-api.ts";
-export type * from "./runtime/api/task-api.ts";
-export type * from "./runtime/api/threat-api.ts";
-export type * from "./runtime/api/trace-api.ts";
-export type * from "./runtime/api/trust-api.ts";
-export type * from "./runtime/api/why-api.ts";
+} from "./api/mesh/node-api.ts";
+export type * from "./api/mesh/operation-api.ts";
+export type * from "./api/mesh/reload-api.ts";
+export type * from "./api/mesh/restart-api.ts";
+export type * from "./api/mesh/roles-api.ts";
+export type * from "./api/mesh/scale-api.ts";
+export type * from "./api/mesh/store-api.ts";
+export type * from "./api/mesh/task-api.ts";
+export type * from "./api/mesh/threat-api.ts";
+export type * from "./api/mesh/trace-api.ts";
+export type * from "./api/mesh/trust-api.ts";
+export type * from "./api/mesh/why-api.ts";
 export { createMesh } from "./runtime/create-mesh.ts";
 export {
   type AgentChange,
   type CutDiff,
   diffCuts,
   type MessageChange,
-} from "./runtime/freeze/cut-diff.ts";
-export { readCut, writeCut } from "./runtime/freeze/cut-file.ts";
+} from "./persistence/freeze/cut-diff.ts";
+export { readCut, writeCut } from "./persistence/freeze/cut-file.ts";

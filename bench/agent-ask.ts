@@ -1,6 +1,6 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import type { ActorRef } from "../actors/ref.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
+import { ready } from "../api/actor/result.ts";
 import { type RoundTripSize, type RoundTrips, roundTrips } from "./round-trips.ts";
 
 /** Ask `target` so often, and answer with what that took. */

@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import { ready } from "../api/actor/result.ts";
 
 /** Work that each message is, ms. */
 const WORK_MS = 0.1;

@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import { conflict, ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import { conflict, ready } from "../api/actor/result.ts";
 
 /**
  * `tick` counts; `expect` is in conflict unless so many ticks were counted; `crash` throws, which loses the

@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import { ready } from "../api/actor/result.ts";
 
 /** A number to be entered, or the question what was entered. */
 export type LedgerMessage = { readonly number: number } | "report";

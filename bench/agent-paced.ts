@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import { ready } from "../api/actor/result.ts";
 
 /** How long each agent works: from nothing to `spreadMs`, evenly over the mesh by its index. */
 export interface PacedMessage {

@@ -1,5 +1,5 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import { ready } from "../api/actor/result.ts";
 import { nowMs } from "./threads.ts";
 
 /** Make so many children and greet each; say how many have been heard of; or collect garbage and say it. */

@@ -1,9 +1,9 @@
 import { setImmediate as yieldToThread } from "node:timers/promises";
 import { getHeapStatistics } from "node:v8";
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import type { ActorContext } from "../actors/context.ts";
-import type { ActorRef } from "../actors/ref.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import type { ActorContext } from "../api/actor/context.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
+import { ready } from "../api/actor/result.ts";
 import { proveTask } from "./cargo.ts";
 import type { ExchangeSize } from "./exchange.ts";
 import { FIRST_TASK_NUMBER, type TaskMessage, taskMessage } from "./payload.ts";

@@ -1,7 +1,7 @@
 import type { TopologyOptions } from "../coordination/topology.ts";
 import type { Mesh } from "../index.ts";
-import type { FrameWay } from "../runtime/api/node-api.ts";
-import type { TrustLevel } from "../runtime/trust/trust-plan.ts";
+import type { FrameWay } from "../api/mesh/node-api.ts";
+import type { TrustLevel } from "../trust/lanes/trust-plan.ts";
 import { startMesh } from "./mesh.ts";
 
 /** A node of two. */

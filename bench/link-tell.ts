@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
-import type { ActorRef } from "../actors/ref.ts";
-import type { FrameWay } from "../runtime/api/node-api.ts";
-import { TRUST_LEVELS, type TrustLevel } from "../runtime/trust/trust-plan.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
+import type { FrameWay } from "../api/mesh/node-api.ts";
+import { TRUST_LEVELS, type TrustLevel } from "../trust/lanes/trust-plan.ts";
 import type { TellFigures, TellOrder } from "./agent-tell.ts";
 import { perSecond } from "./exchange.ts";
 import { type Bench, type Measured, type Metric, parameter } from "./harness.ts";

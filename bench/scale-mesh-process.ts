@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Errands, errand } from "../simulator/errands.ts";
+import { Errands, errand } from "../simulator/load-agents.ts";
 import { shapeOf } from "../simulator/shape.ts";
 import { meshWorld, passUntil, SimulatedMesh } from "../simulator/simulated-mesh.ts";
 import { MainShare } from "./main-share.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Errands, errand } from "../simulator/errands.ts";
+import { Errands, errand } from "../simulator/load-agents.ts";
 import { type Carried, type Traffic, WORDS } from "../simulator/line-traffic.ts";
 import { NodeFleet } from "../simulator/node-fleet.ts";
 import { shapeOf } from "../simulator/shape.ts";

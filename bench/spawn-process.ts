@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ActorRef } from "../actors/ref.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
 import type { SpawnerMessage, SpawnerReport } from "./agent-spawner.ts";
 import { startMesh } from "./mesh.ts";
 import { answer, question } from "./processes.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ActorRef } from "../actors/ref.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
 import type { TellFigures, TellOrder } from "./agent-tell.ts";
 import { perSecond } from "./exchange.ts";
 import { type Bench, type Measured, parameter } from "./harness.ts";

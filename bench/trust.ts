@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { createTopology } from "../coordination/topology.ts";
 import { lanesBytes } from "../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../mailbox/layout.ts";
-import { EvidenceTap } from "../runtime/trust/evidence-tap.ts";
-import { KeyStore } from "../runtime/trust/key-store.ts";
-import { passingConductor, SessionOffice } from "../runtime/trust/session-office.ts";
+import { EvidenceTap } from "../trust/lanes/evidence-tap.ts";
+import { KeyStore } from "../trust/keys/key-store.ts";
+import { passingConductor, SessionOffice } from "../trust/authority/session-issuer.ts";
 import {
   COUNT_SIGNED,
   COUNT_VERIFIED,
   TRUST_COUNT_WORDS,
   TrustMemory,
   type TrustPlan,
-} from "../runtime/trust/trust-plan.ts";
+} from "../trust/lanes/trust-plan.ts";
 import { exchange, perSecond } from "./exchange.ts";
 import { type Bench, type Measured, parameter } from "./harness.ts";
 import { nowMs } from "./threads.ts";

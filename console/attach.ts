@@ -1,7 +1,7 @@
 /** The `attach` command: opens a REPL on a mesh that runs in another process. */
 import { type FaceCommand, faceCommand, type Parameter } from "./command/command.ts";
 import { dataFolder } from "./command/config.ts";
-import { type Face, say } from "./command/face.ts";
+import { type Face, say } from "./command/front-end.ts";
 import { choice, text } from "./command/values.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { type LanguageModel, languageModel, MODEL_PARAMETERS } from "./grammar/language-model.ts";

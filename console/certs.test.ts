@@ -12,7 +12,7 @@ import Module from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
-import { TierCertificates, type TierRequest } from "../runtime/trust/tier-certificates.ts";
+import { TierCertificates, type TierRequest } from "../trust/keys/tier-certificates.ts";
 import { Person } from "../test/person.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-certs-"));

@@ -7,18 +7,18 @@
 
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import type { Mesh } from "../runtime/api/mesh-api.ts";
-import type { AvoidedRoute } from "../runtime/api/operation-api.ts";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
+import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
 import { type IncidentReport, isIncidentReport } from "./catalog/incident-command.ts";
 import { notUnderstood } from "./catalog/say-command.ts";
 import { isWhyReport, type WhyReport } from "./catalog/why-command.ts";
 import { whomOf } from "./command/blast-radius.ts";
 import type { Command } from "./command/command.ts";
-import { undoTargetOf } from "./command/deeds.ts";
+import { undoTargetOf } from "./command/undo-entries.ts";
 import type { Call } from "./command/method-call.ts";
 import { isForRepl, type TypedLine } from "./command/typed-line.ts";
 import { writtenCommand } from "./command/written-command.ts";
-import { mayForbid } from "./grammar/doubt.ts";
+import { mayForbid } from "./grammar/negation-guard.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
 import { replyIn } from "./grammar/reply.ts";
 import {
@@ -30,7 +30,7 @@ import {
 } from "./grammar/understand.ts";
 import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
 import { sentenceOf } from "./terminal/exit.ts";
-import type { Paint } from "./terminal/paint.ts";
+import type { Paint } from "./terminal/style.ts";
 
 /** What a conversation needs from its front end. */
 export interface DialoguePorts {

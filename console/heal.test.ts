@@ -2,7 +2,7 @@
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { Host } from "../test/host.ts";
 import { renderInspection } from "./reports/inspection.ts";
-import { paint } from "./terminal/paint.ts";
+import { paint } from "./terminal/style.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 

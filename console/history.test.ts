@@ -1,5 +1,5 @@
 import { afterAll, assert, beforeAll, test } from "vitest";
-import type { RecordedOperation } from "../runtime/api/trace-api.ts";
+import type { RecordedOperation } from "../api/mesh/trace-api.ts";
 import { Host } from "../test/host.ts";
 
 const host = new Host();

@@ -8,8 +8,8 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
-import type { Mesh } from "../runtime/api/mesh-api.ts";
-import { systemClock } from "../runtime/machine/clock.ts";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
+import { systemClock } from "../platform/clock.ts";
 import { A2aHttp, type A2aPlace, a2aPlaceOf } from "./a2a/a2a-http.ts";
 import {
   argumentsSchema,
@@ -19,7 +19,7 @@ import {
 } from "./command/command.ts";
 import { meshCommandNamed } from "./command/line.ts";
 import { type ListenAddress, writeAddress } from "./command/listen-address.ts";
-import { Admission } from "./http/admission.ts";
+import { Admission } from "./http/request-auth.ts";
 import { Assets } from "./http/assets.ts";
 import { Feed, MAX_VIEWERS } from "./http/feed.ts";
 import {
@@ -35,9 +35,9 @@ import { tokenOf } from "./http/http-guard.ts";
 import { isLoginPath, LoginRoutes } from "./http/login-routes.ts";
 import { openapiOf } from "./http/openapi.ts";
 import { RENEWAL_LOOK_MS, TLS_VERSIONS, type TlsFiles } from "./http/tls-files.ts";
-import { BACKGROUND_HEADER } from "./http/visitor.ts";
+import { BACKGROUND_HEADER } from "./http/principal.ts";
 import { McpHttp } from "./mcp/mcp-http.ts";
-import { Gate } from "./operator/gate.ts";
+import { Gate } from "./operator/authorizer.ts";
 import { gateMetrics, metricsOf } from "./reports/metrics.ts";
 import { statusDocument } from "./reports/status.ts";
 import { ConsoleError, sentenceOf } from "./terminal/exit.ts";

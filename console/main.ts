@@ -1,10 +1,10 @@
 /** CLI entry point: `mesh-30k <command>`, the same as `node runtime <command>`. */
 import { fstatSync } from "node:fs";
-import type { Mesh, MeshOptions } from "../runtime/api/mesh-api.ts";
-import { isDiskFull } from "../runtime/machine/disk-full.ts";
+import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
+import { isDiskFull } from "../platform/disk-full.ts";
 import { readWords } from "./command/arguments.ts";
 import { dataFolder } from "./command/config.ts";
-import { type Face, printJson } from "./command/face.ts";
+import { type Face, printJson } from "./command/front-end.ts";
 import { commandNamed } from "./command/help-commands.ts";
 import type { MeshLine } from "./command/line.ts";
 import { perform, report } from "./command/perform.ts";

@@ -1,9 +1,9 @@
 /** The `mcp` command: serves a running mesh to Model Context Protocol clients. */
-import { systemClock } from "../runtime/machine/clock.ts";
+import { systemClock } from "../platform/clock.ts";
 import { ROLE_PARAMETER } from "./attach.ts";
 import { type FaceCommand, faceCommand } from "./command/command.ts";
 import { dataFolder } from "./command/config.ts";
-import { type Face, say } from "./command/face.ts";
+import { type Face, say } from "./command/front-end.ts";
 import type { MeshLine } from "./command/line.ts";
 import { text } from "./command/values.ts";
 import { ControlClient } from "./control/control-client.ts";

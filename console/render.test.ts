@@ -2,7 +2,7 @@ import { assert, describe, test } from "vitest";
 import { renderAnswer } from "./command/message.ts";
 import { box } from "./terminal/box.ts";
 import { outline } from "./terminal/outline.ts";
-import { paint } from "./terminal/paint.ts";
+import { paint } from "./terminal/style.ts";
 import { toPlain } from "./terminal/plain.ts";
 import type { Output } from "./terminal/streams.ts";
 import { facts, table } from "./terminal/table.ts";

@@ -7,7 +7,7 @@ import { createInterface, type Interface } from "node:readline";
 import { type Command, changesWith } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";
-import { type Face, paintOf, print, printJson, say } from "./command/face.ts";
+import { type Face, paintOf, print, printJson, say } from "./command/front-end.ts";
 import type { MeshLine } from "./command/line.ts";
 import { type Call, isUnfinishedCall, readCall } from "./command/method-call.ts";
 import { type Form, perform, report } from "./command/perform.ts";
@@ -17,7 +17,7 @@ import { type LanguageModel, proposedBy } from "./grammar/language-model.ts";
 import { replyIn } from "./grammar/reply.ts";
 import { codeOf, problemOf, sentenceOf, UsageError } from "./terminal/exit.ts";
 import { HISTORY_LINES, History, historyPath } from "./terminal/history.ts";
-import { paintFor } from "./terminal/paint.ts";
+import { paintFor } from "./terminal/style.ts";
 import { tamePage } from "./terminal/text-width.ts";
 
 /** Summary of a REPL session. */

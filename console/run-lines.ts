@@ -1,5 +1,5 @@
 /** The commands of `start --run`. All are parsed before the mesh starts, then run in order. */
-import { type Face, printJson } from "./command/face.ts";
+import { type Face, printJson } from "./command/front-end.ts";
 import type { MeshLine } from "./command/line.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { readTyped, type TypedLine } from "./command/typed-line.ts";

@@ -1,10 +1,10 @@
 /** The life cycle of a mesh under `start`, from boot to shutdown. */
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import type { Cut } from "../runtime/api/cut.ts";
-import type { Mesh } from "../runtime/api/mesh-api.ts";
+import type { Cut } from "../api/mesh/cut.ts";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { renderReload } from "./catalog/reload-command.ts";
-import { type Face, say } from "./command/face.ts";
+import { type Face, say } from "./command/front-end.ts";
 import { localLine } from "./command/line.ts";
 import { isLoopback } from "./command/listen-address.ts";
 import { meshOptions } from "./command/mesh-options.ts";
@@ -15,9 +15,9 @@ import { StopSignals } from "./command/stop-signals.ts";
 import type { TypedLine } from "./command/typed-line.ts";
 import { type Control, openControl } from "./control/control.ts";
 import { type LanguageModel, languageModel } from "./grammar/language-model.ts";
-import type { HttpFace, HttpPlan } from "./http-face.ts";
-import { allowedMakes } from "./operator/allowed-makes.ts";
-import { Gate } from "./operator/gate.ts";
+import type { HttpFace, HttpPlan } from "./http-front-end.ts";
+import { allowedMakes } from "./operator/authenticator-allowlist.ts";
+import { Gate } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";
 import { Repl } from "./repl.ts";
 import { type StatusDocument, statusDocument } from "./reports/status.ts";
@@ -26,7 +26,7 @@ import type { StartOutcome } from "./start.ts";
 import { Deferred } from "./terminal/deferred.ts";
 import { ConsoleError, EXIT } from "./terminal/exit.ts";
 import { formatDuration, formatMoment, formatNumber } from "./terminal/format.ts";
-import { paint } from "./terminal/paint.ts";
+import { paint } from "./terminal/style.ts";
 import { Progress } from "./terminal/progress.ts";
 import { tame } from "./terminal/text-width.ts";
 
@@ -121,7 +121,7 @@ export class RunningMesh {
   async #openHttp(mesh: Promise<Mesh>, gate: Gate): Promise<HttpFace | undefined> {
     if (this.#http === undefined) return undefined;
     // Load the HTTP code only when it is needed.
-    const { openHttpFace } = await import("./http-face.ts");
+    const { openHttpFace } = await import("./http-front-end.ts");
     return openHttpFace(this.#http, this.#face.commands, mesh, gate);
   }
 

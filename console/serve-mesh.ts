@@ -1,7 +1,7 @@
 // Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
 /// <reference lib="esnext.disposable" preserve="true" />
-import { InvalidOptionError } from "../actors/errors.ts";
-import type { Mesh } from "../runtime/api/mesh-api.ts";
+import { InvalidOptionError } from "../api/actor/errors.ts";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { isLoopback } from "./command/listen-address.ts";
 
 /** Options of {@link serveMesh}. */
@@ -61,7 +61,7 @@ export async function serveMesh(mesh: Mesh, options: ServeOptions = {}): Promise
     import("./commands.ts"),
     import("./http-server.ts"),
     import("./http/http-token.ts"),
-    import("./operator/gate.ts"),
+    import("./operator/authorizer.ts"),
   ]);
   const token = options.token ?? randomToken();
   const server = await HttpServer.open({

@@ -1,16 +1,16 @@
 /** The `start` command: boots a mesh in this process, serves its control socket, and drains it at the end. */
 
-import type { Cut } from "../runtime/api/cut.ts";
-import { readCut } from "../runtime/freeze/cut-file.ts";
-import { reserveFor } from "../runtime/growth/reserve.ts";
+import type { Cut } from "../api/mesh/cut.ts";
+import { readCut } from "../persistence/freeze/cut-file.ts";
+import { reserveFor } from "../runtime/config/reserve.ts";
 import { type FaceCommand, faceCommand, type Parameter } from "./command/command.ts";
 import { type Config, readConfig } from "./command/config.ts";
-import type { Face } from "./command/face.ts";
+import type { Face } from "./command/front-end.ts";
 import { isLoopback, type ListenAddress, writeAddress } from "./command/listen-address.ts";
 import { flagOf, NOT_SHARED, SETTINGS, type Settings } from "./command/settings.ts";
 import { flag, lines, text } from "./command/values.ts";
 import { readTls, type TlsFiles } from "./http/tls-files.ts";
-import type { HttpPlan } from "./http-face.ts";
+import type { HttpPlan } from "./http-front-end.ts";
 import { renderStatus, type StatusDocument } from "./reports/status.ts";
 import { readRun } from "./run-lines.ts";
 import { RunningMesh } from "./running-mesh.ts";

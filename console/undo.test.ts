@@ -1,9 +1,9 @@
 import { assert, beforeEach, describe, test } from "vitest";
-import type { GrowResult } from "../runtime/api/scale-api.ts";
+import type { GrowResult } from "../api/mesh/scale-api.ts";
 import { FakeMesh } from "../test/fake-mesh.ts";
 import { localLine, type MeshLine } from "./command/line.ts";
 import { COMMANDS } from "./commands.ts";
-import { Gate } from "./operator/gate.ts";
+import { Gate } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";

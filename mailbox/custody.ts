@@ -234,7 +234,7 @@ export interface RecoveredSlots {
   readonly payloads: readonly number[];
   /** The newest committed checkpoint by agent. */
   readonly checkpoints: ReadonlyMap<number, number>;
-  /** Agents' resources (`belonging.ts`), in the order in which they were stored. */
+  /** Agents' resources (`actor-resource.ts`), in the order in which they were stored. */
   readonly belongings: readonly number[];
   /** Outgoing messages that wait for capacity, oldest first. */
   readonly outgoing: readonly number[];

@@ -66,7 +66,7 @@ export const FrameKind = {
   INCIDENT: 13,
   /** One agent's answer to an operation, sent to main: `operation` is the operation's id. */
   RESPONSE: 14,
-  /** A turn that ended in CONFLICT, reported to main: see `conflict-news.ts`. */
+  /** A turn that ended in CONFLICT, reported to main: see `conflict-reporter.ts`. */
   CONFLICT: 15,
   /** Receipts of finished messages, one Float64 each, sent to main: see flag RECEIPT. */
   RECEIPTS: 16,
@@ -99,13 +99,13 @@ export const FrameFlag = {
   SHARED: 2048,
   /** The payload includes its keys or shapes and holds only the sender's value, so another node can decode it. */
   KEYED: 4096,
-  /** The last 24 bytes of the frame, after the payload, are its origin id (`first-name.ts`). Never with TRACED. */
+  /** The last 24 bytes of the frame, after the payload, are its origin id (`origin-id.ts`). Never with TRACED. */
   NAMED: 8192,
   /** The message is journaled, or about to be: `operation` is its journal origin (`journal-entry.ts`). */
   DURABLE: 128,
   /**
    * A durable message that will be sent again if this node loses its lease before the server has the journal entry:
-   * the turn of a durable message sent it, or (with NAMED) another node did. See `remote/fenced-turns.ts`.
+   * the turn of a durable message sent it, or (with NAMED) another node did. See `nodes/replication/fenced-turns.ts`.
    */
   PROVISIONAL: 16384,
 } as const;

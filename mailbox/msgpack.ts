@@ -6,7 +6,7 @@ import {
   EnclosedMessage,
   enclosedOf,
   enclosedParts,
-} from "./enclosed-message.ts";
+} from "./authorized-message.ts";
 import { TAGGED_EXTENSION, Tagged, untagged } from "./tagged-values.ts";
 
 export type { Options, Packr };

@@ -1,5 +1,5 @@
 import { copyBytes, copyWords, type WordMemory } from "./copy.ts";
-import { DescribedReader, WrittenKinds } from "./described.ts";
+import { DescribedReader, WrittenKinds } from "./self-describing-codec.ts";
 import {
   createPackr,
   forgetKeys,

@@ -3,7 +3,7 @@ import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { addExtension, Packr } from "msgpackr";
 import { describe, expect, test } from "vitest";
-import { EnclosedMessage } from "./enclosed-message.ts";
+import { EnclosedMessage } from "./authorized-message.ts";
 import { PayloadCodec } from "./payload.ts";
 import { ShapeTable, shapesBytes } from "./shapes.ts";
 import { MAX_DEPTH } from "./value-rewriter.ts";

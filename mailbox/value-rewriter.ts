@@ -1,6 +1,6 @@
 /** The slow path of encoding: rewrites a value that is not plain into one that msgpack carries, or refuses it. */
 import { types } from "node:util";
-import { EnclosedMessage } from "./enclosed-message.ts";
+import { EnclosedMessage } from "./authorized-message.ts";
 import {
   isPlainBigInt,
   isPlainKey,

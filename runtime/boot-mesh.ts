@@ -1,13 +1,13 @@
 import { createCapabilityTable } from "../coordination/capability.ts";
-import type { Mesh, MeshOptions } from "./api/mesh-api.ts";
-import { openJournal } from "./journal/journal.ts";
-import { systemClock } from "./machine/clock.ts";
+import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
+import { openJournal } from "../persistence/journal/journal.ts";
+import { systemClock } from "../platform/clock.ts";
 import { ThreadedMesh } from "./mesh.ts";
-import { topologyFrom } from "./plan/mesh-plan.ts";
-import { readOptions } from "./plan/options.ts";
-import { unknownOptions } from "./plan/unknown-options.ts";
-import { renewEndedKeys } from "./trust/ended-keys.ts";
-import { surveyModules } from "./workers/module-survey.ts";
+import { topologyFrom } from "./config/mesh-plan.ts";
+import { readOptions } from "./config/options.ts";
+import { unknownOptions } from "./config/unknown-options.ts";
+import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
+import { surveyModules } from "./modules/module-survey.ts";
 
 /** See `createMesh`. */
 export async function bootMesh(options: MeshOptions): Promise<Mesh> {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
-import { MeshError } from "../actors/errors.ts";
-import type { Mesh, MeshOptions } from "./api/mesh-api.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 
 /**
  * Starts a mesh and resolves when all its agents are ready.

@@ -1,5 +1,5 @@
-import type { Headquarters } from "./headquarters.ts";
-import { systemClock } from "./machine/clock.ts";
+import type { Headquarters } from "./main-services.ts";
+import { systemClock } from "../platform/clock.ts";
 
 /** Limit on main's cycles after the shards have ended; far more than needed to empty their lanes. */
 const LAST_CYCLES = 10_000;

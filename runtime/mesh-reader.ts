@@ -1,4 +1,4 @@
-import { InvalidOptionError, UnknownActorError } from "../actors/errors.ts";
+import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import type { CapabilityTable } from "../coordination/capability.ts";
@@ -12,10 +12,10 @@ import {
   type SectorSummary,
 } from "../coordination/summary.ts";
 import { sectorOf } from "../coordination/topology.ts";
-import type { AgentFilter } from "./api/mesh-api.ts";
-import type { StatusReader } from "./inspection/status.ts";
-import type { Selector } from "./operations/selection.ts";
-import type { ThreadView } from "./plan/memory.ts";
+import type { AgentFilter } from "../api/mesh/mesh-api.ts";
+import type { StatusReader } from "../inspection/status.ts";
+import type { Selector } from "../operations/orchestrator/selection.ts";
+import type { ThreadView } from "../thread/memory.ts";
 
 /** Read-only registry queries on main. They use shared memory only, so they do not slow the agents. */
 export class MeshReader {

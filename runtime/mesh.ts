@@ -1,7 +1,7 @@
-import type { AskOptions, TellOptions } from "../actors/context.ts";
-import type { Receipt } from "../actors/receipt.ts";
-import type { ActorRef, Target } from "../actors/ref.ts";
-import type { Answer } from "../actors/result.ts";
+import type { AskOptions, TellOptions } from "../api/actor/context.ts";
+import type { Receipt } from "../api/actor/receipt.ts";
+import type { ActorRef, Target } from "../api/actor/ref.ts";
+import type { Answer } from "../api/actor/result.ts";
 import { addressOf } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
@@ -9,15 +9,15 @@ import { refOf, rowOfRef } from "../coordination/child-ref.ts";
 import type { Kpis } from "../coordination/kpis.ts";
 import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
 import type { Topology } from "../coordination/topology.ts";
-import type { Circuits } from "./api/circuit-api.ts";
-import type { Conflicts, HumanInbox, Quarantine } from "./api/conflict-api.ts";
-import type { Cut, LiveCut } from "./api/cut.ts";
-import type { FailureReport } from "./api/failure-api.ts";
-import type { FreezeOptions, FreezeResult, ThawResult } from "./api/freeze-api.ts";
-import type { HealOptions, HealResult } from "./api/heal-api.ts";
-import type { Incident } from "./api/incident-api.ts";
-import type { Live } from "./api/live-api.ts";
-import type { LogEntry } from "./api/log-api.ts";
+import type { Circuits } from "../api/mesh/circuit-api.ts";
+import type { Conflicts, HumanInbox, Quarantine } from "../api/mesh/conflict-api.ts";
+import type { Cut, LiveCut } from "../api/mesh/cut.ts";
+import type { FailureReport } from "../api/mesh/failure-api.ts";
+import type { FreezeOptions, FreezeResult, ThawResult } from "../api/mesh/freeze-api.ts";
+import type { HealOptions, HealResult } from "../api/mesh/heal-api.ts";
+import type { Incident } from "../api/mesh/incident-api.ts";
+import type { Live } from "../api/mesh/live-api.ts";
+import type { LogEntry } from "../api/mesh/log-api.ts";
 import type {
   AgentFilter,
   BroadcastOptions,
@@ -28,8 +28,8 @@ import type {
   MeshEvents,
   MeshOptions,
   MeshStatus,
-} from "./api/mesh-api.ts";
-import type { Modes } from "./api/mode-api.ts";
+} from "../api/mesh/mesh-api.ts";
+import type { Modes } from "../api/mesh/mode-api.ts";
 import type {
   AskGroups,
   AskSelection,
@@ -45,45 +45,45 @@ import type {
   PipelineOptions,
   PipelineResult,
   Routes,
-} from "./api/operation-api.ts";
-import type { ReloadOptions, ReloadResult } from "./api/reload-api.ts";
-import type { RestartOptions, RestartResult } from "./api/restart-api.ts";
-import type { Roles } from "./api/roles-api.ts";
-import type { Scale } from "./api/scale-api.ts";
-import type { AuditStore } from "./api/store-api.ts";
-import type { Tasks } from "./api/task-api.ts";
-import type { Threats } from "./api/threat-api.ts";
-import type { Traces } from "./api/trace-api.ts";
-import type { Trust } from "./api/trust-api.ts";
-import type { Why } from "./api/why-api.ts";
-import { resolve, resolveRef } from "./dispatch/cell.ts";
+} from "../api/mesh/operation-api.ts";
+import type { ReloadOptions, ReloadResult } from "../api/mesh/reload-api.ts";
+import type { RestartOptions, RestartResult } from "../api/mesh/restart-api.ts";
+import type { Roles } from "../api/mesh/roles-api.ts";
+import type { Scale } from "../api/mesh/scale-api.ts";
+import type { AuditStore } from "../api/mesh/store-api.ts";
+import type { Tasks } from "../api/mesh/task-api.ts";
+import type { Threats } from "../api/mesh/threat-api.ts";
+import type { Traces } from "../api/mesh/trace-api.ts";
+import type { Trust } from "../api/mesh/trust-api.ts";
+import type { Why } from "../api/mesh/why-api.ts";
+import { resolve, resolveRef } from "../actors/cell.ts";
 import { drain, haltMain } from "./drain.ts";
-import { Headquarters } from "./headquarters.ts";
-import { withOpenCircuits } from "./inspection/open-circuits.ts";
-import type { MeshJournal } from "./journal/journal.ts";
-import { systemClock } from "./machine/clock.ts";
-import { systemLater } from "./machine/later.ts";
-import { createLog, droppedLinesCounter } from "./machine/log.ts";
-import { RecentLog, recentLogMemory } from "./machine/recent-log.ts";
-import { openTelemetry } from "./machine/telemetry.ts";
-import { systemDebugger } from "./machine/worker-stack.ts";
-import { MeshNodes } from "./mesh-nodes.ts";
-import { withdrawConsents } from "./operators.ts";
-import type { MeshPlan } from "./plan/memory.ts";
-import { planMesh } from "./plan/mesh-plan.ts";
-import type { Settings } from "./plan/options.ts";
-import { checkRestored, unrestoredStatus } from "./restore-check.ts";
+import { Headquarters } from "./main-services.ts";
+import { withOpenCircuits } from "../inspection/open-circuits.ts";
+import type { MeshJournal } from "../persistence/journal/journal.ts";
+import { systemClock } from "../platform/clock.ts";
+import { systemLater } from "../platform/scheduler.ts";
+import { createLog, droppedLinesCounter } from "../platform/log.ts";
+import { RecentLog, recentLogMemory } from "../platform/recent-log.ts";
+import { openTelemetry } from "../platform/telemetry.ts";
+import { systemDebugger } from "../platform/worker-stack.ts";
+import { MeshNodes } from "../nodes/node-layer.ts";
+import { withdrawConsents } from "./approvals.ts";
+import type { MeshPlan } from "../thread/memory.ts";
+import { planMesh } from "./config/mesh-plan.ts";
+import type { Settings } from "./config/options.ts";
+import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
 import { checkStarted } from "./start-check.ts";
-import { passOn, TrustDesk } from "./trust/trust-desk.ts";
-import { WhyReader } from "./why.ts";
-import { AgentDesks } from "./workers/agent-desks.ts";
-import type { MainModule } from "./workers/behavior-modules.ts";
+import { passOn, TrustDesk } from "../trust/authority/trust-service.ts";
+import { WhyReader } from "../supervisors/healing/why.ts";
+import { AgentDesks } from "./workers/adapter-services.ts";
+import type { MainModule } from "./modules/behavior-modules.ts";
 import { untilBooted } from "./workers/boot.ts";
 import { runDuty } from "./workers/duty.ts";
-import { ModuleVersions } from "./workers/module-versions.ts";
-import { Reloads } from "./workers/reloads.ts";
+import { ModuleVersions } from "./modules/module-versions.ts";
+import { Reloads } from "./modules/reloads.ts";
 import { ShardPool } from "./workers/shard-pool.ts";
-import { Watchdog } from "./workers/watchdog.ts";
+import { Watchdog } from "../supervisors/watchdog.ts";
 
 /** Interval of housekeeping (dead letters, KPIs), ms. */
 const TICK_MS = 1000;

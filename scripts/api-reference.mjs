@@ -149,7 +149,7 @@ function title(file) {
 
 const REST = "Types that these name";
 /** What most people look for first. */
-const FIRST = ["runtime/create-mesh.ts", "runtime/api/mesh-api.ts"];
+const FIRST = ["runtime/create-mesh.ts", "api/mesh/mesh-api.ts"];
 
 /** Sections in the order of the door's exports; files of one title make one section. */
 function sectionsOf({ exported, named }) {

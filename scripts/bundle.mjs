@@ -20,9 +20,9 @@ function doors() {
  * chunk.
  */
 const APART = new Set([
-  "runtime/conflicts/log-copy-thread",
-  "runtime/conflicts/log-thread",
-  "runtime/journal/journal-worker",
+  "conflicts/store/log-copy-thread",
+  "conflicts/store/log-thread",
+  "persistence/journal/journal-worker",
 ]);
 
 /** A module's address stays that of the compiler's file: what it looks for beside itself lies there. */
@@ -48,15 +48,15 @@ const REAL_TIMERS = Object.fromEntries(
     "clearInterval",
     "setImmediate",
     "clearImmediate",
-  ].map((name) => [name, [`${root}runtime/machine/real-timers.ts`, name]]),
+  ].map((name) => [name, [`${root}platform/real-timers.ts`, name]]),
 );
 
 /** Each with all that it needs itself: what is in no group goes with whoever loads it. */
 const GROUPS = [
   // Loaded by the import of the package, so the clock and the timers are taken before a test can fake them.
-  { name: "words", test: /\/(actors|coordination)\/|\/runtime\/machine\/(clock|real-timers)\.ts/ },
-  { name: "thread", test: /\/runtime\/(dispatch\/dispatcher|freeze\/cut-file)\.ts/ },
-  { name: "remote", test: /\/remote\//, minShareCount: 2 },
+  { name: "words", test: /\/(api\/actor|coordination)\/|\/platform\/(clock|real-timers)\.ts/ },
+  { name: "thread", test: /\/(runtime\/dispatch\/dispatcher|persistence\/freeze\/cut-file)\.ts/ },
+  { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];
 
 export async function bundle() {

@@ -1,6 +1,6 @@
-import type { DeadLetter } from "../runtime/api/mesh-api.ts";
+import type { DeadLetter } from "../api/mesh/mesh-api.ts";
 import type { Books, Entry } from "./bookkeeper.ts";
-import type { Witness } from "./witness.ts";
+import type { Witness } from "./oracle.ts";
 
 interface Account {
   /** Sequence numbers issued. */

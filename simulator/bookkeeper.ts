@@ -1,9 +1,9 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import type { ActorContext, OperationEnvelope } from "../actors/context.ts";
-import type { ActorRef } from "../actors/ref.ts";
-import { type Ready, ready } from "../actors/result.ts";
-import type { Misdeeds } from "./misdeeds.ts";
-import type { Witness } from "./witness.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import type { ActorContext, OperationEnvelope } from "../api/actor/context.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
+import { type Ready, ready } from "../api/actor/result.ts";
+import type { Misdeeds } from "./agent-faults.ts";
+import type { Witness } from "./oracle.ts";
 
 /** A numbered message in a stream. A stream has one sender, one target and one priority. */
 export interface Entry {

@@ -1,7 +1,7 @@
 import { addressOf, clusterAddress, sectorAddress } from "../coordination/address.ts";
 import type { Failpoint } from "../runtime/dispatch/dispatcher.ts";
-import type { Headquarters } from "../runtime/headquarters.ts";
-import type { Chance } from "./chance.ts";
+import type { Headquarters } from "../runtime/main-services.ts";
+import type { Chance } from "./random.ts";
 import { DISK_FAULTS, type Disk } from "./disk.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import {
@@ -11,7 +11,7 @@ import {
   type FaultName,
   type FaultProfile,
 } from "./faults.ts";
-import type { Misdeeds } from "./misdeeds.ts";
+import type { Misdeeds } from "./agent-faults.ts";
 import type { Network } from "./network.ts";
 import type { Threads } from "./threads.ts";
 import type { VirtualTime } from "./virtual-time.ts";

@@ -1,5 +1,5 @@
-import { type Append, type ConflictLog, promised } from "../runtime/api/conflict-log.ts";
-import { MemoryLog } from "../runtime/conflicts/memory-log.ts";
+import { type Append, type ConflictLog, promised } from "../api/mesh/conflict-log.ts";
+import { MemoryLog } from "../conflicts/store/memory-log.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** Disk faults: writes fail; writes succeed but report an error; writes are slow. */

@@ -1,8 +1,8 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import type { ActorRef } from "../actors/ref.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
+import { ready } from "../api/actor/result.ts";
 import type { SimulatedMesh } from "./simulated-mesh.ts";
-import type { Witness } from "./witness.ts";
+import type { Witness } from "./oracle.ts";
 
 /** A durable message. Its turn records `id` and sends each of `sends` durably. */
 export interface Entry {

@@ -1,6 +1,6 @@
 // Nodes with journals in virtual time: what one has promised is in the state of its agent, whichever node dies.
 import { expect, test } from "vitest";
-import type { NodeSide } from "../runtime/nodes/node-side.ts";
+import type { NodeSide } from "../nodes/gateway/node-endpoint.ts";
 import { printedSeed } from "../test/mesh.ts";
 import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "./node-storm.ts";
 

@@ -2,13 +2,13 @@
  * Checks the invariant `safeguards`: a mesh of healthy agents gets bursts of asks, heavy cascades and pauses of the
  * whole process, and no safeguard may act. Turns take virtual time here, so workers really fall behind.
  */
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import { ready } from "../api/actor/result.ts";
 import type { ArrivalTime } from "../coordination/arrival-time.ts";
-import { Watchdog } from "../runtime/workers/watchdog.ts";
-import { Chance } from "./chance.ts";
+import { Watchdog } from "../supervisors/watchdog.ts";
+import { Chance } from "./random.ts";
 import { type MeshWorld, meshWorld, passUntil, SimulatedMesh } from "./simulated-mesh.ts";
-import type { Violation } from "./witness.ts";
+import type { Violation } from "./oracle.ts";
 
 /** Class A has the strictest score: one point a millisecond. */
 const TOPOLOGY = {

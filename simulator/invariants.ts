@@ -2,11 +2,11 @@ import { ACTIVE, DEGRADED, NOT_STARTED, OFFLINE, STARTING } from "../coordinatio
 import { EMPTY_CHAIN } from "../coordination/log-chain.ts";
 import { controlDoublesOf } from "../mailbox/lanes.ts";
 import { COUNT_COUNT, Count } from "../mailbox/layout.ts";
-import { readCounts } from "../mailbox/ledger.ts";
-import type { ConflictCounts } from "../runtime/api/conflict-api.ts";
+import { readCounts } from "../mailbox/cycle-counters.ts";
+import type { ConflictCounts } from "../api/mesh/conflict-api.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import type { Disk } from "./disk.ts";
-import type { Witness } from "./witness.ts";
+import type { Witness } from "./oracle.ts";
 
 /** An agent down for longer has been forgotten, ms. A restart waits at most 10 s, and a worker may die again. */
 const HEALING_MS = 25_000;

@@ -1,11 +1,11 @@
-import { MeshError } from "../actors/errors.ts";
+import { MeshError } from "../api/actor/errors.ts";
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import type { OperationalState } from "../coordination/agent-state.ts";
 import type { OperatingMode } from "../coordination/operating-mode.ts";
 import type { TopologyOptions } from "../coordination/topology.ts";
-import type { Mesh } from "../runtime/api/mesh-api.ts";
-import type { AvoidedRoute } from "../runtime/api/operation-api.ts";
-import { selectRange } from "../runtime/operations/selection.ts";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
+import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
+import { selectRange } from "../operations/orchestrator/selection.ts";
 import type { Measured } from "./replays.ts";
 
 /** Maximum agents in a mesh that {@link takePicture} accepts. */

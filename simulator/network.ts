@@ -1,4 +1,4 @@
-import type { Chance } from "./chance.ts";
+import type { Chance } from "./random.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { FaultCounts, FaultProfile } from "./faults.ts";
 import type { VirtualTime } from "./virtual-time.ts";

@@ -1,6 +1,6 @@
 // Several nodes in one virtual time where nothing goes wrong: what crosses their lines adds up.
 import { expect, test } from "vitest";
-import { Errands, errand } from "./errands.ts";
+import { Errands, errand } from "./load-agents.ts";
 import { NodeFleet } from "./node-fleet.ts";
 import { shapeOf } from "./shape.ts";
 

@@ -1,7 +1,7 @@
-import type { Behavior } from "../actors/behavior.ts";
+import type { Behavior } from "../api/actor/behavior.ts";
 import { createTopology } from "../coordination/topology.ts";
-import { DEFAULT_LEASE_MS } from "../remote/lease-records.ts";
-import { Chance } from "./chance.ts";
+import { DEFAULT_LEASE_MS } from "../nodes/leases/lease-records.ts";
+import { Chance } from "./random.ts";
 import { addTraffic, NO_TRAFFIC, type Traffic } from "./line-traffic.ts";
 import { NodeServer } from "./node-network.ts";
 import type { Shape } from "./shape.ts";

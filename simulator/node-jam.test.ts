@@ -1,8 +1,8 @@
 // Agents of two nodes that send each other more than there is room for: none of them waits for ever.
 import { expect, test } from "vitest";
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import { REJECTED } from "../actors/receipt.ts";
-import type { ActorRef } from "../actors/ref.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import { REJECTED } from "../api/actor/receipt.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
 import { NodeFleet } from "./node-fleet.ts";
 import { shapeOf } from "./shape.ts";
 

@@ -1,7 +1,7 @@
-import type { LeaseWrite, LeaseWritten, NodeRecord, PostRecord } from "../remote/lease-records.ts";
-import type { Join, LogEntry, NodeBus, RecordListener } from "../remote/node-bus.ts";
-import { SeenRecords } from "../remote/seen-records.ts";
-import type { Chance } from "./chance.ts";
+import type { LeaseWrite, LeaseWritten, NodeRecord, PostRecord } from "../nodes/leases/lease-records.ts";
+import type { Join, LogEntry, NodeBus, RecordListener } from "../nodes/transport/node-bus.ts";
+import { SeenRecords } from "../nodes/transport/seen-records.ts";
+import type { Chance } from "./random.ts";
 import { LineMeter, type Words } from "./line-traffic.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 

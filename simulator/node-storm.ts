@@ -1,16 +1,16 @@
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
-import { ready } from "../actors/result.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
+import { ready } from "../api/actor/result.ts";
 import { createTopology, sectorOf } from "../coordination/topology.ts";
-import type { MeshNode } from "../remote/mesh-node.ts";
-import type { Headquarters } from "../runtime/headquarters.ts";
-import { Chance } from "./chance.ts";
+import type { MeshNode } from "../nodes/membership.ts";
+import type { Headquarters } from "../runtime/main-services.ts";
+import { Chance } from "./random.ts";
 import { bookkeeper, DurableBooks, type Entry, type Send } from "./durable-books.ts";
 import { JournalDisk } from "./journal-disk.ts";
 import { NodeServer } from "./node-network.ts";
 import { type MeshWorld, meshWorld, passUntil } from "./simulated-mesh.ts";
 import { SimulatedNode } from "./simulated-node.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Violation, Witness } from "./witness.ts";
+import type { Violation, Witness } from "./oracle.ts";
 
 const TOPOLOGY = { sectors: 5, clustersPerSector: 1, agentsPerCluster: 3, spawnCapacity: 8 };
 const WORKERS = 2;

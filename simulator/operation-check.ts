@@ -1,7 +1,7 @@
 import { indexOfAddress } from "../coordination/address.ts";
 import type { Topology } from "../coordination/topology.ts";
-import type { CascadeResult, GatherResult } from "../runtime/api/operation-api.ts";
-import { SMALL_AGENTS, type Witness } from "./witness.ts";
+import type { CascadeResult, GatherResult } from "../api/mesh/operation-api.ts";
+import { SMALL_AGENTS, type Witness } from "./oracle.ts";
 
 /**
  * Checks that each agent of an operation is accounted for once, and is READY only if it or a stand-in said so. For a

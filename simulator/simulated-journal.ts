@@ -3,20 +3,20 @@ import { ringDoorbell } from "../mailbox/doorbell.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { JOURNAL_BATCHES } from "../mailbox/layout.ts";
 import type { Ring } from "../mailbox/ring.ts";
-import type { Cut } from "../runtime/api/cut.ts";
+import type { Cut } from "../api/mesh/cut.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { journalBytes, journalControl, journalRing } from "../runtime/dispatch/journal-memory.ts";
-import type { RunningJournal } from "../runtime/journal/journal.ts";
-import { LiveEntries } from "../runtime/journal/journal-live.ts";
+import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
+import type { RunningJournal } from "../persistence/journal/journal.ts";
+import { LiveEntries } from "../persistence/journal/journal-live.ts";
 import {
   cutOfJournal,
   type RecoveredJournal,
   recoverJournal,
-} from "../runtime/journal/journal-recovery.ts";
-import { isCopied, JournalTail } from "../runtime/journal/journal-tail.ts";
-import { highestEpoch, JournalWriter } from "../runtime/journal/journal-writer.ts";
-import type { JournalPlan } from "../runtime/plan/memory.ts";
-import { Chance } from "./chance.ts";
+} from "../persistence/journal/journal-recovery.ts";
+import { isCopied, JournalTail } from "../persistence/journal/journal-tail.ts";
+import { highestEpoch, JournalWriter } from "../persistence/journal/journal-writer.ts";
+import type { JournalPlan } from "../thread/memory.ts";
+import { Chance } from "./random.ts";
 import type { JournalDisk } from "./journal-disk.ts";
 import type { MeshWorld, SimulatedMeshOptions } from "./simulated-mesh.ts";
 import type { VirtualTime } from "./virtual-time.ts";

@@ -1,18 +1,18 @@
-import type { Behavior } from "../actors/behavior.ts";
+import type { Behavior } from "../api/actor/behavior.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { placeSectors } from "../coordination/placement.ts";
 import { createTopology, sectorOf, type TopologyOptions } from "../coordination/topology.ts";
-import { Headquarters } from "../runtime/headquarters.ts";
-import type { Later } from "../runtime/machine/later.ts";
-import type { MeshPlan } from "../runtime/plan/memory.ts";
-import { Chance } from "./chance.ts";
+import { Headquarters } from "../runtime/main-services.ts";
+import type { Later } from "../platform/scheduler.ts";
+import type { MeshPlan } from "../thread/memory.ts";
+import { Chance } from "./random.ts";
 import { EventTrace } from "./event-trace.ts";
 import type { JournalDisk } from "./journal-disk.ts";
 import { SimulatedJournal } from "./simulated-journal.ts";
 import { planOf, SILENT } from "./simulation.ts";
 import { Threads } from "./threads.ts";
 import { VirtualTime } from "./virtual-time.ts";
-import { Witness } from "./witness.ts";
+import { Witness } from "./oracle.ts";
 
 /** Microtask turns after each step. */
 const SETTLE_TURNS = 8;

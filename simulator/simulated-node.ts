@@ -1,8 +1,8 @@
-import { MeshNode } from "../remote/mesh-node.ts";
-import type { NodeBus } from "../remote/node-bus.ts";
-import type { NodeSide } from "../runtime/nodes/node-side.ts";
-import { NodesEvents } from "../runtime/nodes-events.ts";
-import { openNewsDesk } from "../runtime/nodes-news.ts";
+import { MeshNode } from "../nodes/membership.ts";
+import type { NodeBus } from "../nodes/transport/node-bus.ts";
+import type { NodeSide } from "../nodes/gateway/node-endpoint.ts";
+import { NodesEvents } from "../nodes/services/events.ts";
+import { openNewsDesk } from "../nodes/services/news.ts";
 import type { NodeLine, NodeServer } from "./node-network.ts";
 import { type MeshWorld, SimulatedMesh, type SimulatedMeshOptions } from "./simulated-mesh.ts";
 import { SILENT } from "./simulation.ts";

@@ -6,7 +6,7 @@ import { failingCluster, profile, simulateSmall } from "../test/simulated.ts";
 import { EVENTS, readRecords } from "./event-trace.ts";
 import { FAULT_NAMES, type ScriptedFault } from "./faults.ts";
 import { shapeOf } from "./shape.ts";
-import { describe as describeViolation } from "./witness.ts";
+import { describe as describeViolation } from "./oracle.ts";
 import { DENSE_LOAD } from "./workload.ts";
 
 const SCRIPT = fileURLToPath(new URL("../runtime/index.js", import.meta.url));

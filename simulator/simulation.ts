@@ -1,5 +1,5 @@
-import type { Behavior } from "../actors/behavior.ts";
-import type { Log } from "../actors/ports.ts";
+import type { Behavior } from "../api/actor/behavior.ts";
+import type { Log } from "../api/actor/ports.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { type ImpedanceClass, impedanceClassName } from "../coordination/impedance-class.ts";
@@ -8,24 +8,24 @@ import { placeIndices } from "../coordination/placement.ts";
 import { createRegistry } from "../coordination/registry.ts";
 import { createTopology, type Topology, type TopologyOptions } from "../coordination/topology.ts";
 import { DEFAULT_BOUNDS } from "../mailbox/overflow.ts";
-import type { DoneIds, LinkReceiver } from "../remote/link.ts";
-import type { TraceMix } from "../remote/traces.ts";
-import type { ConflictLog } from "../runtime/api/conflict-log.ts";
-import type { MeshStatus } from "../runtime/api/mesh-api.ts";
+import type { DoneIds, LinkReceiver } from "../nodes/transport/link.ts";
+import type { TraceMix } from "../adapters/trace/traces.ts";
+import type { ConflictLog } from "../api/mesh/conflict-log.ts";
+import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { Headquarters } from "../runtime/headquarters.ts";
-import { microtasksDone, turnOfEventLoop } from "../runtime/machine/later.ts";
-import { createMemory, type MeshPlan, planLanes } from "../runtime/plan/memory.ts";
+import { Headquarters } from "../runtime/main-services.ts";
+import { microtasksDone, turnOfEventLoop } from "../platform/scheduler.ts";
+import { createMemory, type MeshPlan, planLanes } from "../thread/memory.ts";
 import { SETTLE_TURNS } from "../runtime/workers/duty.ts";
-import { Watchdog } from "../runtime/workers/watchdog.ts";
+import { Watchdog } from "../supervisors/watchdog.ts";
 import { completeSupervision } from "../supervisors/restart.ts";
 import { Accounts } from "./accounts.ts";
 import { bookkeeper } from "./bookkeeper.ts";
-import { Chance } from "./chance.ts";
+import { Chance } from "./random.ts";
 import { Chaos } from "./chaos.ts";
 import { Disk } from "./disk.ts";
-import { Elsewhere } from "./elsewhere.ts";
-import { elsewhereAgent } from "./elsewhere-agent.ts";
+import { Elsewhere } from "./remote-systems.ts";
+import { elsewhereAgent } from "./remote-agent.ts";
 import { Event, EventTrace } from "./event-trace.ts";
 import {
   type Fault,
@@ -36,14 +36,14 @@ import {
 } from "./faults.ts";
 import { Invariants, lookAtConflicts } from "./invariants.ts";
 import { type LivePicture, measuredOf } from "./live-picture.ts";
-import { Misdeeds } from "./misdeeds.ts";
+import { Misdeeds } from "./agent-faults.ts";
 import { Network } from "./network.ts";
 import { Replays } from "./replays.ts";
 import { StoredStates } from "./stored-states.ts";
 import { Threads } from "./threads.ts";
 import { Transitions } from "./transitions.ts";
 import { VirtualTime } from "./virtual-time.ts";
-import { type Violation, Witness } from "./witness.ts";
+import { type Violation, Witness } from "./oracle.ts";
 import { type Load, Workload } from "./workload.ts";
 
 /** Module indexes. */

@@ -4,7 +4,7 @@ import { controlDoublesOf } from "../mailbox/lanes.ts";
 import { CONTROL_COMMITTED_F64, SLOT_AUX, SLOT_FRAME } from "../mailbox/layout.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { type Books, restoreBooks } from "./bookkeeper.ts";
-import type { Witness } from "./witness.ts";
+import type { Witness } from "./oracle.ts";
 
 /** The invariant `stored`: a bookkeeper's committed snapshot never disappears, and never loses an entry. */
 export class StoredStates {

@@ -1,5 +1,5 @@
-import type { Behavior } from "../actors/behavior.ts";
-import type { Log } from "../actors/ports.ts";
+import type { Behavior } from "../api/actor/behavior.ts";
+import type { Log } from "../api/actor/ports.ts";
 import { lieDown, standUp } from "../mailbox/doorbell.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import {
@@ -11,16 +11,16 @@ import {
   ThreadState,
 } from "../mailbox/layout.ts";
 import { Dispatcher, type Failpoint } from "../runtime/dispatch/dispatcher.ts";
-import type { Death } from "../runtime/dispatch/succession.ts";
-import type { WorkerHost } from "../runtime/headquarters.ts";
-import { seededRandom } from "../runtime/machine/clock.ts";
-import { type MeshPlan, viewMemory } from "../runtime/plan/memory.ts";
+import type { Death } from "../runtime/dispatch/crash-recovery.ts";
+import type { WorkerHost } from "../runtime/main-services.ts";
+import { seededRandom } from "../platform/clock.ts";
+import { type MeshPlan, viewMemory } from "../thread/memory.ts";
 import { bootShard } from "../runtime/workers/shard-boot.ts";
 import type { PoolListener } from "../runtime/workers/shard-pool.ts";
-import type { Chance } from "./chance.ts";
+import type { Chance } from "./random.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Witness } from "./witness.ts";
+import type { Witness } from "./oracle.ts";
 
 /** Range of the delay from a worker's death until its successor starts, ms. */
 const REPLACED_FROM_MS = 60;

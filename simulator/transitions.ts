@@ -1,11 +1,11 @@
 import { ACTIVE } from "../coordination/agent-state.ts";
 import { MODES, type OperatingMode, rankOf } from "../coordination/operating-mode.ts";
 import { CIRCUIT_MARKS } from "../coordination/routes.ts";
-import type { CircuitEvent } from "../runtime/api/circuit-api.ts";
-import type { ModeEvent } from "../runtime/api/mode-api.ts";
-import type { Headquarters } from "../runtime/headquarters.ts";
+import type { CircuitEvent } from "../api/mesh/circuit-api.ts";
+import type { ModeEvent } from "../api/mesh/mode-api.ts";
+import type { Headquarters } from "../runtime/main-services.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Witness } from "./witness.ts";
+import type { Witness } from "./oracle.ts";
 
 /** A circuit breaker's state according to its events. */
 interface Known {

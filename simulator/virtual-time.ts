@@ -1,6 +1,6 @@
-import type { Clock } from "../actors/ports.ts";
-import { type TimerId, type TimerTarget, TimerWheel } from "../runtime/dispatch/wheel.ts";
-import type { Later } from "../runtime/machine/later.ts";
+import type { Clock } from "../api/actor/ports.ts";
+import { type TimerId, type TimerTarget, TimerWheel } from "../thread/timer-wheel.ts";
+import type { Later } from "../platform/scheduler.ts";
 
 /** The cost of reading the clock, ms. Nothing else advances virtual time while a thread works. */
 const READING_MS = 0.001;

@@ -1,13 +1,13 @@
-import type { Receipt } from "../actors/receipt.ts";
-import type { CascadeResult, GatherResult, Operation } from "../runtime/api/operation-api.ts";
-import type { Headquarters } from "../runtime/headquarters.ts";
+import type { Receipt } from "../api/actor/receipt.ts";
+import type { CascadeResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
+import type { Headquarters } from "../runtime/main-services.ts";
 import type { Accounts } from "./accounts.ts";
-import type { Chance } from "./chance.ts";
+import type { Chance } from "./random.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import { checkOperation } from "./operation-check.ts";
 import type { Threads } from "./threads.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Witness } from "./witness.ts";
+import type { Witness } from "./oracle.ts";
 
 /** The load on a simulated mesh. Intervals are in ms; 0 means never. */
 export interface Load {

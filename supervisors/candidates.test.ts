@@ -8,7 +8,7 @@ import {
 } from "../coordination/registry.ts";
 import { createTopology } from "../coordination/topology.ts";
 import { backupThread, fittestAdopter, fittestLead } from "./candidates.ts";
-import { Seats, seatsBytes, VACANT } from "./seats.ts";
+import { Seats, seatsBytes, VACANT } from "../thread/role-table.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 3, agentsPerCluster: 3 });
 

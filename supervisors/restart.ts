@@ -5,7 +5,7 @@
  * Unlike in OTP, intensity is counted per child. A supervisor here has thirty unrelated children, and one in a crash
  * loop must not take down its twenty-nine siblings.
  */
-import type { Random } from "../actors/ports.ts";
+import type { Random } from "../api/actor/ports.ts";
 
 /** Which children restart when one fails: that child, all children, or that child and those started after it. */
 export type RestartStrategy = "one-for-one" | "one-for-all" | "rest-for-one";

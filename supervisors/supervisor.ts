@@ -3,7 +3,7 @@
  * children to stop and start, in what order and when. Children start in list order (left to right) and stop in reverse,
  * because later ones may depend on earlier ones.
  */
-import type { Random } from "../actors/ports.ts";
+import type { Random } from "../api/actor/ports.ts";
 import {
   backoffMs,
   type ExitReason,

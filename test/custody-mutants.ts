@@ -18,7 +18,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "runtime/dispatch/checkpoints.js",
+        file: "actors/checkpoints.js",
         from: "SlotState.CHECKPOINT, ledger.cycle)",
         to: "SlotState.CHECKPOINT, 0)",
       },
@@ -29,7 +29,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 1,
     edits: [
       {
-        file: "runtime/dispatch/inbox.js",
+        file: "actors/messaging/inbox.js",
         from: "SlotState.QUEUED, ledger.cycle)",
         to: "SlotState.QUEUED, 0)",
       },
@@ -89,7 +89,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "runtime/dispatch/succession.js",
+        file: "runtime/dispatch/crash-recovery.js",
         from: "if (((position - accepted) | 0) > 0)",
         to: "if (false)",
       },
@@ -111,7 +111,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "runtime/dispatch/succession.js",
+        file: "runtime/dispatch/crash-recovery.js",
         from: "ledger.counts[Count.ACCEPTED]++;",
         to: ";",
       },
@@ -122,7 +122,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "mailbox/ledger.js",
+        file: "mailbox/cycle-counters.js",
         from: "this.cycle = committed + 1;",
         to: "this.cycle = committed;",
       },
@@ -133,7 +133,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "mailbox/ledger.js",
+        file: "mailbox/cycle-counters.js",
         from: "CONTROL_COUNTS_F64 + parity(this.cycle)",
         to: "CONTROL_COUNTS_F64 + parity(this.cycle + 1)",
       },
@@ -144,7 +144,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 3,
     edits: [
       {
-        file: "mailbox/ledger.js",
+        file: "mailbox/cycle-counters.js",
         from: "if (control[CONTROL_COMMITTED_F64] === committed)",
         to: "if (true)",
       },

@@ -45,18 +45,18 @@ const LOADED = [
   "mailbox/batch.js",
   "mailbox/doorbell.js",
   "mailbox/lanes.js",
-  "mailbox/ledger.js",
+  "mailbox/cycle-counters.js",
   "mailbox/copy.js",
   "mailbox/slabs.js",
   "mailbox/custody.js",
   "coordination/agent-state.js",
-  "runtime/dispatch/commit-size.js",
+  "thread/commit-size.js",
   "runtime/dispatch/dispatcher.js",
-  "runtime/dispatch/gateway.js",
-  "runtime/dispatch/inbox.js",
-  "runtime/dispatch/checkpoints.js",
-  "runtime/dispatch/succession.js",
-  "runtime/dispatch/standstill.js",
+  "actors/messaging/gateway.js",
+  "actors/messaging/inbox.js",
+  "actors/checkpoints.js",
+  "runtime/dispatch/crash-recovery.js",
+  "persistence/freeze/freeze-barrier.js",
 ];
 /** Word of a frame that holds the number of a message. */
 const NUMBER = 15;
@@ -71,7 +71,7 @@ export function custodyProtocol(
 ): Protocol {
   const stepper = new Stepper();
   const stubs = {
-    "actors/errors.js": { MeshError: Error },
+    "api/actor/errors.js": { MeshError: Error },
     "coordination/profile.js": { observeHop: () => {} },
   };
   const load = steppedCode(stepper, LOADED, [...SMALLER, ...mutant], stubs);
@@ -242,7 +242,7 @@ function same(value: unknown): unknown {
   return value;
 }
 
-/** The end of a turn: its effect, its reply, its snapshot, and its message is done. See `runtime/dispatch/turns.ts`. */
+/** The end of a turn: its effect, its reply, its snapshot, and its message is done. See `actors/turn-runner.ts`. */
 function complete(parts: Parts, dispatcher: Module, slot: number): void {
   const { code, stepper } = parts;
   const { view, ledger, cell, agents, inbox } = dispatcher;

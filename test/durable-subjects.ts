@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SqliteLog } from "../runtime/conflicts/sqlite-log.ts";
-import { readCut } from "../runtime/freeze/cut-file.ts";
+import { SqliteLog } from "../conflicts/store/sqlite-log.ts";
+import { readCut } from "../persistence/freeze/cut-file.ts";
 import { journal } from "./durable-kills.ts";
 import type { DurableSubject } from "./power-cut.ts";
 

@@ -1,6 +1,6 @@
 // Random groups of entries for a log of conflicts, and random questions to it.
 import fc from "fast-check";
-import type { Append, ConflictLog } from "../runtime/api/conflict-log.ts";
+import type { Append, ConflictLog } from "../api/mesh/conflict-log.ts";
 import { conflict, resolved } from "./conflict-log-contract.ts";
 
 /** Entries to be appended at once. */

@@ -9,7 +9,7 @@ import type {
   GroupLoad,
   Live,
   LiveOperation,
-} from "../runtime/api/live-api.ts";
+} from "../api/mesh/live-api.ts";
 
 /** What a test may set of `mesh.live`. */
 export class FakeLive implements Live {

@@ -1,14 +1,14 @@
 // A mesh without agents, for tests of the console: it answers as the contract says, remembers what it was
 // asked to do, and does it only when the test wants it to.
-import { InvalidOptionError, UndeliverableError, UnknownActorError } from "../actors/errors.ts";
-import { ACCEPTED } from "../actors/receipt.ts";
-import type { Answer } from "../actors/result.ts";
+import { InvalidOptionError, UndeliverableError, UnknownActorError } from "../api/actor/errors.ts";
+import { ACCEPTED } from "../api/actor/receipt.ts";
+import type { Answer } from "../api/actor/result.ts";
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import { impedanceClassName } from "../coordination/impedance-class.ts";
 import { KpiBook, type Kpis } from "../coordination/kpis.ts";
 import { createTopology, type Topology } from "../coordination/topology.ts";
-import type { Circuits } from "../runtime/api/circuit-api.ts";
-import type { HealOptions, HealResult } from "../runtime/api/heal-api.ts";
+import type { Circuits } from "../api/mesh/circuit-api.ts";
+import type { HealOptions, HealResult } from "../api/mesh/heal-api.ts";
 import type {
   BroadcastResult,
   DeadLetter,
@@ -19,8 +19,8 @@ import type {
   MeshOptions,
   MeshStatus,
   WorkerStatus,
-} from "../runtime/api/mesh-api.ts";
-import type { Modes } from "../runtime/api/mode-api.ts";
+} from "../api/mesh/mesh-api.ts";
+import type { Modes } from "../api/mesh/mode-api.ts";
 import type {
   AskGroups,
   AskSelection,
@@ -34,11 +34,11 @@ import type {
   Operation,
   PipelineResult,
   Routes,
-} from "../runtime/api/operation-api.ts";
-import type { ReloadOptions, ReloadResult } from "../runtime/api/reload-api.ts";
-import type { Tasks } from "../runtime/api/task-api.ts";
-import type { Threats } from "../runtime/api/threat-api.ts";
-import { selectRange } from "../runtime/operations/selection.ts";
+} from "../api/mesh/operation-api.ts";
+import type { ReloadOptions, ReloadResult } from "../api/mesh/reload-api.ts";
+import type { Tasks } from "../api/mesh/task-api.ts";
+import type { Threats } from "../api/mesh/threat-api.ts";
+import { selectRange } from "../operations/orchestrator/selection.ts";
 import { gatherOf } from "./fake-gather.ts";
 import { nothingHealed } from "./fake-healing.ts";
 import { FakeLive } from "./fake-live.ts";

@@ -1,8 +1,8 @@
 // Circuits and modes of a mesh without agents, for tests of the console.
 import { MODES, type OperatingMode, rankOf } from "../coordination/operating-mode.ts";
-import type { CircuitStatus, Circuits } from "../runtime/api/circuit-api.ts";
-import type { ModeStatus, Modes } from "../runtime/api/mode-api.ts";
-import type { Threat, Threats } from "../runtime/api/threat-api.ts";
+import type { CircuitStatus, Circuits } from "../api/mesh/circuit-api.ts";
+import type { ModeStatus, Modes } from "../api/mesh/mode-api.ts";
+import type { Threat, Threats } from "../api/mesh/threat-api.ts";
 
 const SINCE_MS = 1_700_000_000_000;
 

@@ -1,8 +1,8 @@
 // Messages that nobody may believe, from generators: forged, bit-flipped, replayed, expired, re-targeted and
 // over-capable ones, between honest ones, through the very guard and the very check that a mesh has.
 import { BATCH_EPOCH_F64, BATCH_SEQUENCE_F64 } from "../mailbox/batch.ts";
-import { LaneSigner } from "../runtime/trust/lane-signer.ts";
-import { passingConductor, SessionOffice } from "../runtime/trust/session-office.ts";
+import { LaneSigner } from "../trust/lanes/lane-signer.ts";
+import { passingConductor, SessionOffice } from "../trust/authority/session-issuer.ts";
 import { randomOf } from "./mesh.ts";
 import { OverCapable } from "./over-capable.ts";
 import { captured, NOW_MS, replay, TrustLanes } from "./trust-lanes.ts";

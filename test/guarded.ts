@@ -1,16 +1,16 @@
 // Two threads with the safeguards of a mesh, under a clock of their own.
-import type { Behavior } from "../actors/behavior.ts";
+import type { Behavior } from "../api/actor/behavior.ts";
 import type { BreakerSettings } from "../coordination/breaker-tree.ts";
 import { RouteTable } from "../coordination/routes.ts";
-import type { CircuitEvent } from "../runtime/api/circuit-api.ts";
-import type { Incident } from "../runtime/api/incident-api.ts";
-import { MeshListeners } from "../runtime/api/mesh-listeners.ts";
-import type { ModeEvent, OperatorOptions } from "../runtime/api/mode-api.ts";
-import { openAsk } from "../runtime/dispatch/cell.ts";
-import { DEAD_LETTER_REASONS } from "../runtime/dispatch/dead-letter-code.ts";
-import type { ShardIncident } from "../runtime/dispatch/failures.ts";
-import type { MainSink } from "../runtime/dispatch/main-sink.ts";
-import { Safeguards } from "../runtime/recovery/safeguards.ts";
+import type { CircuitEvent } from "../api/mesh/circuit-api.ts";
+import type { Incident } from "../api/mesh/incident-api.ts";
+import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
+import type { ModeEvent, OperatorOptions } from "../api/mesh/mode-api.ts";
+import { openAsk } from "../actors/cell.ts";
+import { DEAD_LETTER_REASONS } from "../actors/messaging/dead-letter-code.ts";
+import type { ShardIncident } from "../supervisors/supervision-tree.ts";
+import type { MainSink } from "../actors/messaging/main-sink.ts";
+import { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import { type TwoThreads, twoThreads } from "./two-threads.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };

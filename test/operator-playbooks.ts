@@ -4,7 +4,7 @@ import { meshCommandNamed } from "../console/command/line.ts";
 import { actOf } from "../console/command/operator-acts.ts";
 import { COMMANDS } from "../console/commands.ts";
 import type { Mesh, Operator, OperatorSign } from "../index.ts";
-import type { OperatorAct, OperatorRule } from "../trust/operator-watch.ts";
+import type { OperatorAct, OperatorRule } from "../trust/crypto/operator-watch.ts";
 
 /** Somebody at a desk, over the network, with a credential of their own. */
 export const ADA: Operator = { name: "ada", origin: "http 10.0.0.7", local: false };

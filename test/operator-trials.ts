@@ -1,5 +1,5 @@
 // Operators, honest and not, before those who watch them: in virtual time, over the real table of commands.
-import { type OperatorAlarm, OperatorWatch } from "../trust/operator-watch.ts";
+import { type OperatorAlarm, OperatorWatch } from "../trust/crypto/operator-watch.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 import { randomOf } from "./mesh.ts";
 import { OperatorDays } from "./operator-days.ts";

@@ -10,10 +10,10 @@ import { type Control, openControl } from "../console/control/control.ts";
 import { HttpServer } from "../console/http-server.ts";
 import { readAudit } from "../console/operator/audit-check.ts";
 import type { NumberedEntry } from "../console/operator/audit-entry.ts";
-import { Gate, type GateOptions } from "../console/operator/gate.ts";
+import { Gate, type GateOptions } from "../console/operator/authorizer.ts";
 import type { Role } from "../console/operator/role.ts";
-import type { Mesh } from "../runtime/api/mesh-api.ts";
-import type { OperatorAct, OperatorSign, ThreatStatus } from "../runtime/api/threat-api.ts";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
+import type { OperatorAct, OperatorSign, ThreatStatus } from "../api/mesh/threat-api.ts";
 import { SoftwareAuthenticator } from "./authenticator.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 

@@ -1,11 +1,11 @@
 // Messages that ask for more than their sender may: tokens that were widened, stolen, bent, outlived or brought to
 // somebody else, and messages that need what their token does not name.
 import { createHash } from "node:crypto";
-import { TOKEN_LIFETIME_MS } from "../trust/capability-token.ts";
-import { issueRoot, issueSector } from "../trust/identity.ts";
-import { nativeSignatures } from "../trust/native-signatures.ts";
-import { NOTHING_REVOKED } from "../trust/revocation.ts";
-import type { Signer } from "../trust/signatures.ts";
+import { TOKEN_LIFETIME_MS } from "../trust/crypto/capability-token.ts";
+import { issueRoot, issueSector } from "../trust/crypto/identity.ts";
+import { nativeSignatures } from "../trust/crypto/native-signatures.ts";
+import { NOTHING_REVOKED } from "../trust/crypto/revocation.ts";
+import type { Signer } from "../trust/crypto/signatures.ts";
 import {
   attenuateToken,
   checkToken,
@@ -15,7 +15,7 @@ import {
   type TokenUse,
   type TrustedToken,
   useFault,
-} from "../trust/token-chain.ts";
+} from "../trust/crypto/token-chain.ts";
 import type { Tally } from "./forgeries.ts";
 
 const NOW_MS = 1_800_000_000_000;

@@ -2,10 +2,10 @@
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
-import type { Face } from "../console/command/face.ts";
+import type { Face } from "../console/command/front-end.ts";
 import { COMMANDS } from "../console/commands.ts";
 import { main } from "../console/main.ts";
-import type { Mesh } from "../runtime/api/mesh-api.ts";
+import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 
 /** What a person has around them. */

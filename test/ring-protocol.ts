@@ -37,7 +37,7 @@ const LOADED = [
   "mailbox/batch.js",
   "mailbox/doorbell.js",
   "mailbox/lanes.js",
-  "mailbox/ledger.js",
+  "mailbox/cycle-counters.js",
   "runtime/dispatch/dispatcher.js",
 ];
 
@@ -267,7 +267,7 @@ function consumer(parts: Parts): Role {
     const me = { view, receiver, taken: 0 };
     const { incoming } = view.lanes;
     const recover = (): number => {
-      // As `takeOverLanes` of `runtime/dispatch/succession.ts` does with what it finds in custody.
+      // As `takeOverLanes` of `runtime/dispatch/crash-recovery.ts` does with what it finds in custody.
       for (const [lane, { ring }] of incoming.entries()) {
         const custody = stepper.read(beyond, CUSTODY_AT + lane);
         receiver.due[lane] = custody % 1024;

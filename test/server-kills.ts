@@ -6,7 +6,7 @@ import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { NatsServer } from "../bench/nats-server.ts";
 import type { FrameWay, Incident, MeshStatus } from "../index.ts";
-import { DEFAULT_LEASE_MS } from "../remote/lease-records.ts";
+import { DEFAULT_LEASE_MS } from "../nodes/leases/lease-records.ts";
 import { type Kept, LoadedFleet } from "./loaded-fleet.ts";
 import { pause, until } from "./mesh.ts";
 import { sectorsOf } from "./mesh-node.ts";

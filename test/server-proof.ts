@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FRAME_WAYS, type FrameWay } from "../runtime/api/node-api.ts";
+import { FRAME_WAYS, type FrameWay } from "../api/mesh/node-api.ts";
 import { randomOf, startMesh } from "./mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "./postgres-server.ts";
 import { count, type Proof, type Row } from "./proof.ts";

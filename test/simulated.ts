@@ -1,5 +1,5 @@
 // Small simulated meshes for tests: sixty agents on three workers, everything going wrong.
-import { loadTraceMix } from "../remote/traces.ts";
+import { loadTraceMix } from "../adapters/trace/traces.ts";
 import { FAULT_PROFILES, type FaultProfile, type ScriptedFault } from "../simulator/faults.ts";
 import { shapeOf } from "../simulator/shape.ts";
 import {

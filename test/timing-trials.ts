@@ -1,6 +1,6 @@
 // A tenth of the agents of a simulated mesh lie about their timing together: how soon that is found, and what it costs
 // those who do not.
-import { loadTraceMix } from "../remote/traces.ts";
+import { loadTraceMix } from "../adapters/trace/traces.ts";
 import { shapeOf } from "../simulator/shape.ts";
 import { type MeshInUse, simulate } from "../simulator/simulation.ts";
 import { HOURLY_LOAD } from "../simulator/workload.ts";

@@ -14,17 +14,17 @@ import {
 import { type InLane, Lanes, lanesBytes, type OutLane } from "../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../mailbox/layout.ts";
 import type { FrameMemory, Ring } from "../mailbox/ring.ts";
-import { EvidenceTap } from "../runtime/trust/evidence-tap.ts";
-import { LaneGuard } from "../runtime/trust/lane-guard.ts";
-import { LaneSigner, nextFrame } from "../runtime/trust/lane-signer.ts";
+import { EvidenceTap } from "../trust/lanes/evidence-tap.ts";
+import { LaneGuard } from "../trust/lanes/lane-guard.ts";
+import { LaneSigner, nextFrame } from "../trust/lanes/lane-signer.ts";
 import {
   type Conductor,
   passingConductor,
   SessionOffice,
-} from "../runtime/trust/session-office.ts";
-import { TrustMemory, type TrustPlan } from "../runtime/trust/trust-plan.ts";
-import { issueConductor, issueRoot } from "../trust/identity.ts";
-import type { Signer } from "../trust/signatures.ts";
+} from "../trust/authority/session-issuer.ts";
+import { TrustMemory, type TrustPlan } from "../trust/lanes/trust-plan.ts";
+import { issueConductor, issueRoot } from "../trust/crypto/identity.ts";
+import type { Signer } from "../trust/crypto/signatures.ts";
 
 export { EvidenceTap };
 

@@ -1,18 +1,18 @@
 // Main and a shard (or more) as dispatchers on one thread, none of which runs but by `cycle`: for what no test can
 // do to real threads in time, such as changing their memory between two steps.
-import { type Behavior, defineAgent } from "../actors/behavior.ts";
+import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { createTopology, type TopologyOptions } from "../coordination/topology.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
 import { OperationFlag } from "../mailbox/operation-frame.ts";
-import type { ConflictNewsItem } from "../runtime/dispatch/conflict-news.ts";
+import type { ConflictNewsItem } from "../conflicts/conflict-reporter.ts";
 import { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import type { MainSink } from "../runtime/dispatch/main-sink.ts";
-import { seededRandom } from "../runtime/machine/clock.ts";
-import type { GatherPlan } from "../runtime/operations/gather.ts";
-import { Gathers } from "../runtime/operations/gathers.ts";
-import { barePlan } from "../runtime/plan/bare-plan.ts";
-import { type JournalPlan, type MeshPlan, viewMemory } from "../runtime/plan/memory.ts";
+import type { MainSink } from "../actors/messaging/main-sink.ts";
+import { seededRandom } from "../platform/clock.ts";
+import type { GatherPlan } from "../operations/orchestrator/gather.ts";
+import { Gathers } from "../operations/orchestrator/scatter-gather.ts";
+import { barePlan } from "../runtime/config/bare-plan.ts";
+import { type JournalPlan, type MeshPlan, viewMemory } from "../thread/memory.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 

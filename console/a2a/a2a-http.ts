@@ -7,13 +7,13 @@
  * WHERE is what `delegate` takes as `--to`: an address, an impedance class or a capability.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../remote/a2a-sdk.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
-import type { Tasks } from "../../runtime/api/task-api.ts";
+import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../adapters/a2a/a2a-sdk.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Tasks } from "../../api/mesh/task-api.ts";
 import type { Command } from "../command/command.ts";
 import { HttpError, SAFE_HEADERS, sendJson } from "../http/http-answer.ts";
 import { checkDepth, readBody } from "../http/http-arguments.ts";
-import type { Gate } from "../operator/gate.ts";
+import type { Gate } from "../operator/authorizer.ts";
 import type { Caller } from "../operator/role.ts";
 import { codeOf, sentenceOf } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";

@@ -1,5 +1,5 @@
 /** Implements the A2A operations for one request, for any protocol version. */
-import { IMPEDANCE_URI } from "../../remote/a2a-impedance.ts";
+import { IMPEDANCE_URI } from "../../adapters/a2a/a2a-impedance.ts";
 import type {
   A2ARequestHandler,
   A2aServerSdk,
@@ -12,8 +12,8 @@ import type {
   ServerCallContext,
   StreamResponse,
   Task,
-} from "../../remote/a2a-sdk.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+} from "../../adapters/a2a/a2a-sdk.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { CommandWatch } from "../command/command.ts";
 import { HttpError } from "../http/http-answer.ts";
 import { RefusedError } from "../operator/role.ts";

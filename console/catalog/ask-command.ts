@@ -1,8 +1,8 @@
 /** `ask`: asks one agent, or asks a sample of agents and groups their answers by value. */
-import type { AskOptions } from "../../actors/context.ts";
-import type { Answer } from "../../actors/result.ts";
-import type { AskGroups, AskSelection } from "../../runtime/api/operation-api.ts";
-import { systemClock } from "../../runtime/machine/clock.ts";
+import type { AskOptions } from "../../api/actor/context.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
+import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE,
@@ -16,7 +16,7 @@ import { SELECT } from "../command/operation-arguments.ts";
 import { text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { tame } from "../terminal/text-width.ts";
 import { ADDRESS } from "./agent-commands.ts";
 

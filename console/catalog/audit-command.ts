@@ -1,17 +1,17 @@
 /** `audit`: lists, shows and verifies the audit log. */
 
 import type { ChainHead } from "../../coordination/log-chain.ts";
-import type { ConflictLog } from "../../runtime/api/conflict-log.ts";
-import type { AuditStore } from "../../runtime/api/store-api.ts";
+import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
+import type { AuditStore } from "../../api/mesh/store-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { chainHead, choice, flag, text, wholeNumber } from "../command/values.ts";
-import { readLog } from "../control/left-behind.ts";
+import { readLog } from "../control/offline-data.ts";
 import { type AuditVerdict, checkAudit, fits, readAudit } from "../operator/audit-check.ts";
 import type { NumberedEntry } from "../operator/audit-entry.ts";
 import { type AuditPaths, auditPaths } from "../operator/audit-file.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { jsonText, tame } from "../terminal/text-width.ts";
 import { gateOf } from "./operators-command.ts";

@@ -18,7 +18,7 @@ import {
 } from "../reports/backup-folder.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatBytes, formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["now", "list"] as const;

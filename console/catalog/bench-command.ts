@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type FaceCommand, faceCommand } from "../command/command.ts";
-import type { Face } from "../command/face.ts";
+import type { Face } from "../command/front-end.ts";
 import { ConsoleError, EXIT } from "../terminal/exit.ts";
 
 /** `bench [NAME…] [--json] [--smoke]`. */

@@ -7,11 +7,11 @@ import {
   type TierCertificate,
   TierCertificates,
   type TierRequest,
-} from "../../runtime/trust/tier-certificates.ts";
+} from "../../trust/keys/tier-certificates.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, flag, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["init", "list", "issue", "rotate"] as const;

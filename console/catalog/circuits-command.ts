@@ -1,10 +1,10 @@
 /** `circuits`: lists, trips and resets circuit breakers. */
-import type { CircuitStatus } from "../../runtime/api/circuit-api.ts";
+import type { CircuitStatus } from "../../api/mesh/circuit-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatMoment, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 

@@ -16,8 +16,8 @@ import type {
   Conflicts,
   RecordedConflict,
   Verification,
-} from "../../runtime/api/conflict-api.ts";
-import type { ConflictLog } from "../../runtime/api/conflict-log.ts";
+} from "../../api/mesh/conflict-api.ts";
+import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {
@@ -29,11 +29,11 @@ import {
   wholeNumber,
   words,
 } from "../command/values.ts";
-import { readLog } from "../control/left-behind.ts";
+import { readLog } from "../control/offline-data.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 

@@ -1,13 +1,13 @@
 /** `dead-letters`: lists, counts and replays undeliverable messages. */
 
-import type { DeadLetter, DeadLetters } from "../../runtime/api/mesh-api.ts";
-import { DEAD_LETTER_REASONS } from "../../runtime/dispatch/dead-letter-code.ts";
+import type { DeadLetter, DeadLetters } from "../../api/mesh/mesh-api.ts";
+import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text, wholeNumber } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 

@@ -7,7 +7,7 @@ import { lookAtMachine, type Machine, STANDARD_PORT } from "../reports/machine.t
 import { type CheckLine, renderLines } from "../terminal/check-line.ts";
 import { EXIT } from "../terminal/exit.ts";
 import { formatBytes, formatCount, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 /** Grade of a check: `warn` costs speed or convenience, `fail` breaks a guarantee. */
 export type MachineGrade = "ok" | "warn" | "fail";

@@ -5,8 +5,8 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
-import { writeCut } from "../../runtime/freeze/cut-file.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { writeCut } from "../../persistence/freeze/cut-file.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { readConfig } from "../command/config.ts";
 import { programScript } from "../command/program.ts";

@@ -1,10 +1,10 @@
 /** `freeze`, `thaw` and `diff`: pause and resume a mesh, and compare two snapshots. */
 import { resolve } from "node:path";
-import type { FreezeResult, ThawResult } from "../../runtime/api/freeze-api.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
-import { type CutDiff, diffCuts } from "../../runtime/freeze/cut-diff.ts";
-import { readCut } from "../../runtime/freeze/cut-file.ts";
-import { sentenceOf } from "../../runtime/freeze/freezer.ts";
+import type { FreezeResult, ThawResult } from "../../api/mesh/freeze-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { type CutDiff, diffCuts } from "../../persistence/freeze/cut-diff.ts";
+import { readCut } from "../../persistence/freeze/cut-file.ts";
+import { sentenceOf } from "../../persistence/freeze/freezer.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { flag, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -15,7 +15,7 @@ import {
   formatMoment,
   formatNumber,
 } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { table } from "../terminal/table.ts";
 
 /** The scope that is the whole mesh. */

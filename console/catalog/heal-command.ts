@@ -1,10 +1,10 @@
 /** `heal`: finds problems, reports its plan, repairs them, and checks the result. */
-import type { HealFinding, HealRemedy, HealResult } from "../../runtime/api/heal-api.ts";
+import type { HealFinding, HealRemedy, HealResult } from "../../api/mesh/heal-api.ts";
 import { type OperationsMet, operationsMet } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { flag, text } from "../command/values.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 /** What was done. With `--dry-run`, the plan and the operations it would affect. */
 type Healing = HealResult & Partial<OperationsMet>;

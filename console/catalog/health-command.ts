@@ -1,9 +1,9 @@
 /** `health`: the daily check. */
-import { systemClock } from "../../runtime/machine/clock.ts";
+import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { type HealthReport, healthOf } from "../reports/health.ts";
 import { renderLines } from "../terminal/check-line.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { tame } from "../terminal/text-width.ts";
 
 /** Maximum items in the to-do list. The check lines show all of them. */

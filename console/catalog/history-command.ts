@@ -1,8 +1,8 @@
 /** `history`: lists finished operations, across all nodes that share a store. */
-import type { RecordedOperation } from "../../runtime/api/trace-api.ts";
+import type { RecordedOperation } from "../../api/mesh/trace-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { wholeNumber } from "../command/values.ts";
-import { readLog } from "../control/left-behind.ts";
+import { readLog } from "../control/offline-data.ts";
 import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";

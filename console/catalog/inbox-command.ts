@@ -1,10 +1,10 @@
 /** `inbox`: lists and decides the approvals and questions that wait for a person. */
-import type { HumanInbox, InboxItem } from "../../runtime/api/conflict-api.ts";
+import type { HumanInbox, InboxItem } from "../../api/mesh/conflict-api.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, flag, text } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { tame, tameLines } from "../terminal/text-width.ts";
 

@@ -1,11 +1,11 @@
 /** `incident`: runs the automatable steps of the runbook for an unresponsive sector. */
-import { systemClock } from "../../runtime/machine/clock.ts";
+import { systemClock } from "../../platform/clock.ts";
 import { type Command, type MeshCommand, meshCommand } from "../command/command.ts";
 import { flag, text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { type Finding, type Proposal, walkRunbook } from "../reports/incident-runbook.ts";
 import { sentenceOf, UsageError } from "../terminal/exit.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { tame } from "../terminal/text-width.ts";
 
 /** A command that the runbook recommends, and its outcome. */

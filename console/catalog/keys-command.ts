@@ -1,20 +1,20 @@
 /** `keys`: creates, lists, renews and revokes the identities of a mesh. */
 
-import { MeshError } from "../../actors/errors.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { addressOf, indexOfAddress } from "../../coordination/address.ts";
 import type { IndexRange } from "../../coordination/placement.ts";
 import { createTopology, kindOf, type Topology } from "../../coordination/topology.ts";
-import { keptReserve } from "../../runtime/growth/reserve.ts";
-import { systemClock } from "../../runtime/machine/clock.ts";
-import { hasKeys, keyPaths } from "../../runtime/trust/key-files.ts";
-import { type KeyProgress, KeyStore } from "../../runtime/trust/key-store.ts";
-import { fingerprintOf } from "../../trust/identity.ts";
+import { keptReserve } from "../../runtime/config/reserve.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { hasKeys, keyPaths } from "../../trust/keys/key-files.ts";
+import { type KeyProgress, KeyStore } from "../../trust/keys/key-store.ts";
+import { fingerprintOf } from "../../trust/crypto/identity.ts";
 import { type OperationsMet, operationsMet } from "../command/blast-radius.ts";
 import { type Asker, type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, flag, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["init", "list", "rotate", "revoke"] as const;

@@ -1,13 +1,13 @@
 /** `logs`: the newest lines of the mesh's log. */
-import type { LogEntry, LogEntryLevel } from "../../runtime/api/log-api.ts";
-import { systemClock } from "../../runtime/machine/clock.ts";
-import { RECENT_LINES } from "../../runtime/machine/recent-log.ts";
+import type { LogEntry, LogEntryLevel } from "../../api/mesh/log-api.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { RECENT_LINES } from "../../platform/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { DAY_MS } from "../command/message.ts";
 import { choice, duration, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { tame, tameLines } from "../terminal/text-width.ts";
 
 const LEVELS: readonly LogEntryLevel[] = ["debug", "info", "warn", "error"];

@@ -1,13 +1,13 @@
 /** Commands that send untimed messages: tell, broadcast. */
-import type { Receipt, ReceiptStatus } from "../../actors/receipt.ts";
-import type { BroadcastResult } from "../../runtime/api/mesh-api.ts";
+import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
+import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { MESSAGE, PRIORITY, TTL, tellOptions, timeoutParameter } from "../command/message.ts";
 import { SELECT } from "../command/operation-arguments.ts";
 import { share } from "../command/values.ts";
 import { skipReasons } from "../reports/operation-page.ts";
 import { formatNumber, formatShare } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { ADDRESS } from "./agent-commands.ts";
 
 /** How long `tell` waits under backpressure before it reports `waiting`, ms. */

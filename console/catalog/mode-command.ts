@@ -1,11 +1,11 @@
 /** `mode`: shows or overrides the operating mode and its restrictions. */
 import { MODES } from "../../coordination/operating-mode.ts";
-import type { ModeStatus } from "../../runtime/api/mode-api.ts";
+import type { ModeStatus } from "../../api/mesh/mode-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatMoment, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 
 const ACTIONS = ["show", "set", "auto"] as const;

@@ -5,8 +5,8 @@ import type {
   Forecast,
   GatherOptions,
   OperationProgress,
-} from "../../runtime/api/operation-api.ts";
-import { systemClock } from "../../runtime/machine/clock.ts";
+} from "../../api/mesh/operation-api.ts";
+import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import {
   checkHold,

@@ -1,5 +1,5 @@
 /** `operators`: manages the operators who may log in, and their credentials. */
-import { MeshError } from "../../actors/errors.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import {
   type CommandWatch,
   type MeshCommand,
@@ -8,12 +8,12 @@ import {
 } from "../command/command.ts";
 import { choice, flag, hours, text, words } from "../command/values.ts";
 import { clientAddress } from "../operator/client-address.ts";
-import type { Gate } from "../operator/gate.ts";
+import type { Gate } from "../operator/authorizer.ts";
 import { INVITED_MS } from "../operator/logins.ts";
 import type { Limits } from "../operator/operators.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["list", "invite", "limit", "remove", "break-glass", "no-break-glass"] as const;

@@ -4,12 +4,12 @@ import type {
   QuarantinedData,
   QuarantinedItem,
   Release,
-} from "../../runtime/api/conflict-api.ts";
+} from "../../api/mesh/conflict-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text, wholeNumber } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatBytes, formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 

@@ -1,9 +1,9 @@
 /** `reassign`: moves agents' delegated tasks to other agents. */
-import type { Reassignment, ReassignResult } from "../../runtime/api/task-api.ts";
+import type { Reassignment, ReassignResult } from "../../api/mesh/task-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { duration, words } from "../command/values.ts";
 import { formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 /** Maximum agents per command, and (below) tasks shown in the text report. */
 const MOST = 20;

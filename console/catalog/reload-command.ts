@@ -1,10 +1,10 @@
 /** `reload`: switches agents to the current version of their module. */
 import { resolve } from "node:path";
-import type { ReloadResult } from "../../runtime/api/reload-api.ts";
+import type { ReloadResult } from "../../api/mesh/reload-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { duration, text } from "../command/values.ts";
 import { formatCount } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { tame } from "../terminal/text-width.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,10 +1,10 @@
 /** `route`: manages the agents and classes that traffic avoids. */
-import type { AvoidedRoute } from "../../runtime/api/operation-api.ts";
+import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 

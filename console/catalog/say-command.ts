@@ -1,6 +1,6 @@
 /** `say`: shows the command for a natural-language sentence, without running it. */
 import { type FaceCommand, faceCommand } from "../command/command.ts";
-import { type Face, say } from "../command/face.ts";
+import { type Face, say } from "../command/front-end.ts";
 import { text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import {
@@ -12,7 +12,7 @@ import {
 } from "../grammar/language-model.ts";
 import { type Understanding, understand } from "../grammar/understand.ts";
 import { sentenceOf } from "../terminal/exit.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 interface Said {
   readonly understanding: Understanding;

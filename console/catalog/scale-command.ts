@@ -1,5 +1,5 @@
 /** `scale`: adds or removes agents while the mesh runs. */
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type {
   GrowResult,
   ScaledCluster,
@@ -7,13 +7,13 @@ import type {
   ScaleStatus,
   ShrinkOptions,
   ShrinkResult,
-} from "../../runtime/api/scale-api.ts";
+} from "../../api/mesh/scale-api.ts";
 import { type OperationsMet, operationsMet } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, duration, flag, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 const ACTIONS = ["status", "add", "admit", "remove"] as const;
 const DAY_MS = 86_400_000;

@@ -4,7 +4,7 @@ import { choice, flag, text } from "../command/values.ts";
 import { endMsOf, type LoginSession } from "../operator/login-sessions.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDuration } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { gateOf } from "./operators-command.ts";
 

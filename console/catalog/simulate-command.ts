@@ -1,16 +1,16 @@
 /** `simulate`: runs the real runtime code in virtual time with injected faults, for one seed or many. */
-import type { TraceMix } from "../../remote/traces.ts";
-import type { MeshStatus } from "../../runtime/api/mesh-api.ts";
+import type { TraceMix } from "../../adapters/trace/traces.ts";
+import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import { FAULT_PROFILES } from "../../simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../simulator/shape.ts";
 import type { SimulationOutcome } from "../../simulator/simulation.ts";
 import { type FaceCommand, faceCommand } from "../command/command.ts";
-import type { Face } from "../command/face.ts";
+import type { Face } from "../command/front-end.ts";
 import { choice, duration, seedRange, wholeNumber } from "../command/values.ts";
 import { SimulationProgress } from "../reports/simulation-progress.ts";
 import { EXIT, UsageError } from "../terminal/exit.ts";
 import { formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 import { kpiTable, missedTargets } from "./kpis-command.ts";
 import { type SeedRange, type Sweep, sweep } from "./sweep.ts";
@@ -185,7 +185,7 @@ async function runOne(
   const [{ simulate }, { loadWithin, shapeOf }, { loadTraceMix }] = await Promise.all([
     import("../../simulator/simulation.ts"),
     import("../../simulator/shape.ts"),
-    import("../../remote/traces.ts"),
+    import("../../adapters/trace/traces.ts"),
   ]);
   const { agents, forMs } = request;
   const shape = readShape(() => shapeOf(agents), request);

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { expect, test } from "vitest";
 import { Person } from "../../test/person.ts";
 import { SimulationProgress } from "../reports/simulation-progress.ts";
-import { paint } from "../terminal/paint.ts";
+import { paint } from "../terminal/style.ts";
 import { type RunDocument, simulateCommand } from "./simulate-command.ts";
 import { sweep } from "./sweep.ts";
 

@@ -1,7 +1,7 @@
 /** Runs one simulation for many seeds, in this process or split across child processes. */
 import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
-import type { Face } from "../command/face.ts";
+import type { Face } from "../command/front-end.ts";
 import { programScript } from "../command/program.ts";
 import type { SimulationProgress } from "../reports/simulation-progress.ts";
 import { ConsoleError } from "../terminal/exit.ts";

@@ -1,11 +1,11 @@
 /** Commands that give work to the best-suited agents: delegate, pipeline. */
-import type { Priority } from "../../actors/context.ts";
-import type { DelegationResult, PipelineResult } from "../../runtime/api/operation-api.ts";
+import type { Priority } from "../../api/actor/context.ts";
+import type { DelegationResult, PipelineResult } from "../../api/mesh/operation-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { MESSAGE, PRIORITY, renderAnswer, shown, timeoutParameter } from "../command/message.ts";
 import { flag, text, words } from "../command/values.ts";
 import { formatMs } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 /** Maximum stages of a pipeline, and capabilities of a task. */

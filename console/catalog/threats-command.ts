@@ -1,12 +1,12 @@
 /** `threats`: lists detected attacks and the mesh's responses, and lifts them. */
 import { resolve } from "node:path";
-import type { Threat, ThreatStatus, Threats } from "../../runtime/api/threat-api.ts";
+import type { Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import { choice, text, wholeNumber } from "../command/values.ts";
 import { operatorOf, placeBeyond } from "../operator/role.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 

@@ -1,12 +1,12 @@
 /** `tokens`: issues, narrows and shows short-lived capability tokens for calling guarded actions. */
-import type { TokenWish } from "../../actors/context.ts";
-import type { ReadToken, Trust } from "../../runtime/api/trust-api.ts";
-import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../trust/capability-token.ts";
+import type { TokenWish } from "../../api/actor/context.ts";
+import type { ReadToken, Trust } from "../../api/mesh/trust-api.ts";
+import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../trust/crypto/capability-token.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, duration, text, words } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 

@@ -1,11 +1,11 @@
 /** `trace`: shows a message's causal chain or an operation's paths, hop by hop with timings. */
-import type { Hop, OperationTrace, Trace } from "../../runtime/api/trace-api.ts";
+import type { Hop, OperationTrace, Trace } from "../../api/mesh/trace-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { text, wholeNumber } from "../command/values.ts";
 import { renderOperationTrace } from "../reports/trace-page.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatMoment, formatMs } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const COLUMNS: readonly Column[] = [

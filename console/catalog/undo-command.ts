@@ -1,12 +1,12 @@
 /** `undo`: reverts the last change. */
 import type { OperationsMet } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { lastDeeds, remember, takeLastDeeds } from "../command/deeds.ts";
+import { lastDeeds, remember, takeLastDeeds } from "../command/undo-entries.ts";
 import { meshCommandNamed } from "../command/line.ts";
 import { flag } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { formatCount } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 interface Undone {
   readonly dryRun: boolean;

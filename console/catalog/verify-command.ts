@@ -1,17 +1,17 @@
 /** `evidence` and `verify`: export and check proof of one message for a third party. */
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { MeshError } from "../../actors/errors.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { createTopology } from "../../coordination/topology.ts";
-import { readIdentities } from "../../runtime/trust/identity-file.ts";
-import { hasKeys, keyPaths, readKeys } from "../../runtime/trust/key-files.ts";
-import { readRevokedFile } from "../../runtime/trust/revoked-file.ts";
-import { type Certificate, readCertificate } from "../../trust/certificate.ts";
-import { type Evidence, type Proven, verifyEvidence } from "../../trust/evidence.ts";
-import { fingerprintOf } from "../../trust/identity.ts";
-import { nativeSignatures } from "../../trust/native-signatures.ts";
-import type { RevocationList } from "../../trust/revocation.ts";
+import { readIdentities } from "../../trust/keys/identity-file.ts";
+import { hasKeys, keyPaths, readKeys } from "../../trust/keys/key-files.ts";
+import { readRevokedFile } from "../../trust/keys/revoked-file.ts";
+import { type Certificate, readCertificate } from "../../trust/crypto/certificate.ts";
+import { type Evidence, type Proven, verifyEvidence } from "../../trust/crypto/evidence.ts";
+import { fingerprintOf } from "../../trust/crypto/identity.ts";
+import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
+import type { RevocationList } from "../../trust/crypto/revocation.ts";
 import {
   type FaceCommand,
   faceCommand,
@@ -22,7 +22,7 @@ import { dataFolder } from "../command/config.ts";
 import { duration, text } from "../command/values.ts";
 import { EXIT, UsageError } from "../terminal/exit.ts";
 import { formatDuration } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 const WITHIN_MS = 10_000;
 /** Maximum size of an evidence file, bytes. */

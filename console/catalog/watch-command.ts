@@ -1,7 +1,7 @@
 /** `watch`: repeats a read-only command until the user quits. */
 import { emitKeypressEvents } from "node:readline";
 import { type Command, changesWith, type MeshCommand, meshCommand } from "../command/command.ts";
-import { type Face, paintOf, print, printJson } from "../command/face.ts";
+import { type Face, paintOf, print, printJson } from "../command/front-end.ts";
 import type { MeshLine } from "../command/line.ts";
 import { readLineOf } from "../command/typed-line.ts";
 import { duration, text, wholeNumber } from "../command/values.ts";

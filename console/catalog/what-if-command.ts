@@ -2,8 +2,8 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { FAULT_PROFILES } from "../../simulator/faults.ts";
 import { takePicture } from "../../simulator/live-picture.ts";
-import type { Loss } from "../../simulator/rehearsal.ts";
-import type { Violation } from "../../simulator/witness.ts";
+import type { Loss } from "../../simulator/what-if.ts";
+import type { Violation } from "../../simulator/oracle.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import { readLineOf } from "../command/typed-line.ts";
 import { choice, duration, text, wholeNumber } from "../command/values.ts";
@@ -11,10 +11,10 @@ import { renderOperation } from "../reports/operation-page.ts";
 import type { OperationDocument } from "../reports/operation-report.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 import { kpiTable, missedTargets } from "./kpis-command.ts";
-import { runRehearsal } from "./rehearsal-run.ts";
+import { runRehearsal } from "./what-if-run.ts";
 
 const HOUR_MS = 3_600_000;
 const EVERY_MS = 60_000;

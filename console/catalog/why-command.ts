@@ -1,10 +1,10 @@
 /** `why`: shows what agents are processing and what is blocking them. */
-import type { ClassRecord, Misassignment } from "../../runtime/api/task-api.ts";
-import type { Why } from "../../runtime/api/why-api.ts";
+import type { ClassRecord, Misassignment } from "../../api/mesh/task-api.ts";
+import type { Why } from "../../api/mesh/why-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { words } from "../command/values.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { tame } from "../terminal/text-width.ts";
 
 /** Maximum agents per command. */

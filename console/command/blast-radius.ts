@@ -1,10 +1,10 @@
 /** What a command would affect, shown by `--dry-run` and before a confirmation. */
-import type { ActorRef } from "../../actors/ref.ts";
-import type { AgentOperations } from "../../runtime/api/live-api.ts";
-import type { Mesh, WorkerStatus } from "../../runtime/api/mesh-api.ts";
-import type { NodesStatus } from "../../runtime/api/node-api.ts";
+import type { ActorRef } from "../../api/actor/ref.ts";
+import type { AgentOperations } from "../../api/mesh/live-api.ts";
+import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { NodesStatus } from "../../api/mesh/node-api.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 /** The in-flight operations that a change would affect. */
 export interface OperationsMet {

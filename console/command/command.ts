@@ -9,11 +9,11 @@
  * The required role depends on the arguments ({@link needOf}): observe to read, operate to change the mesh, and admin
  * plus step-up authentication to destroy. operator/gate.ts enforces this for every front end.
  */
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
-import type { Gate } from "../operator/gate.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Gate } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import {
   blastRadius,
   type Drawn,
@@ -21,7 +21,7 @@ import {
   renderBlastRadius,
   whomOf,
 } from "./blast-radius.ts";
-import type { Face } from "./face.ts";
+import type { Face } from "./front-end.ts";
 import type { MeshLine } from "./line.ts";
 import type { FileUse } from "./named-file.ts";
 import { flag, schemaOf, type ValueType } from "./values.ts";

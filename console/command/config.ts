@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import type { Document, LineCounter, ParsedNode } from "yaml";
 import { didYouMean } from "../../coordination/nearest.ts";
 import { MAX_AGENTS, shapeFor } from "../../coordination/shape.ts";
-import { TRACE_PATTERNS, traceFilesAmong } from "../../remote/trace-names.ts";
+import { TRACE_PATTERNS, traceFilesAmong } from "../../adapters/trace/trace-names.ts";
 import { ConfigError, sentenceOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { briefly } from "./command.ts";

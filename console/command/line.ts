@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import { didYouMean } from "../../coordination/nearest.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { visibleTo } from "../operator/error-visibility.ts";
 import { operatorOf, RefusedError } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -17,7 +17,7 @@ import {
   type FaceCommand,
   type MeshCommand,
 } from "./command.ts";
-import { followed } from "./deeds.ts";
+import { followed } from "./undo-entries.ts";
 import { checkNamedFiles } from "./named-file.ts";
 import { actOf } from "./operator-acts.ts";
 

@@ -1,8 +1,8 @@
 /** Converts settings to mesh options. */
 import { pathToFileURL } from "node:url";
-import type { Cut } from "../../runtime/api/cut.ts";
-import type { MeshEvents, MeshOptions } from "../../runtime/api/mesh-api.ts";
-import type { NodeOptions } from "../../runtime/api/node-api.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
+import type { MeshEvents, MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import type { Settings } from "./settings.ts";
 
 /** Options that `start` supplies in addition to the settings. */
@@ -100,10 +100,10 @@ function agentOption(agent: Settings["agent"]): MeshOptions["agent"] {
   return typeof agent === "string" ? pathToFileURL(agent) : agent;
 }
 
-/** The default agent module. Referenced by URL because the console layer must not import from `remote/`. */
+/** The default agent module. Referenced by URL because workers load it. */
 function traceAgent(): URL {
   // Workers load the same form as this module: built JavaScript or TypeScript source.
   const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
-  const module = `../../remote/trace-agent.${extension}`;
+  const module = `../../adapters/trace/trace-agent.${extension}`;
   return new URL(module, import.meta.url);
 }

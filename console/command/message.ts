@@ -1,8 +1,8 @@
 /** Parameters, parsing and rendering for commands that send a message. */
-import type { Priority, TellOptions } from "../../actors/context.ts";
-import type { Answer } from "../../actors/result.ts";
+import type { Priority, TellOptions } from "../../api/actor/context.ts";
+import type { Answer } from "../../api/actor/result.ts";
 import { formatDuration } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { tameLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
 import { anything, duration, wholeNumber } from "./values.ts";

@@ -1,8 +1,8 @@
 /** Classifies every command for the detection of compromised operators. */
 import { indexOfAddress } from "../../coordination/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
-import type { ActKind, Operator, OperatorAct } from "../../runtime/api/threat-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { ActKind, Operator, OperatorAct } from "../../api/mesh/threat-api.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
 import { whomOf } from "./blast-radius.ts";
 import type { MeshCommand } from "./command.ts";

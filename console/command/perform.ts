@@ -2,10 +2,10 @@
 
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
-import { describeError, formatError } from "../../actors/error-details.ts";
-import type { MeshError } from "../../actors/errors.ts";
+import { describeError, formatError } from "../../api/actor/error-details.ts";
+import type { MeshError } from "../../api/actor/errors.ts";
 import { hasAudit } from "../operator/audit-file.ts";
-import { Gate } from "../operator/gate.ts";
+import { Gate } from "../operator/authorizer.ts";
 import { ownerOf } from "../operator/role.ts";
 import {
   ConfigError,
@@ -16,14 +16,14 @@ import {
   sentenceOf,
   UsageError,
 } from "../terminal/exit.ts";
-import { paintFor } from "../terminal/paint.ts";
+import { paintFor } from "../terminal/style.ts";
 import { toPlain } from "../terminal/plain.ts";
 import { tame } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";
 import type { Invocation } from "./arguments.ts";
 import { type Command, checkArguments, type MeshCommand } from "./command.ts";
 import { dataFolder } from "./config.ts";
-import { type Face, paintOf, print, printJson, say } from "./face.ts";
+import { type Face, paintOf, print, printJson, say } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
 import type { MeshLine } from "./line.ts";
 

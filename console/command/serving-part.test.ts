@@ -1,5 +1,5 @@
 import { assert, beforeEach, test } from "vitest";
-import type { CircuitStatus } from "../../runtime/api/circuit-api.ts";
+import type { CircuitStatus } from "../../api/mesh/circuit-api.ts";
 import { FakeMesh } from "../../test/fake-mesh.ts";
 import { servingPart } from "./serving-part.ts";
 

@@ -1,6 +1,6 @@
 /** SIGINT and SIGTERM: the first signal requests a graceful stop, the second exits immediately. */
 import { EXIT } from "../terminal/exit.ts";
-import { type Face, say } from "./face.ts";
+import { type Face, say } from "./front-end.ts";
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 

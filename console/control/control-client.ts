@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import { reviveError } from "../../actors/error-details.ts";
+import { reviveError } from "../../api/actor/error-details.ts";
 import type { MeshLine, Size } from "../command/line.ts";
 import { pidPath, socketPath } from "../command/socket-path.ts";
 import type { Role } from "../operator/role.ts";

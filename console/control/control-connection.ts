@@ -1,12 +1,12 @@
 /** Server side of one control socket connection. */
 
 import type { Socket } from "node:net";
-import type { ErrorDetails } from "../../actors/error-details.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { ErrorDetails } from "../../api/actor/error-details.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command } from "../command/command.ts";
 import { repeat, runOnMesh } from "../command/line.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
-import type { Gate } from "../operator/gate.ts";
+import type { Gate } from "../operator/authorizer.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
 import { codeOf, sentenceOf } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";

@@ -5,11 +5,11 @@
  */
 import { chmodSync, unlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command } from "../command/command.ts";
 import type { Size } from "../command/line.ts";
 import { makeFolders, pidPath, socketPath } from "../command/socket-path.ts";
-import type { Gate } from "../operator/gate.ts";
+import type { Gate } from "../operator/authorizer.ts";
 import { ConsoleError, NoMeshError, sentenceOf } from "../terminal/exit.ts";
 import { packageVersion } from "../terminal/version.ts";
 import { ControlClient } from "./control-client.ts";

@@ -15,7 +15,7 @@
  *
  * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
  */
-import type { ErrorDetails } from "../../actors/error-details.ts";
+import type { ErrorDetails } from "../../api/actor/error-details.ts";
 import type { Size } from "../command/line.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 

@@ -5,7 +5,7 @@ import type { Command } from "../command/command.ts";
 import { Classifier, type Guess, type WrittenClassifier } from "./classifier.ts";
 import { familiesOf } from "./families.ts";
 import { gistOf, moodOf } from "./features.ts";
-import { type Lesson, lessonOf } from "./lessons.ts";
+import { type Lesson, lessonOf } from "./training-examples.ts";
 import { type Mood, parametersOf } from "./lines.ts";
 import { Repertoire } from "./repertoire.ts";
 import { type Filled, Slots, type WrittenSlots } from "./slots.ts";

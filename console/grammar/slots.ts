@@ -5,7 +5,7 @@
 import type { Parameters } from "../command/command.ts";
 import { Classifier, type Example, type WrittenClassifier } from "./classifier.ts";
 import { chosenBy, contextOf, endOf, isNamed, kindOf, signsOf, startOf } from "./features.ts";
-import { type Lesson, LISTS, OPERATORS, takenBy } from "./lessons.ts";
+import { type Lesson, LISTS, OPERATORS, takenBy } from "./training-examples.ts";
 import { Repertoire } from "./repertoire.ts";
 import type { Token } from "./tokens.ts";
 

@@ -4,7 +4,7 @@
  * everything on node-2 for the night", the first clause is a remark and the whole second clause has to be understood.
  */
 import { familiesOf, stemOf } from "./families.ts";
-import type { Lesson } from "./lessons.ts";
+import type { Lesson } from "./training-examples.ts";
 import { Repertoire } from "./repertoire.ts";
 import type { Said } from "./slots.ts";
 import type { Token } from "./tokens.ts";

@@ -8,7 +8,7 @@ import {
   encodeFrame,
   type FeedMessage,
 } from "../../dashboard/wire.ts";
-import type { Mesh, MeshStatus } from "../../runtime/api/mesh-api.ts";
+import type { Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { statusDocument } from "../reports/status.ts";
 import { toPlain } from "../terminal/plain.ts";

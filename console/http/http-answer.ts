@@ -1,7 +1,7 @@
 /** HTTP responses: JSON documents, and JSON errors that name the invalid field. */
 import type { ServerResponse } from "node:http";
-import type { ErrorDetails } from "../../actors/error-details.ts";
-import { isRefusal } from "../../actors/refusal.ts";
+import type { ErrorDetails } from "../../api/actor/error-details.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { RefusedError } from "../operator/role.ts";
 import { codeOf, sentenceOf, UNEXPECTED_CODE } from "../terminal/exit.ts";

@@ -1,7 +1,7 @@
 /** The HTTP access token: generated at each start, or kept in a file. */
 import { randomBytes } from "node:crypto";
 import { closeSync, fstatSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { isDiskFull } from "../../runtime/machine/disk-full.ts";
+import { isDiskFull } from "../../platform/disk-full.ts";
 import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;

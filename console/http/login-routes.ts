@@ -20,7 +20,7 @@ import { RefusedError, type Role } from "../operator/role.ts";
 import { HttpError, sendJson } from "./http-answer.ts";
 import { argumentsInBody } from "./http-arguments.ts";
 import { sessionCookie, tokenInCookie } from "./login-cookie.ts";
-import { addressOf, expectOwnPage, type VisitPlace } from "./visitor.ts";
+import { addressOf, expectOwnPage, type VisitPlace } from "./principal.ts";
 
 /** The login state that the dashboard receives. */
 export interface LoginDocument {

@@ -6,12 +6,12 @@
  *   DELETE with its id       end
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command, CommandWatch } from "../command/command.ts";
 import { localLine, type MeshLine } from "../command/line.ts";
 import { HttpError, SAFE_HEADERS } from "../http/http-answer.ts";
 import type { HttpCommands } from "../http/http-commands.ts";
-import { addressOf } from "../http/visitor.ts";
+import { addressOf } from "../http/principal.ts";
 import { loadMcpSdk, type McpHttpEnd, type McpSdk } from "./mcp-sdk.ts";
 import { McpSession } from "./mcp-session.ts";
 

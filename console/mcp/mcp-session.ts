@@ -8,12 +8,12 @@
  *   the same change with the token     ──▶ dry run ──▶ command
  */
 import { type Command, checkArguments, type MeshCommand } from "../command/command.ts";
-import { undoTargetOf } from "../command/deeds.ts";
+import { undoTargetOf } from "../command/undo-entries.ts";
 import { elsewhere, type MeshLine, meshCommandNamed } from "../command/line.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { ConsoleError, codeOf, problemOf, sentenceOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
-import { paint } from "../terminal/paint.ts";
+import { paint } from "../terminal/style.ts";
 import { tame } from "../terminal/text-width.ts";
 import { CONFIRM_WITHIN_MS, Confirmations } from "./mcp-confirmations.ts";
 import { boundedData, boundedText } from "./mcp-output.ts";

@@ -1,7 +1,7 @@
 import { assert, describe, test } from "vitest";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { FakeMesh } from "../../test/fake-mesh.ts";
-import { followed, takeLastDeeds } from "../command/deeds.ts";
+import { followed, takeLastDeeds } from "../command/undo-entries.ts";
 import { meshCommandNamed } from "../command/line.ts";
 import { actOf } from "../command/operator-acts.ts";
 import { COMMANDS } from "../commands.ts";

@@ -12,7 +12,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ChainHead } from "../../coordination/log-chain.ts";
-import { nativeSignatures } from "../../trust/native-signatures.ts";
+import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { AuditEntry } from "./audit-entry.ts";
 
 /** The log name used in anchor signatures. It is fixed, because the anchor is read before the log's id is known. */

@@ -26,14 +26,14 @@ import {
   ChainAnchor,
   readAnchor,
   readUnsignedAnchor,
-} from "../../runtime/conflicts/chain-anchor.ts";
-import { isDiskFull } from "../../runtime/machine/disk-full.ts";
-import { type FolderLock, lockFolder } from "../../runtime/machine/folder-lock.ts";
-import type { KeyEnvironment } from "../../runtime/trust/key-files.ts";
-import { logSigner } from "../../runtime/trust/log-signer.ts";
-import { fingerprintOf } from "../../trust/identity.ts";
-import type { Signer } from "../../trust/signatures.ts";
-import { signHead } from "../../trust/signed-head.ts";
+} from "../../conflicts/store/chain-anchor.ts";
+import { isDiskFull } from "../../platform/disk-full.ts";
+import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
+import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
+import { logSigner } from "../../trust/keys/log-signer.ts";
+import { fingerprintOf } from "../../trust/crypto/identity.ts";
+import type { Signer } from "../../trust/crypto/signatures.ts";
+import { signHead } from "../../trust/crypto/signed-head.ts";
 import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 import type { AuditEntry, NumberedEntry } from "./audit-entry.ts";
 import {

@@ -6,10 +6,10 @@
  *   another operator, in the dashboard: an assertion for this lift ──▶ recorded ──▶ lifted at the console
  *   neither exists (a single-person mesh)                          ──▶ lifted by any caller not suspended
  */
-import { opensRoot } from "../../runtime/trust/root-proof.ts";
-import { readOwnFile } from "../../runtime/trust/sealed-file.ts";
+import { opensRoot } from "../../trust/keys/root-proof.ts";
+import { readOwnFile } from "../../trust/keys/sealed-file.ts";
 import { ConsoleError } from "../terminal/exit.ts";
-import type { Gate } from "./gate.ts";
+import type { Gate } from "./authorizer.ts";
 import { type Caller, includes, RefusedError } from "./role.ts";
 import type { Step } from "./step-digest.ts";
 

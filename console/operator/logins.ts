@@ -7,10 +7,10 @@
  *   session, command, arguments ──▶ challenge bound to these      ──▶ assertion ──▶ the command, once
  */
 import { ConsoleError } from "../terminal/exit.ts";
-import type { AllowedMakes } from "./allowed-makes.ts";
+import type { AllowedMakes } from "./authenticator-allowlist.ts";
 import { BreakGlass, type BreakGlassFault, type BreakGlassSecrets } from "./break-glass.ts";
 import { Challenges } from "./challenges.ts";
-import type { Gate, GateOptions } from "./gate.ts";
+import type { Gate, GateOptions } from "./authorizer.ts";
 import { LockOut } from "./lock-out.ts";
 import { type LoginSession, LoginSessions, type OpenSession } from "./login-sessions.ts";
 import { Operators } from "./operators.ts";

@@ -3,7 +3,7 @@
  * (biometrics or the authenticator's PIN) are always required. The library is loaded on first use.
  */
 import { sentenceOf } from "../terminal/exit.ts";
-import type { AllowedMakes } from "./allowed-makes.ts";
+import type { AllowedMakes } from "./authenticator-allowlist.ts";
 import type { Authenticator } from "./operators.ts";
 import { RefusedError } from "./role.ts";
 

@@ -24,12 +24,12 @@ import {
 import { basename, dirname, join } from "node:path";
 import { VACANT_SEAT } from "../../coordination/agent-state.ts";
 import { createTopology } from "../../coordination/topology.ts";
-import type { Cut } from "../../runtime/api/cut.ts";
-import { copyLog } from "../../runtime/conflicts/log-copier.ts";
-import { adoptLog } from "../../runtime/conflicts/sqlite-log.ts";
-import { frozenFile, readCut, writeCut } from "../../runtime/freeze/cut-file.ts";
-import { makeFolder } from "../../runtime/machine/made-folder.ts";
-import type { KeyEnvironment } from "../../runtime/trust/key-files.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
+import { copyLog } from "../../conflicts/store/log-copier.ts";
+import { adoptLog } from "../../conflicts/store/sqlite-log.ts";
+import { frozenFile, readCut, writeCut } from "../../persistence/freeze/cut-file.ts";
+import { makeFolder } from "../../platform/make-directory.ts";
+import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
 import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 import { packageVersion } from "../terminal/version.ts";
 

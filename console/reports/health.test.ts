@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { KpiBook } from "../../coordination/kpis.ts";
-import { BY_OPERATOR } from "../../runtime/api/incident-api.ts";
+import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import { FakeMesh } from "../../test/fake-mesh.ts";
 import { Host } from "../../test/host.ts";
 import { type HealthGrade, type HealthReport, healthOf } from "./health.ts";

@@ -2,9 +2,9 @@
  * The daily health check: each line has a grade, a finding and a command that fixes it. It reads only shared memory,
  * the conflict log and the data directory, and never queries an agent.
  */
-import type { RecordedConflict } from "../../runtime/api/conflict-api.ts";
-import { BY_OPERATOR } from "../../runtime/api/incident-api.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { RecordedConflict } from "../../api/mesh/conflict-api.ts";
+import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import type { CheckLine } from "../terminal/check-line.ts";
 import {

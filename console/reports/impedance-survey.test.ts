@@ -1,5 +1,5 @@
 import { assert, test } from "vitest";
-import type { ActorContext } from "../../actors/context.ts";
+import type { ActorContext } from "../../api/actor/context.ts";
 import { readRow } from "../../coordination/agent-impedance.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import { createCapabilityTable } from "../../coordination/capability.ts";
@@ -13,8 +13,8 @@ import traceAgent, {
   configure,
   type TraceSample,
   type TraceState,
-} from "../../remote/trace-agent.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+} from "../../adapters/trace/trace-agent.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 
 const probeOf = traceAgent.probe as (state: TraceState, ctx: ActorContext) => TraceSample;

@@ -4,7 +4,7 @@
  * spikes are ignored by using each agent's minimum score over the last minutes.
  */
 import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 
 /** A cluster whose mean is far above the mean expected from its agents' classes. */
 export interface HighCluster {

@@ -1,9 +1,9 @@
 /** What `inspect` shows of one address. */
 
-import { formatError } from "../../actors/error-details.ts";
-import type { Incident } from "../../runtime/api/incident-api.ts";
-import type { Inspection } from "../../runtime/api/mesh-api.ts";
-import type { LeadReport } from "../../runtime/api/roles-api.ts";
+import { formatError } from "../../api/actor/error-details.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { LeadReport } from "../../api/mesh/roles-api.ts";
 import {
   formatBytes,
   formatDuration,
@@ -12,7 +12,7 @@ import {
   formatNumber,
   formatRatio,
 } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 import { tame, tameLines } from "../terminal/text-width.ts";
 

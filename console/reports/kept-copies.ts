@@ -1,7 +1,7 @@
 /** Counts a data directory's backups and frozen files, with their ages, and measures its conflict log. */
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { logFiles } from "../../runtime/conflicts/sqlite-log.ts";
+import { logFiles } from "../../conflicts/store/sqlite-log.ts";
 import { backupsOf } from "./backup-folder.ts";
 
 /** Copies of one kind. */

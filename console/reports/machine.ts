@@ -15,8 +15,8 @@ import { createServer } from "node:net";
 import { availableParallelism, freemem, totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { systemClock } from "../../runtime/machine/clock.ts";
-import type { Face } from "../command/face.ts";
+import { systemClock } from "../../platform/clock.ts";
+import type { Face } from "../command/front-end.ts";
 import { socketPath } from "../command/socket-path.ts";
 import { sentenceOf } from "../terminal/exit.ts";
 

@@ -1,7 +1,7 @@
 /** Prometheus metrics of a mesh. The finest label is the sector, so cardinality does not grow with the agents. */
 import type { Kpi } from "../../coordination/kpi.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
-import type { Gate } from "../operator/gate.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Gate } from "../operator/authorizer.ts";
 import { MetricsText } from "./metrics-text.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 

@@ -1,6 +1,6 @@
 /** Renders operation results and forecasts. */
-import type { AgentPlan, Forecast, SkipCounts } from "../../runtime/api/operation-api.ts";
-import { describeSkips } from "../../runtime/operations/skips.ts";
+import type { AgentPlan, Forecast, SkipCounts } from "../../api/mesh/operation-api.ts";
+import { describeSkips } from "../../operations/orchestrator/skips.ts";
 import {
   formatDuration,
   formatMoment,
@@ -8,7 +8,7 @@ import {
   formatNumber,
   formatShare,
 } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { tame } from "../terminal/text-width.ts";
 import type { ErrorQuantiles, OperationDocument, PhaseDocument } from "./operation-report.ts";

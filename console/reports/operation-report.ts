@@ -3,7 +3,7 @@
  * quantiles over the operations. For several operations, a quantile over agents is the median of the per-operation
  * values.
  */
-import type { Verb } from "../../actors/message.ts";
+import type { Verb } from "../../api/actor/message.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import type { QuorumDecision } from "../../coordination/quorum.ts";
 import type {
@@ -15,8 +15,8 @@ import type {
   RefusalReport,
   SkipCounts,
   TierReceipt,
-} from "../../runtime/api/operation-api.ts";
-import { addSkipCounts } from "../../runtime/operations/skips.ts";
+} from "../../api/mesh/operation-api.ts";
+import { addSkipCounts } from "../../operations/orchestrator/skips.ts";
 
 /** Maximum conflicts, and refusals, listed in a document. All of them are counted. */
 const MAX_CONFLICTS = 20;

@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
 import { FakeMesh } from "../../test/fake-mesh.ts";
-import { paintFor } from "../terminal/paint.ts";
+import { paintFor } from "../terminal/style.ts";
 import { type PlaceReport, placeReport, renderPlace, suspectsOf } from "./place-report.ts";
 
 const PLAIN = paintFor({ isTTY: false } as never, { NO_COLOR: "1" });

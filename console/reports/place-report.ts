@@ -1,10 +1,10 @@
 /** Status report of one sector or cluster: figures, anomalies and a recommendation. */
-import { MeshError } from "../../actors/errors.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
 import type { ClusterSummary } from "../../coordination/summary.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { tame } from "../terminal/text-width.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 import { statusDocument } from "./status.ts";

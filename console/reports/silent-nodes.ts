@@ -1,6 +1,6 @@
-import type { NodesStatus } from "../../runtime/api/node-api.ts";
+import type { NodesStatus } from "../../api/mesh/node-api.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/paint.ts";
+import type { Paint } from "../terminal/style.ts";
 
 /** The nodes missing from a multi-node answer. */
 export interface Silence {

@@ -1,9 +1,9 @@
 /** The current status of a mesh, as a text box and as a JSON document. */
 import { modeOf, type OperatingMode } from "../../coordination/operating-mode.ts";
-import type { MeshStatus, WorkerStatus } from "../../runtime/api/mesh-api.ts";
+import type { MeshStatus, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import { box } from "../terminal/box.ts";
 import { formatDuration, formatMoment, formatNumber, formatShare } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 
 /** The status as `status --json` and the end of `start --json` print it. */
 export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascadeMs"> {

@@ -1,9 +1,9 @@
 /** The cluster and sector lists of `top`: their agents' load, worst first. */
-import type { CircuitState } from "../../runtime/api/circuit-api.ts";
-import type { GroupLevel, GroupLoad } from "../../runtime/api/live-api.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { CircuitState } from "../../api/mesh/circuit-api.ts";
+import type { GroupLevel, GroupLoad } from "../../api/mesh/live-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import type { Column } from "../terminal/table.ts";
 
 /** What clusters and sectors can be sorted by. */

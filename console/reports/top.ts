@@ -3,7 +3,7 @@
  * flicker. The terminal is restored on every exit path.
  */
 import { emitKeypressEvents } from "node:readline";
-import { type Face, paintOf, print, printJson } from "../command/face.ts";
+import { type Face, paintOf, print, printJson } from "../command/front-end.ts";
 import type { MeshLine } from "../command/line.ts";
 import { EXIT } from "../terminal/exit.ts";
 import { ENTER_SCREEN, LEAVE_SCREEN, screenFrame } from "../terminal/screen.ts";

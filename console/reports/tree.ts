@@ -1,9 +1,9 @@
 /** The tree of the mesh as summaries: what each sector, cluster and agent is doing. */
-import { UnknownActorError } from "../../actors/errors.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import { UnknownActorError } from "../../api/actor/errors.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
-import { type Paint, paintState } from "../terminal/paint.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { type AgentRow, className } from "../terminal/row.ts";
 
 /** A node of the tree, with the health of its subtree. */

@@ -1,5 +1,5 @@
 /** Draws the box around status summaries. */
-import type { Paint } from "./paint.ts";
+import type { Paint } from "./style.ts";
 import { padTo, visibleLength } from "./text-width.ts";
 
 /** Minimum inner width in columns. */

@@ -1,5 +1,5 @@
 /** Renders the result lines of `health` and `doctor`. */
-import { type Paint, paintState } from "./paint.ts";
+import { type Paint, paintState } from "./style.ts";
 import { tame } from "./text-width.ts";
 
 /** The result of one check. Each command has its own set of grades. */

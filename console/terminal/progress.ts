@@ -1,5 +1,5 @@
 /** Boot progress: a line updated in place on a terminal, or a few lines in a log. */
-import type { MeshEvents } from "../../runtime/api/mesh-api.ts";
+import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
 import { formatNumber } from "./format.ts";
 import type { Output } from "./streams.ts";
 import { Ticker } from "./ticker.ts";

@@ -1,8 +1,8 @@
 /** Renders rows of the agent registry. */
 import { totalDelayMs } from "../../coordination/agent-impedance.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMs, formatNumber, formatRatio } from "./format.ts";
-import { type Paint, paintState } from "./paint.ts";
+import { type Paint, paintState } from "./style.ts";
 import { type Column, table } from "./table.ts";
 
 /** A row of the registry. */

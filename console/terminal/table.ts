@@ -1,6 +1,6 @@
 /** Tables with a header and aligned columns. They have no borders, so that `cut` and `grep` work on them. */
 import Table from "cli-table3";
-import type { Paint } from "./paint.ts";
+import type { Paint } from "./style.ts";
 import { cutTo } from "./text-width.ts";
 
 /** A column's heading and alignment (right for numbers). */

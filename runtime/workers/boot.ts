@@ -1,5 +1,5 @@
 /** Waits from the start of the workers until all agents are ready. */
-import type { MeshOptions } from "../api/mesh-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { ShardPool } from "./shard-pool.ts";
 
 /** The conditions that end the wait early. */

@@ -1,9 +1,9 @@
-import type { Behavior } from "../../actors/behavior.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
-import type { SavedState } from "../dispatch/requests.ts";
-import { type Death, succeed } from "../dispatch/succession.ts";
+import type { SavedState } from "../dispatch/control-handler.ts";
+import { type Death, succeed } from "../dispatch/crash-recovery.ts";
 
 /**
  * Starts a shard on its dispatcher: recovers what a predecessor left, makes the agents ready and redelivers the

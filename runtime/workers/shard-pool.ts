@@ -1,8 +1,8 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { Piscina } from "piscina";
-import { reviveError } from "../../actors/error-details.ts";
-import { MeshError } from "../../actors/errors.ts";
-import type { Clock, Log } from "../../actors/ports.ts";
+import { reviveError } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Clock, Log } from "../../api/actor/ports.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {
@@ -16,14 +16,14 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import type { AgentDesk } from "../api/agent-api.ts";
-import { warnOfConversion } from "../machine/conversion-warning.ts";
-import type { LogOptions } from "../machine/log.ts";
-import { agentThreadFlags } from "../machine/worker-flags.ts";
-import type { MeshPlan } from "../plan/memory.ts";
-import type { Session } from "../trust/trust-plan.ts";
-import { serveDesks } from "./desk-line.ts";
-import type { ModuleVersions } from "./module-versions.ts";
+import type { AgentDesk } from "../../api/mesh/agent-api.ts";
+import { warnOfConversion } from "../../platform/conversion-warning.ts";
+import type { LogOptions } from "../../platform/log.ts";
+import { agentThreadFlags } from "../../platform/worker-flags.ts";
+import type { MeshPlan } from "../../thread/memory.ts";
+import type { Session } from "../../trust/lanes/trust-plan.ts";
+import { serveDesks } from "./main-thread-rpc.ts";
+import type { ModuleVersions } from "../modules/module-versions.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { type MessagePort, threadId } from "node:worker_threads";
-import type { Behavior } from "../../actors/behavior.ts";
-import { describeError, type ErrorDetails } from "../../actors/error-details.ts";
-import { MeshError } from "../../actors/errors.ts";
-import type { Clock } from "../../actors/ports.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { describeError, type ErrorDetails } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
 import {
   CONTROL_BOOTED,
   CONTROL_COMMAND,
@@ -11,23 +11,23 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import type { AgentHost } from "../api/agent-api.ts";
+import type { AgentHost } from "../../api/mesh/agent-api.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
-import type { SavedState } from "../dispatch/requests.ts";
-import type { Death } from "../dispatch/succession.ts";
-import { seededRandom, systemClock } from "../machine/clock.ts";
-import { afterMicrotasks } from "../machine/later.ts";
-import { createLog, type LogOptions } from "../machine/log.ts";
-import { catchStrayErrors, crashThread } from "../machine/stray-errors.ts";
-import { openTelemetry } from "../machine/telemetry.ts";
-import { type MeshPlan, viewMemory } from "../plan/memory.ts";
-import type { Session } from "../trust/trust-plan.ts";
-import { importAhead, loadBehavior, loadBehaviors, loadBreeds } from "./behavior-modules.ts";
-import { DeskLine, MAIN_DESK } from "./desk-line.ts";
+import type { SavedState } from "../dispatch/control-handler.ts";
+import type { Death } from "../dispatch/crash-recovery.ts";
+import { seededRandom, systemClock } from "../../platform/clock.ts";
+import { afterMicrotasks } from "../../platform/scheduler.ts";
+import { createLog, type LogOptions } from "../../platform/log.ts";
+import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
+import { openTelemetry } from "../../platform/telemetry.ts";
+import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
+import type { Session } from "../../trust/lanes/trust-plan.ts";
+import { importAhead, loadBehavior, loadBehaviors, loadBreeds } from "../modules/behavior-modules.ts";
+import { DeskLine, MAIN_DESK } from "./main-thread-rpc.ts";
 import { runDuty } from "./duty.ts";
-import { rehearse } from "./rehearsal.ts";
+import { rehearse } from "./jit-warmup.ts";
 import { bootShard } from "./shard-boot.ts";
-import { type Changed, serveVersions, type VersionOrder } from "./version-line.ts";
+import { type Changed, serveVersions, type VersionOrder } from "../modules/reload-channel.ts";
 
 /** Limit on cycles after the agents have stopped; far more than needed to empty the lanes. */
 const LAST_CYCLES = 10_000;

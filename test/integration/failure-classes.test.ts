@@ -1,7 +1,7 @@
 // Each failure class of spec 6.1 on the real runtime: what finds it, what is done, when it is escalated.
 import { describe, expect, test } from "vitest";
-import type { Probe } from "../../actors/behavior.ts";
-import { ready } from "../../actors/result.ts";
+import type { Probe } from "../../api/actor/behavior.ts";
+import { ready } from "../../api/actor/result.ts";
 import { QUARANTINED } from "../../coordination/agent-state.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { FLAG_SPIKING } from "../../coordination/registry.ts";

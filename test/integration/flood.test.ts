@@ -1,9 +1,9 @@
 // A flood from outside: what is refused, in which order, and that control and memory do not notice.
 import { expect, test } from "vitest";
-import { ready } from "../../actors/result.ts";
+import { ready } from "../../api/actor/result.ts";
 import { URGENT_A_SECOND } from "../../coordination/urgent-share.ts";
 import { Count } from "../../mailbox/layout.ts";
-import { openAsk } from "../../runtime/dispatch/cell.ts";
+import { openAsk } from "../../actors/cell.ts";
 import { Guarded } from "../guarded.ts";
 import { twoThreads } from "../two-threads.ts";
 

@@ -1,19 +1,19 @@
 // Questions to people while the agents that ask them move from node to node, and nodes come and go.
 import { assert, beforeEach, describe, test } from "vitest";
-import { MeshError } from "../../actors/errors.ts";
-import { attend } from "../../remote/human-agent.ts";
-import type { AgentDesk } from "../../runtime/api/agent-api.ts";
-import type { InboxItem } from "../../runtime/api/conflict-api.ts";
-import { promised } from "../../runtime/api/conflict-log.ts";
-import type { Mesh } from "../../runtime/api/mesh-api.ts";
-import { ConflictRecorder } from "../../runtime/conflicts/conflict-recorder.ts";
-import { QuestionInbox } from "../../runtime/conflicts/human-inbox.ts";
-import { MemoryLog } from "../../runtime/conflicts/memory-log.ts";
-import { systemClock } from "../../runtime/machine/clock.ts";
-import { systemLater } from "../../runtime/machine/later.ts";
-import { createLog } from "../../runtime/machine/log.ts";
-import type { OtherNodes } from "../../runtime/nodes/node-questions.ts";
-import { WholeInbox } from "../../runtime/nodes/whole-inbox.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { attend } from "../../adapters/human/human-agent.ts";
+import type { AgentDesk } from "../../api/mesh/agent-api.ts";
+import type { InboxItem } from "../../api/mesh/conflict-api.ts";
+import { promised } from "../../api/mesh/conflict-log.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { ConflictRecorder } from "../../conflicts/conflict-recorder.ts";
+import { QuestionInbox } from "../../conflicts/human-inbox.ts";
+import { MemoryLog } from "../../conflicts/store/memory-log.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { systemLater } from "../../platform/scheduler.ts";
+import { createLog } from "../../platform/log.ts";
+import type { OtherNodes } from "../../nodes/transport/node-rpc.ts";
+import { WholeInbox } from "../../nodes/services/inbox.ts";
 import { until } from "../mesh.ts";
 
 interface Node {

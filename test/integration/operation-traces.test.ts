@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
-import { paint } from "../../console/terminal/paint.ts";
+import { paint } from "../../console/terminal/style.ts";
 import type { Mesh, OperationTrace } from "../../index.ts";
 import { until } from "../mesh.ts";
 import { AGENTS, onlyFast, start } from "../punctual.ts";

@@ -1,6 +1,6 @@
 // Twelve ways to misuse an operator's interface, and ordinary days on which nothing may be taken for one of them.
 import { beforeEach, describe, expect, test } from "vitest";
-import { OPERATOR_RULES, OperatorWatch } from "../../trust/operator-watch.ts";
+import { OPERATOR_RULES, OperatorWatch } from "../../trust/crypto/operator-watch.ts";
 import { FakeMesh } from "../fake-mesh.ts";
 import { printedSeed } from "../mesh.ts";
 import { ADA, type Step, stepAct } from "../operator-playbooks.ts";

@@ -1,8 +1,8 @@
 // Agents that pass on what they are told, while more comes from outside than there is room for: it ends all the same.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { type Behavior, defineAgent } from "../../actors/behavior.ts";
-import type { ActorRef } from "../../actors/ref.ts";
+import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
+import type { ActorRef } from "../../api/actor/ref.ts";
 import { twoThreads } from "../two-threads.ts";
 
 const AGENTS = 8;

@@ -7,8 +7,8 @@ import { afterAll, assert, beforeAll, beforeEach, describe, test } from "vitest"
 import type { Mesh, ReloadResult } from "../../index.ts";
 import { call, createMesh, pause, SMALL, until } from "../mesh.ts";
 
-const { tryVersion }: typeof import("../../runtime/workers/version-trial.ts") = await import(
-  new URL("../../dist/runtime/workers/version-trial.js", import.meta.url).href
+const { tryVersion }: typeof import("../../runtime/modules/reload-preflight.ts") = await import(
+  new URL("../../dist/runtime/modules/reload-preflight.js", import.meta.url).href
 );
 
 const ONE = "sector-1/cluster-1/agent-1";

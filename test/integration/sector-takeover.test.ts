@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import { REPORT_MAPS, REPORT_TERM } from "../../mailbox/operation-frame.ts";
 import type { Ring } from "../../mailbox/ring.ts";
-import { type Gather, SectorShare } from "../../runtime/operations/gather.ts";
-import { progressWords, SectorProgress } from "../../supervisors/sector-coordinator.ts";
+import { type Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
+import { progressWords, SectorProgress } from "../../operations/sector/sector-progress.ts";
 import { operationPlan, type TwoThreads, twoThreads } from "../two-threads.ts";
 
 /** Agents of the first sector are 0 to 3; this one never finishes. */

@@ -4,10 +4,10 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_PARKED } from "../../mailbox/layout.ts";
 import { REPORT_MAPS } from "../../mailbox/operation-frame.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Headquarters } from "../../runtime/headquarters.ts";
+import type { Headquarters } from "../../runtime/main-services.ts";
 import type { FaultProfile } from "../../simulator/faults.ts";
 import type { Sabotage, SimulationOptions } from "../../simulator/simulation.ts";
-import type { Invariant } from "../../simulator/witness.ts";
+import type { Invariant } from "../../simulator/oracle.ts";
 import { failingCluster, profile, simulateSmall } from "../simulated.ts";
 
 /** Seeds that are tried until one finds the bug. */

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { readCut } from "../../runtime/freeze/cut-file.ts";
+import { readCut } from "../../persistence/freeze/cut-file.ts";
 import { agentModule, call, createMesh, until } from "../mesh.ts";
 import { Person } from "../person.ts";
 import { BIN, environmentOf } from "../program.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
-import { Gate } from "../../console/operator/gate.ts";
+import { Gate } from "../../console/operator/authorizer.ts";
 import { type Caller, operatorOf, ownerOf } from "../../console/operator/role.ts";
 import type { Mesh, Operator, Threat } from "../../index.ts";
 import { createMesh, printedSeed, randomOf, SMALL, startMesh, until } from "../mesh.ts";

@@ -26,11 +26,11 @@ import {
 } from "../../console/operator/audit-file.ts";
 import { AuditLog } from "../../console/operator/audit-log.ts";
 import { EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
-import { ChainAnchor } from "../../runtime/conflicts/chain-anchor.ts";
-import { seededRandom, systemSeed } from "../../runtime/machine/clock.ts";
-import { logSigner } from "../../runtime/trust/log-signer.ts";
-import { nativeSignatures } from "../../trust/native-signatures.ts";
-import type { Signer } from "../../trust/signatures.ts";
+import { ChainAnchor } from "../../conflicts/store/chain-anchor.ts";
+import { seededRandom, systemSeed } from "../../platform/clock.ts";
+import { logSigner } from "../../trust/keys/log-signer.ts";
+import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
+import type { Signer } from "../../trust/crypto/signatures.ts";
 import { until } from "../mesh.ts";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));

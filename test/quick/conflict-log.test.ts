@@ -8,13 +8,13 @@ import {
   type LogExpectation,
   promised,
   type Verification,
-} from "../../runtime/api/conflict-log.ts";
-import { ChainAnchor } from "../../runtime/conflicts/chain-anchor.ts";
-import { MemoryLog } from "../../runtime/conflicts/memory-log.ts";
-import { adoptLog, logFiles, SqliteLog } from "../../runtime/conflicts/sqlite-log.ts";
-import { openSqlite } from "../../runtime/machine/sqlite.ts";
-import { nativeSignatures } from "../../trust/native-signatures.ts";
-import { signHead } from "../../trust/signed-head.ts";
+} from "../../api/mesh/conflict-log.ts";
+import { ChainAnchor } from "../../conflicts/store/chain-anchor.ts";
+import { MemoryLog } from "../../conflicts/store/memory-log.ts";
+import { adoptLog, logFiles, SqliteLog } from "../../conflicts/store/sqlite-log.ts";
+import { openSqlite } from "../../platform/sqlite.ts";
+import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
+import { signHead } from "../../trust/crypto/signed-head.ts";
 import { conflict, conflictLogContract, resolved } from "../conflict-log-contract.ts";
 import { printedSeed, randomOf } from "../mesh.ts";
 

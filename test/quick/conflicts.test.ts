@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, assert, describe, test } from "vitest";
 import type { ConflictDetail, Mesh, MeshOptions, RecordedConflict } from "../../index.ts";
-import { logFiles } from "../../runtime/conflicts/sqlite-log.ts";
-import { openSqlite } from "../../runtime/machine/sqlite.ts";
+import { logFiles } from "../../conflicts/store/sqlite-log.ts";
+import { openSqlite } from "../../platform/sqlite.ts";
 import { call, startMesh, until } from "../mesh.ts";
 
 const A = "sector-1/cluster-1/agent-1";

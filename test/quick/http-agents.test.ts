@@ -2,7 +2,7 @@
 import { createHmac, generateKeyPairSync, verify } from "node:crypto";
 import { assert, describe, test } from "vitest";
 import type { HttpAgentOptions, Mesh } from "../../index.ts";
-import { HttpPool, type HttpReply } from "../../remote/http-pool.ts";
+import { HttpPool, type HttpReply } from "../../adapters/shared/http-pool.ts";
 import { createMesh, pause, readyValue, SMALL, until } from "../mesh.ts";
 import { type Heard, say, startOtherSide } from "../other-side.ts";
 

@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { conflictPriority, suggestStrategy } from "../../coordination/conflict.ts";
 import { FRAME_DATA } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { Case, Finding } from "../../runtime/conflicts/conflict-strategist.ts";
-import { strategyHold } from "../../runtime/conflicts/strategy-hold.ts";
-import type { Gather } from "../../runtime/operations/gather.ts";
-import { Resends } from "../../runtime/operations/resends.ts";
+import type { Case, Finding } from "../../conflicts/strategies/conflict-resolver.ts";
+import { strategyHold } from "../../conflicts/strategies/strategy-hold.ts";
+import type { Gather } from "../../operations/orchestrator/gather.ts";
+import { Resends } from "../../operations/orchestrator/resends.ts";
 import { operationPlan, type TwoThreads, twoThreads } from "../two-threads.ts";
 
 const ALL = Int32Array.from({ length: 8 }, (_, agent) => agent);

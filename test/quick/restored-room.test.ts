@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
-import { custodyBytesFor } from "../../runtime/plan/custody-size.ts";
+import { custodyBytesFor } from "../../runtime/config/custody-size.ts";
 import { call, createMesh, SMALL } from "../mesh.ts";
 
 const MIB = 1024 ** 2;

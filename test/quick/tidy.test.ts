@@ -34,7 +34,7 @@ const ROOMS: ReadonlyMap<string, readonly string[]> = new Map(
 );
 /** The folders that touch the machine. Everything below them is pure, so the simulator can run it. */
 const MACHINE_FOLDERS: ReadonlySet<string> = new Set(["runtime", "remote", "console", "dashboard"]);
-const CLOCK = "runtime/machine/clock.ts";
+const CLOCK = "platform/clock.ts";
 
 const MACHINE_MODULES: ReadonlySet<string> = new Set(
   (

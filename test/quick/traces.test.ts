@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
-import { paint } from "../../console/terminal/paint.ts";
+import { paint } from "../../console/terminal/style.ts";
 import type { Mesh } from "../../index.ts";
 import { settled, startMesh } from "../mesh.ts";
 

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Conflict } from "../../runtime/api/conflict-log.ts";
+import type { Conflict } from "../../api/mesh/conflict-log.ts";
 import { startMesh, until } from "../mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";

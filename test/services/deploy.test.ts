@@ -23,7 +23,7 @@ import { readConfig } from "../../console/command/config.ts";
 import { flagOf, SETTINGS, variableOf } from "../../console/command/settings.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { openapiOf } from "../../console/http/openapi.ts";
-import { STORE_PASSWORD } from "../../runtime/plan/store-plan.ts";
+import { STORE_PASSWORD } from "../../conflicts/store/store-plan.ts";
 import { selfSigned } from "../certificate.ts";
 import { testWith } from "../programs.ts";
 import { blocksOf, consoleOf, PAGES } from "../snippets.ts";

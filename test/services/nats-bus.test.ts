@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { openNatsBus } from "../../remote/nats-bus.ts";
-import type { NodeBus } from "../../remote/node-bus.ts";
+import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
+import type { NodeBus } from "../../nodes/transport/node-bus.ts";
 import { testWith } from "../programs.ts";
 
 const test = testWith("nats-server");

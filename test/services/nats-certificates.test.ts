@@ -2,7 +2,7 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { TierCertificates, type TierRequest } from "../../runtime/trust/tier-certificates.ts";
+import { TierCertificates, type TierRequest } from "../../trust/keys/tier-certificates.ts";
 import { testWith } from "../programs.ts";
 import { pingServer, startTlsServer, type TlsServer } from "../tls-server.ts";
 

@@ -7,7 +7,7 @@ import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { openNatsBus } from "../../remote/nats-bus.ts";
+import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
 import { Cable } from "../cable.ts";
 import { count, NodeProcess, sectorsOf } from "../mesh-node.ts";
 import { testWith } from "../programs.ts";

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { AgentImpedance } from "../../coordination/index.ts";
 import type { CircuitStatus, HealResult, Inspection, MeshStatus, Why } from "../../index.ts";
-import type { Conflict as RecordedConflict } from "../../runtime/api/conflict-log.ts";
+import type { Conflict as RecordedConflict } from "../../api/mesh/conflict-log.ts";
 import { until } from "../mesh.ts";
 import { count, NodeProcess } from "../mesh-node.ts";
 import { testWith } from "../programs.ts";

@@ -12,12 +12,12 @@ import {
   type LogExpectation,
   promised,
   type Verification,
-} from "../../runtime/api/conflict-log.ts";
-import { PostgresLink } from "../../runtime/conflicts/postgres-link.ts";
-import { PostgresLog } from "../../runtime/conflicts/postgres-log.ts";
-import { SCHEMA_VERSION, schemaSql } from "../../runtime/conflicts/postgres-schema.ts";
-import { SqliteLog } from "../../runtime/conflicts/sqlite-log.ts";
-import { readStore, type StorePlan } from "../../runtime/plan/store-plan.ts";
+} from "../../api/mesh/conflict-log.ts";
+import { PostgresLink } from "../../conflicts/store/postgres-connections.ts";
+import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
+import { SCHEMA_VERSION, schemaSql } from "../../conflicts/store/postgres-schema.ts";
+import { SqliteLog } from "../../conflicts/store/sqlite-log.ts";
+import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
 import { conflict, conflictLogContract, resolved } from "../conflict-log-contract.ts";
 import { filters, groups } from "../entry-groups.ts";
 import { printedSeed } from "../mesh.ts";

@@ -1,8 +1,8 @@
 // Tables of an earlier version in a real PostgreSQL, with entries in them.
 import { afterAll, beforeAll, expect } from "vitest";
-import { PostgresLog } from "../../runtime/conflicts/postgres-log.ts";
-import { SCHEMA_VERSION, schemaSql } from "../../runtime/conflicts/postgres-schema.ts";
-import { readStore, type StorePlan } from "../../runtime/plan/store-plan.ts";
+import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
+import { SCHEMA_VERSION, schemaSql } from "../../conflicts/store/postgres-schema.ts";
+import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
 import { conflict } from "../conflict-log-contract.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
 import { testWith } from "../programs.ts";

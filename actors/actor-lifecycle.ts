@@ -1,0 +1,678 @@
+import type { Behavior, CleanupReason } from "../api/actor/behavior.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import {
+  ACTIVE,
+  isUnrestored,
+  OFFLINE,
+  QUARANTINED,
+  STARTING,
+  STOPPED,
+  staysDown,
+  VACANT_SEAT,
+} from "../coordination/agent-state.ts";
+import {
+  type CapabilityTable,
+  createCapabilityTable,
+  setCapabilities,
+} from "../coordination/capability.ts";
+import { refOf, rowOfRef } from "../coordination/child-ref.ts";
+import { seedProfile } from "../coordination/profile.ts";
+import { FLAG_LOST, FLAG_UNRESTORED } from "../coordination/registry.ts";
+import type { ChildBelonging } from "../mailbox/actor-resource.ts";
+import {
+  FRAME_LENGTH,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+  framePriority,
+} from "../mailbox/frame.ts";
+import {
+  CONTROL_BOOTED,
+  CONTROL_CURRENT,
+  CONTROL_CURRENT_SLOT,
+  CONTROL_SINCE_F64,
+  Count,
+  SLOT_FRAME,
+} from "../mailbox/layout.ts";
+import { EMPTY } from "../mailbox/mailboxes.ts";
+import type { FrameMemory } from "../mailbox/ring.ts";
+import { BehaviorSwap } from "./behavior-swap.ts";
+import { AgentCell } from "./cell.ts";
+import { Checkpoints } from "./checkpoints.ts";
+import { Contexts } from "./context-integrity.ts";
+import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { Failures } from "../supervisors/supervision-tree.ts";
+import { Farewells } from "./stop-hooks.ts";
+import { noteActs } from "../operations/sector/pending-acts.ts";
+import { Requests } from "../runtime/dispatch/control-handler.ts";
+import { Siblings } from "./child-index.ts";
+import { SpawnPlaces } from "./child-slots.ts";
+import { Watches } from "./death-watch.ts";
+
+/** Indices [from, to). */
+interface Range {
+  readonly from: number;
+  readonly to: number;
+}
+
+const NONE: Range = { from: 0, to: 0 };
+
+/** Why an incarnation ends. */
+export type EndReason = "stopped" | "failed" | "killed" | "lost";
+
+/** Completes the error message of {@link Agents.end}: "this incarnation was …". */
+type Ending = EndReason | "restarted" | "restarting" | "relieved of its task" | "quarantined";
+
+const CLEANUP_REASONS: Readonly<Record<Ending, CleanupReason["reason"]>> = {
+  stopped: "stopped",
+  failed: "failed",
+  killed: "killed",
+  lost: "stopped",
+  restarted: "restarted",
+  restarting: "restarted",
+  "relieved of its task": "restarted",
+  quarantined: "quarantined",
+};
+
+/** The lifecycle of a thread's agents: starts, restarts and stops their incarnations. */
+export class Agents {
+  readonly capabilities: CapabilityTable;
+  readonly checkpoints: Checkpoints;
+  readonly failures: Failures;
+  readonly watches: Watches;
+  readonly contexts: Contexts;
+  readonly swap: BehaviorSwap;
+  readonly #dispatcher: Dispatcher;
+  readonly #requests: Requests;
+  readonly #cells: (AgentCell | undefined)[] = [];
+  /** Indexed by position in the spawn range. */
+  readonly #spawned: (AgentCell | undefined)[] = [];
+  #behaviors: Behavior[] = [];
+  #range: Range = NONE;
+  readonly #places: SpawnPlaces;
+  #siblings = new Siblings(0, 0);
+  readonly farewells: Farewells;
+  /** Incarnations whose `init` or `restore` has not returned a state: there is nothing to clean up. */
+  readonly #stateless = new WeakSet<AgentCell>();
+  /** Cleanup reasons that are more specific than the argument of {@link end}. */
+  readonly #endings = new WeakMap<AgentCell, CleanupReason>();
+  #stopping = false;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    this.capabilities = createCapabilityTable(dispatcher.plan.capabilities);
+    this.checkpoints = new Checkpoints(dispatcher);
+    this.failures = new Failures(dispatcher);
+    this.watches = new Watches(dispatcher);
+    this.contexts = new Contexts(dispatcher);
+    this.swap = new BehaviorSwap(dispatcher);
+    this.farewells = new Farewells(dispatcher);
+    this.#requests = new Requests(dispatcher);
+    this.#places = new SpawnPlaces(dispatcher);
+  }
+
+  /** The dead-letter code for a message to a stopped agent. */
+  get stoppedCode(): number {
+    return this.#stopping ? DeadLetterCode.MESH_STOPPING : DeadLetterCode.STOPPED;
+  }
+
+  /** The topology agents that run on this thread. */
+  get range(): Range {
+    return this.#range;
+  }
+
+  /** The live or last incarnation; undefined before the first. */
+  cellOf(agent: number): AgentCell | undefined {
+    return agent < this.#range.to
+      ? this.#cells[agent - this.#range.from]
+      : this.#spawned[agent - this.#places.from];
+  }
+
+  /**
+   * Starts all agents of this thread, in order. `behaviors` are indexed by module. A replacement worker restores its
+   * agents from the checkpoints.
+   */
+  async boot(behaviors: readonly Behavior[], range: Range): Promise<void> {
+    const { view, plan } = this.#dispatcher;
+    this.#behaviors = [...behaviors];
+    this.#range = range;
+    if (plan.threads > 1 && view.thread > 0) {
+      this.#places.survey();
+      this.#siblings = new Siblings(this.#places.from, this.#places.to);
+    }
+    const pending: Promise<void>[] = [];
+    for (let agent = range.from; agent < range.to; agent++) {
+      // The agent runs on another node.
+      if (view.placement[agent] !== view.thread) continue;
+      // An agent that was quarantined, stopped or vacant under the previous worker stays so.
+      if (staysDown(view.registry, agent)) continue;
+      if (view.registry.generation[agent] === 0)
+        seedProfile(view.registry, agent, view.topology.classOf[agent]);
+      const starting = this.#start(agent, this.#behaviorOf(agent));
+      if (starting !== undefined) pending.push(starting);
+    }
+    await Promise.all(pending);
+    await this.#bringUpChildren();
+  }
+
+  /** Restarts the children that were saved with their parents, unless the parent has already spawned new ones. */
+  async #bringUpChildren(): Promise<void> {
+    const { belongings, ports } = this.#dispatcher;
+    const bereft = new Map<number, boolean>();
+    const pending: (Promise<void> | undefined)[] = [];
+    for (const belonging of belongings.children) {
+      const { child, parent } = belonging;
+      if (!bereft.has(parent)) bereft.set(parent, this.childrenOf(parent).length === 0);
+      const behavior = belongings.behaviorOf(belonging);
+      if (behavior !== undefined && bereft.get(parent) && this.cellOf(parent)?.alive === true) {
+        this.#siblings.add(parent, child);
+        pending.push(this.#start(child, behavior, parent));
+        continue;
+      }
+      ports.log.debug({ actor: child, parent, name: belonging.name }, "a child is not brought up");
+      this.#giveUpChild(belonging);
+    }
+    belongings.settle();
+    await Promise.all(pending);
+  }
+
+  #giveUpChild({ child }: ChildBelonging): void {
+    const { registry } = this.#dispatcher.view;
+    registry.state[child] = STOPPED;
+    registry.flags[child] |= FLAG_LOST;
+    this.checkpoints.forget(child);
+  }
+
+  /** The topology agents that have a live incarnation. */
+  *living(): Iterable<AgentCell> {
+    for (const cell of this.#cells) if (cell?.alive === true) yield cell;
+  }
+
+  /**
+   * Starts an agent in a vacant place, discarding the previous occupant's measurements. Undefined if it is ready
+   * immediately or already running.
+   */
+  join(agent: number): Promise<void> | undefined {
+    const { view } = this.#dispatcher;
+    if (this.cellOf(agent)?.alive === true) return undefined;
+    this.failures.forgive(agent);
+    this.contexts.forget(agent);
+    seedProfile(view.registry, agent, view.topology.classOf[agent]);
+    return this.#start(agent, this.#behaviorOf(agent));
+  }
+
+  /** Starts an agent from a cut, keeping its measurements. Undefined if it is ready immediately or already running. */
+  begin(agent: number): Promise<void> | undefined {
+    if (this.cellOf(agent)?.alive === true) return undefined;
+    return this.#start(agent, this.#behaviorOf(agent));
+  }
+
+  /**
+   * Stops a topology agent and leaves its place vacant, or offline if it moves to another node. Only {@link join}
+   * starts it here again.
+   */
+  leave(agent: number, state: number = VACANT_SEAT): void {
+    const { registry } = this.#dispatcher.view;
+    if (registry.state[agent] === VACANT_SEAT) return;
+    if (state === OFFLINE) this.halt(agent);
+    this.stopIndex(agent, "stopped");
+    this.#cells[agent - this.#range.from] = undefined;
+    this.checkpoints.forget(agent);
+    registry.capabilitiesLow[agent] = 0;
+    registry.capabilitiesHigh[agent] = 0;
+    registry.flags[agent] = 0;
+    registry.state[agent] = state;
+  }
+
+  /** Switches a module's agents to a new version through `swap`; returns how many. Nothing changes if it throws. */
+  change(module: number, behavior: Behavior, swap: (agents: Iterable<number>) => number): number {
+    const changed = swap(this.#agentsOf(module));
+    this.#behaviors[module] = behavior;
+    // The new version may be able to restore snapshots that the old one could not.
+    for (const agent of this.#agentsOf(module)) {
+      const { registry, placement, thread } = this.#dispatcher.view;
+      if (placement[agent] !== thread || !isUnrestored(registry, agent)) continue;
+      this.failures.forgive(agent);
+      this.restart(agent);
+    }
+    this.#dispatcher.nudge();
+    return changed;
+  }
+
+  *#agentsOf(module: number): Iterable<number> {
+    const { moduleOf } = this.#dispatcher.plan;
+    for (let agent = this.#range.from; agent < this.#range.to; agent++)
+      if ((moduleOf?.[agent] ?? 0) === module) yield agent;
+  }
+
+  #behaviorOf(agent: number): Behavior {
+    return this.#behaviors[this.#dispatcher.plan.moduleOf?.[agent] ?? 0];
+  }
+
+  /** Creates a new incarnation. Undefined if it is ready immediately, else a promise that never rejects. */
+  #start(
+    agent: number,
+    behavior: Behavior,
+    parent = -1,
+    bornIn = Number.NaN,
+  ): Promise<void> | undefined {
+    const { registry, routes } = this.#dispatcher.view;
+    const cleaning = this.farewells.pendingOf(this.cellOf(agent));
+    const cell = new AgentCell(this.#dispatcher, agent, behavior);
+    cell.parent = parent;
+    if (parent >= 0) routes.setParent(agent, parent);
+    cell.bornIn = bornIn;
+    if (agent < this.#range.to) this.#cells[agent - this.#range.from] = cell;
+    else this.#spawned[agent - this.#places.from] = cell;
+    registry.generation[agent]++;
+    registry.currentSinceMs[agent] = 0;
+    registry.waitsOn[agent] = -1;
+    registry.state[agent] = STARTING;
+    if (parent < 0) registry.flags[agent] &= ~FLAG_UNRESTORED;
+    noteActs(registry, agent, behavior);
+    if (behavior.capabilities !== undefined)
+      setCapabilities(registry, agent, this.capabilities, behavior.capabilities);
+    return cleaning === undefined ? this.#initialise(cell) : this.#initialiseAfter(cell, cleaning);
+  }
+
+  #initialise(cell: AgentCell): Promise<void> | undefined {
+    let state: unknown;
+    const named = this.#name(cell.self);
+    try {
+      state = this.swap.isOwed(cell.self) ? this.swap.owed(cell) : this.#load(cell);
+    } catch (error) {
+      if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
+      this.#failedToStart(cell, error);
+      return undefined;
+    }
+    if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
+    if (state instanceof Promise) return this.#startLater(cell, state);
+    cell.state = state;
+    this.swap.late(cell);
+    this.#ready(cell);
+    return undefined;
+  }
+
+  /** The last incarnation may still hold what this one opens, such as a port or a lock. */
+  async #initialiseAfter(cell: AgentCell, cleaning: Promise<void>): Promise<void> {
+    cell.busy = true;
+    this.#stateless.add(cell);
+    await cleaning;
+    await new Promise<void>((resolve) => this.#dispatcher.standstill.whenGoing(resolve));
+    if (!cell.alive) return;
+    cell.busy = false;
+    this.#stateless.delete(cell);
+    const starting = this.#initialise(cell);
+    this.#dispatcher.nudge();
+    await starting;
+  }
+
+  #load(cell: AgentCell): unknown {
+    return this.#hasSnapshot(cell)
+      ? this.checkpoints.restore(cell)
+      : cell.behavior.init(cell.context);
+  }
+
+  #hasSnapshot({ behavior, self }: AgentCell): boolean {
+    return behavior.restore !== undefined && this.checkpoints.has(self);
+  }
+
+  /**
+   * Replaces the state of a running agent, between turns, by its last snapshot, or by `init` before the first one. The
+   * incarnation continues: its timers and children stay, unless the hook starts new ones in their place.
+   */
+  reloadState(cell: AgentCell): void {
+    const lastTimer = cell.extras?.timers?.last ?? 0;
+    const children = this.childrenOf(cell.self);
+    const finish = (state: unknown): void => {
+      cell.state = state;
+      cell.extras?.timers?.replace(lastTimer);
+      const [youngest] = this.childrenOf(cell.self);
+      if (youngest === undefined || children.includes(youngest)) return;
+      for (const child of children)
+        if (this.cellOf(child)?.parent === cell.self) this.stopIndex(child, "stopped");
+    };
+    const named = this.#name(cell.self);
+    this.farewells.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
+    try {
+      const state = this.#load(cell);
+      if (!(state instanceof Promise)) finish(state);
+      else
+        this.#await(cell, state, (value) => {
+          finish(value);
+          this.swap.late(cell);
+          this.#dispatcher.turns.wake(cell.self);
+        });
+    } catch (error) {
+      this.#failedToLoad(cell, error);
+    }
+    if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
+  }
+
+  /**
+   * Tells the watchdog whose `init` is running. False inside a turn: that turn's agent is responsible for what it
+   * spawns and for the restarts that its failure causes.
+   */
+  #name(agent: number): boolean {
+    const { view, ports } = this.#dispatcher;
+    if (view.control[CONTROL_CURRENT] !== 0) return false;
+    view.controlDoubles[CONTROL_SINCE_F64] = ports.clock.nowMs();
+    view.control[CONTROL_CURRENT_SLOT] = 0;
+    view.control[CONTROL_CURRENT] = agent + 1;
+    return true;
+  }
+
+  #startLater(cell: AgentCell, state: Promise<unknown>): Promise<void> {
+    return this.#await(cell, state, (value) => {
+      cell.state = value;
+      this.swap.late(cell);
+      this.#ready(cell);
+    });
+  }
+
+  /** Blocks the agent's turns until its `init` or `restore` has settled. */
+  #await(cell: AgentCell, state: Promise<unknown>, then: (value: unknown) => void): Promise<void> {
+    cell.busy = true;
+    this.#stateless.add(cell);
+    return state.then(
+      (value) => {
+        if (!cell.alive) {
+          const why = this.#endings.get(cell) ?? { reason: "stopped" };
+          this.farewells.cleanUp(cell, cell.behavior, value, why);
+          return;
+        }
+        this.#stateless.delete(cell);
+        cell.busy = false;
+        then(value);
+        this.#dispatcher.nudge();
+      },
+      (error) => {
+        this.#dispatcher.standstill.whenGoing(() => {
+          if (cell.alive) this.#failedToStart(cell, error);
+        });
+      },
+    );
+  }
+
+  #ready(cell: AgentCell): void {
+    const { view, mailboxes, runQueue } = this.#dispatcher;
+    view.registry.state[cell.self] = ACTIVE;
+    view.control[CONTROL_BOOTED]++;
+    this.#dispatcher.belongings.onReady(cell);
+    if (!this.contexts.isWhole(cell)) return;
+    this.#dispatcher.roles.started(cell.self);
+    if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);
+  }
+
+  #failedToStart(cell: AgentCell, error: unknown): void {
+    this.#dispatcher.view.control[CONTROL_BOOTED]++;
+    this.#failedToLoad(cell, error);
+  }
+
+  /**
+   * A snapshot that cannot be restored is kept and its agent stopped; a child's failure is for its parent to handle.
+   */
+  #failedToLoad(cell: AgentCell, error: unknown): void {
+    this.#stateless.add(cell);
+    if (cell.parent >= 0 || !this.#hasSnapshot(cell)) {
+      this.failures.fail(cell, error);
+      return;
+    }
+    this.end(cell, "stopped");
+    this.#dispatcher.view.registry.flags[cell.self] |= FLAG_UNRESTORED;
+    const { mailboxes, operations, burials } = this.#dispatcher;
+    const waiting: number[] = [];
+    for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self))
+      waiting.push(slot);
+    this.#close(cell, STOPPED, DeadLetterCode.STOPPED, "failed");
+    for (const slot of waiting) {
+      if (operations.has(slot)) operations.skip(slot, cell.self);
+      else if (!this.holdForRestore(slot)) burials.bury(slot, DeadLetterCode.STOPPED);
+    }
+    this.failures.restoreFailed(cell, error);
+    this.#dispatcher.nudge();
+  }
+
+  /**
+   * Keeps a durable message that was accepted before its agent's restore failed in the mailbox, and so in the journal:
+   * the release that restores the state also gets the message. False for any other message.
+   */
+  holdForRestore(slot: number): boolean {
+    const { view, mailboxes } = this.#dispatcher;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const agent = words[at + FRAME_TARGET];
+    const type = words[at + FRAME_TYPE];
+    if ((frameFlags(type) & FrameFlag.DURABLE) === 0 || !this.#isUnrestored(agent)) return false;
+    mailboxes.push(agent, framePriority(type), slot, words[at + FRAME_LENGTH]);
+    return true;
+  }
+
+  #isUnrestored(agent: number): boolean {
+    const { registry, topology } = this.#dispatcher.view;
+    return agent < topology.agents && isUnrestored(registry, agent);
+  }
+
+  /** Whether the snapshot of an agent that is not running waits for its next start. */
+  #keepsSnapshot(agent: number, behavior: Behavior): boolean {
+    const { registry, topology } = this.#dispatcher.view;
+    if (agent < topology.agents)
+      return this.checkpoints.isKept(behavior) || isUnrestored(registry, agent);
+    // The next child in this place must not find it.
+    return registry.state[agent] !== STOPPED && this.checkpoints.isKept(behavior);
+  }
+
+  /** See {@link Failures.fail}. */
+  fail(cell: AgentCell, error: unknown): void {
+    this.failures.fail(cell, error);
+  }
+
+  /** See {@link Checkpoints.take}. */
+  checkpoint(cell: AgentCell, durably: boolean): void {
+    this.checkpoints.take(cell, durably);
+  }
+
+  onControl(ring: FrameMemory, word: number): void {
+    this.#requests.onControl(ring, word);
+  }
+
+  /**
+   * Ends the incarnation, if there is one, and begins the next with the same mailbox. A stored snapshot is restored;
+   * `state` says `keep` to restore any snapshot, or `reset` to delete it. The promise, if any, is that of the start.
+   */
+  restart(agent: number, state?: "keep" | "reset"): Promise<void> | undefined {
+    const cell = this.cellOf(agent);
+    const isOfTopology = agent >= this.#range.from && agent < this.#range.to;
+    if (cell === undefined && !isOfTopology) return undefined;
+    const { ledger, view } = this.#dispatcher;
+    if (view.registry.state[agent] === VACANT_SEAT) return undefined;
+    if (cell !== undefined) this.end(cell, "restarted");
+    const behavior = isOfTopology ? this.#behaviorOf(agent) : (cell as AgentCell).origin;
+    const keeps = state === undefined ? this.#keepsSnapshot(agent, behavior) : state === "keep";
+    if (!keeps) this.checkpoints.forget(agent);
+    view.registry.restarts[agent]++;
+    ledger.counts[Count.RESTARTS]++;
+    this.#dispatcher.touch();
+    return this.#start(agent, behavior, cell?.parent, cell?.bornIn);
+  }
+
+  /**
+   * Ends the incarnation and starts the next from the last committed snapshot, as after a worker's death, or with a new
+   * state if there is none. The promise, if any, is that of the start.
+   */
+  renew(agent: number): Promise<void> | undefined {
+    const cell = this.cellOf(agent);
+    if (cell?.alive !== true) return undefined;
+    this.end(cell, "relieved of its task");
+    this.#dispatcher.view.registry.restarts[agent]++;
+    this.#dispatcher.ledger.counts[Count.RESTARTS]++;
+    this.#dispatcher.touch();
+    return this.#start(agent, cell.behavior, cell.parent);
+  }
+
+  /** Takes an agent offline until its delayed restart. Its mailbox keeps filling, within its limits. */
+  suspend(agent: number): void {
+    const cell = this.cellOf(agent);
+    if (cell === undefined) return;
+    this.end(cell, "restarting");
+    this.#dispatcher.view.registry.state[agent] = OFFLINE;
+  }
+
+  /**
+   * Halts an agent that is moving to another node. Its state no longer changes, and the message of an open turn waits
+   * with the others for {@link leave}.
+   */
+  halt(agent: number): void {
+    const cell = this.cellOf(agent);
+    if (cell?.alive !== true) return;
+    this.willEnd(cell, { reason: "moved" });
+    this.farewells.bid(cell);
+    this.#dispatcher.turns.cutOff(cell, false);
+    this.suspend(agent);
+  }
+
+  /** The children that an agent has spawned, the youngest first. */
+  childrenOf(agent: number): readonly number[] {
+    return this.#siblings.youngestFirst(agent);
+  }
+
+  /** Sets the reason that `cleanup` gets for an incarnation that is about to end. */
+  willEnd(cell: AgentCell, why: CleanupReason): void {
+    if (cell.behavior.cleanup !== undefined) this.#endings.set(cell, why);
+  }
+
+  /** Ends the current incarnation: its turn, timers, children and signal. The mailbox stays. */
+  end(cell: AgentCell, reason: Ending): void {
+    if (!cell.alive) return;
+    const { turns, stashes } = this.#dispatcher;
+    const { extras } = cell;
+    // Read it first: ending the turn clears it.
+    const controller = extras?.controller;
+    // A pending reload would convert, and might save, the half-changed state of the turn that is cut short.
+    if (extras?.nextBehavior !== undefined) delete extras.nextBehavior;
+    // The running turn's message counts as failed, and its caller is notified.
+    turns.spend(cell, reason);
+    cell.alive = false;
+    cell.busy = false;
+    this.#dispatcher.view.registry.currentSinceMs[cell.self] = 0;
+    for (const child of this.childrenOf(cell.self)) this.stopIndex(child, "stopped");
+    if (extras !== undefined) {
+      const error = new MeshError(
+        "MESH_INCARNATION_ENDED",
+        `this incarnation of ${cell.address} was ${reason}`,
+      );
+      controller?.abort(error);
+      extras.timers?.end(error);
+      stashes.empty(cell);
+    }
+    if (cell.behavior.cleanup === undefined) return;
+    const why = this.#endings.get(cell) ?? {
+      reason: this.#stopping ? "shutdown" : CLEANUP_REASONS[reason],
+    };
+    this.#endings.set(cell, why);
+    if (!this.#stateless.has(cell)) this.farewells.cleanUp(cell, cell.behavior, cell.state, why);
+  }
+
+  /** Stops an agent permanently: `stopped` runs, waiting messages become dead letters, and watchers are notified. */
+  stop(cell: AgentCell, reason: EndReason): void {
+    // An agent that waits for a restart (offline) or a restore has no incarnation, but has a mailbox and watchers.
+    const isOffline = this.#dispatcher.view.registry.state[cell.self] === OFFLINE;
+    if (!cell.alive && !isOffline && !this.#isUnrestored(cell.self)) return;
+    if (cell.alive) this.farewells.bid(cell);
+    if (this.#stopping) this.#dispatcher.turns.cutOff(cell, true);
+    this.end(cell, reason);
+    this.#close(cell, STOPPED, this.stoppedCode, reason);
+    if (cell.parent >= 0) this.#forgetChild(cell.parent, cell.self);
+  }
+
+  /** Quarantines an agent until an operator releases it; its messages become dead letters. */
+  quarantine(agent: number, reason: EndReason): void {
+    const cell = this.cellOf(agent);
+    if (cell !== undefined) {
+      this.end(cell, "quarantined");
+      this.#close(cell, QUARANTINED, DeadLetterCode.QUARANTINED, reason);
+    }
+  }
+
+  stopIndex(agent: number, reason: EndReason): void {
+    const cell = this.cellOf(agent);
+    if (cell !== undefined) this.stop(cell, reason);
+  }
+
+  #close(cell: AgentCell, state: number, code: number, reason: EndReason): void {
+    const { view, mailboxes, operations, burials } = this.#dispatcher;
+    const isElsewhere = view.placement[cell.self] !== view.thread;
+    view.registry.state[cell.self] = state;
+    // At shutdown the journal keeps the snapshot, so that the agent continues from it at the next start.
+    if (this.#stopping) this.checkpoints.leave(cell.self);
+    else if (!this.#keepsSnapshot(cell.self, cell.behavior)) this.checkpoints.forget(cell.self);
+    for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
+      if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
+      else if (isElsewhere) this.#dispatcher.inbox.passOn(slot);
+      else burials.bury(slot, code);
+    }
+    // An agent that moves to another node has not terminated.
+    if (!isElsewhere) this.watches.ended(cell.context.self, reason);
+    this.#dispatcher.touch();
+    if (!this.#stopping) this.#dispatcher.roles.ended(cell.self);
+  }
+
+  /** Stops after the current turn, or at once between turns. */
+  stopSoon(cell: AgentCell): void {
+    if (cell.slot === 0) this.failures.ended(cell);
+    else cell.more.stopping = true;
+  }
+
+  stopChild(parent: AgentCell, child: number): void {
+    const cell = this.cellOf(rowOfRef(this.#dispatcher.view.topology, child));
+    if (cell?.parent !== parent.self || cell.context.self !== child) {
+      throw new MeshError(
+        "MESH_NOT_A_CHILD",
+        `${parent.address} did not spawn actor ${child}: only a parent stops a child`,
+      );
+    }
+    this.stop(cell, "stopped");
+  }
+
+  /** Starts a child and returns its ref. */
+  spawn(parent: AgentCell, behavior: Behavior): number {
+    const { view } = this.#dispatcher;
+    const index = this.#places.take();
+    this.#siblings.add(parent.self, index);
+    parent.recordEffects()?.children.push(index);
+    seedProfile(view.registry, index, view.registry.class[parent.self]);
+    this.#start(index, behavior, parent.self, parent.turn);
+    return refOf(view.topology, view.registry, index);
+  }
+
+  #forgetChild(parent: number, child: number): void {
+    this.#siblings.remove(parent, child);
+    this.#spawned[child - this.#places.from] = undefined;
+  }
+
+  /** Stops all agents in reverse order of start. Resolves when the last hook has finished; main limits the wait. */
+  async stopAll(): Promise<void> {
+    this.#stopping = true;
+    this.#dispatcher.operations.leaveToJournal();
+    for (let i = this.#spawned.length - 1; i >= 0; i--) {
+      const cell = this.#spawned[i];
+      if (cell !== undefined) this.stop(cell, "stopped");
+    }
+    for (let i = this.#cells.length - 1; i >= 0; i--) {
+      const cell = this.#cells[i];
+      if (cell !== undefined) this.stop(cell, "stopped");
+    }
+    this.#dispatcher.commit();
+    await this.farewells.through();
+  }
+
+  watch(watcher: number, watched: number): void {
+    this.watches.watch(watcher, watched);
+  }
+
+  unwatch(watcher: number, watched: number): void {
+    this.watches.unwatch(watcher, watched);
+  }
+}

@@ -1,0 +1,258 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Behavior } from "../api/actor/behavior.ts";
+import { setCapabilities } from "../coordination/capability.ts";
+import type { AgentCell } from "./cell.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { noteActs } from "../operations/sector/pending-acts.ts";
+import type { SavedState } from "../runtime/dispatch/control-handler.ts";
+
+/** An agent as it was before its module was reloaded. */
+interface Before {
+  /** Its incarnation at the time; undefined if that was on a thread that has ended. */
+  readonly cell: AgentCell | undefined;
+  readonly behavior: Behavior;
+  readonly state: unknown;
+  /** The old version's snapshot of the state; undefined if it takes none. */
+  readonly snapshot: unknown;
+  /** A snapshot was in custody. */
+  readonly isSaved: boolean;
+}
+
+/** An agent that was switched on this thread. */
+interface Turned extends Before {
+  readonly cell: AgentCell;
+  /** Number of its last timer before the switch. */
+  readonly timer: number;
+}
+
+/**
+ * Switches a module's agents to another version between turns, all or none. States are converted with the old version's
+ * `snapshot` and the new version's `restore`, or kept as they are without those hooks.
+ */
+export class BehaviorSwap {
+  readonly #dispatcher: Dispatcher;
+  /** Rollback data for the latest switch, by agent. */
+  readonly #before = new Map<number, Turned>();
+  /** Agents whose rollback is pending until their restart or the end of their turn. */
+  readonly #owed = new Map<number, Before>();
+  /** The old version can read the new version's snapshots: they contain everything that its own did. */
+  #isReadable = true;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Switches `agents`; returns how many. If a state cannot be converted, undoes all switches and throws. */
+  forward(agents: Iterable<number>, next: Behavior): number {
+    this.#before.clear();
+    this.#isReadable = true;
+    try {
+      for (const agent of agents) this.#turnOver(agent, next);
+    } catch (error) {
+      for (const { cell, behavior, state, timer } of this.#before.values()) {
+        if (cell.extras !== undefined) delete cell.extras.nextBehavior;
+        cell.extras?.timers?.endAfter(timer);
+        const dropped = { behavior: cell.behavior, state: cell.state };
+        this.#set(cell, behavior, state);
+        this.#cleanUp(cell, dropped);
+      }
+      this.#before.clear();
+      throw error;
+    }
+    for (const before of this.#before.values()) {
+      before.cell.extras?.timers?.replace(before.timer);
+      this.#cleanUp(before.cell, before);
+    }
+    return this.#before.size;
+  }
+
+  /** The states from before the switch, for a replacement thread; empty if the old version can read the new ones. */
+  get unreadable(): readonly SavedState[] {
+    if (this.#isReadable) return [];
+    const { checkpoints } = this.#dispatcher.agents;
+    return [...this.#before.values()].flatMap(({ cell: { self }, snapshot }): SavedState[] =>
+      snapshot === undefined ? checkpoints.statesOf(self, self + 1) : [[self, snapshot]],
+    );
+  }
+
+  /**
+   * Rolls `agents` back to `old`, with their current states if possible, else with those from before the switch. A
+   * thread that started with the new version has those only from its predecessor's {@link unreadable}.
+   */
+  back(agents: Iterable<number>, old: Behavior, unreadable: readonly SavedState[]): number {
+    const befores = new Map<number, Before>(this.#before);
+    this.#before.clear();
+    const inherited = { cell: undefined, behavior: old, state: undefined, isSaved: true };
+    for (const [agent, snapshot] of unreadable)
+      if (!befores.has(agent)) befores.set(agent, { ...inherited, snapshot });
+    for (const agent of agents) this.#turnBack(agent, old, befores.get(agent));
+    return befores.size;
+  }
+
+  /** Commits to the new version, and drops the rollback data. */
+  settle(): void {
+    this.#before.clear();
+  }
+
+  /** Whether the agent must start with its state from before the switch; see {@link owed}. */
+  isOwed(agent: number): boolean {
+    return this.#owed.has(agent);
+  }
+
+  /** Takes that state; call it once. */
+  owed(cell: AgentCell): unknown {
+    const before = this.#owed.get(cell.self) as Before;
+    this.#owed.delete(cell.self);
+    cell.state = kept(before, cell);
+    this.#save(cell, before);
+    return cell.state;
+  }
+
+  /** Performs a switch that was deferred until the end of the agent's turn or `init`. */
+  late(cell: AgentCell): void {
+    const next = cell.extras?.nextBehavior;
+    if (next === undefined || cell.extras === undefined) return;
+    delete cell.extras.nextBehavior;
+    if (!cell.alive) return;
+    const before = this.#owed.get(cell.self);
+    this.#owed.delete(cell.self);
+    const timer = cell.extras.timers?.last ?? 0;
+    const { behavior, state } = cell;
+    try {
+      if (before !== undefined) this.#return(cell, next, before);
+      else if (this.#before.has(cell.self)) this.#turnOver(cell.self, next);
+      else this.#set(cell, next, converted(cell, next));
+      cell.extras.timers?.replace(timer);
+    } catch (error) {
+      // Fail outside the turn, which has just succeeded.
+      this.#dispatcher.standstill.whenGoing(() =>
+        queueMicrotask(() => {
+          if (cell.alive) this.#dispatcher.agents.fail(cell, error);
+        }),
+      );
+    }
+    this.#cleanUp(cell, { behavior, state });
+  }
+
+  /** Calls `cleanup` for an agent's previous state, if `restore` has replaced it. */
+  #cleanUp(cell: AgentCell, { behavior, state }: Pick<Before, "behavior" | "state">): void {
+    if (Object.is(cell.state, state)) return;
+    this.#dispatcher.agents.farewells.cleanUp(cell, behavior, state, { reason: "reloaded" });
+  }
+
+  #turnOver(agent: number, next: Behavior): void {
+    const { agents } = this.#dispatcher;
+    const cell = agents.cellOf(agent);
+    if (cell === undefined || !cell.alive) return;
+    const { behavior, state } = cell;
+    const snapshot = cell.busy ? undefined : structuredClone(behavior.snapshot?.(state));
+    const timer = cell.extras?.timers?.last ?? 0;
+    const isSaved = agents.checkpoints.has(agent);
+    this.#before.set(agent, { cell, behavior, state, snapshot, timer, isSaved });
+    if (cell.busy) {
+      cell.more.nextBehavior = next;
+      return;
+    }
+    this.#set(cell, next, converted(cell, next));
+    if (snapshot !== undefined && next.snapshot !== undefined)
+      this.#isReadable &&= holds(structuredClone(next.snapshot(cell.state)), snapshot);
+  }
+
+  #turnBack(agent: number, old: Behavior, before: Before | undefined): void {
+    const cell = this.#dispatcher.agents.cellOf(agent);
+    if (cell?.extras !== undefined) delete cell.extras.nextBehavior;
+    if (cell === undefined || !cell.alive) {
+      if (before !== undefined && !this.#continues(agent, cell, before)) this.#owe(agent, before);
+      return;
+    }
+    if (cell.behavior === (before?.behavior ?? old)) return;
+    if (!cell.busy) {
+      const { behavior, state } = cell;
+      this.#return(cell, old, before);
+      this.#cleanUp(cell, { behavior, state });
+      return;
+    }
+    cell.more.nextBehavior = old;
+    if (before === undefined) return;
+    if (this.#isSpoilt(cell, before)) this.#owe(agent, before);
+    else this.#owed.set(agent, before);
+  }
+
+  /** Whether the current state is unusable for a rollback: it was reinitialized, or the old version cannot read it. */
+  #isSpoilt(cell: AgentCell, before: Before): boolean {
+    if (!this.#isReadable) return true;
+    return cell !== before.cell && !this.#continues(cell.self, cell, before);
+  }
+
+  /** Whether an agent that has failed since the change has kept its state, in a form that the older version reads. */
+  #continues(agent: number, cell: AgentCell | undefined, before: Before): boolean {
+    const { checkpoints } = this.#dispatcher.agents;
+    if (!this.#isReadable || cell === undefined || before.cell === undefined) return false;
+    return checkpoints.has(agent) && checkpoints.survivesFailure(cell.behavior);
+  }
+
+  /** Marks the agent to start with its earlier state, and saves that in custody in case the thread dies first. */
+  #owe(agent: number, before: Before): void {
+    this.#owed.set(agent, before);
+    const { snapshot, isSaved } = before;
+    const { checkpoints } = this.#dispatcher.agents;
+    if (isSaved && snapshot !== undefined)
+      checkpoints.adoptStates(agent, agent + 1, [[agent, snapshot]]);
+  }
+
+  /** Rolls an agent back to `old` with its current state, or with that of `before` if `old` cannot read it. */
+  #return(cell: AgentCell, old: Behavior, before: Before | undefined): void {
+    const timer = cell.extras?.timers?.last ?? 0;
+    let state: unknown;
+    try {
+      const isLost = before !== undefined && this.#isSpoilt(cell, before);
+      state = isLost ? kept(before, cell) : converted(cell, old);
+    } catch {
+      cell.extras?.timers?.endAfter(timer);
+      state = before === undefined ? cell.state : kept(before, cell);
+    }
+    cell.extras?.timers?.replace(timer);
+    this.#set(cell, old, state);
+    if (before !== undefined) this.#save(cell, before);
+  }
+
+  /** Saves a snapshot again: the one in custody is the new version's, or was deleted with a failed incarnation. */
+  #save(cell: AgentCell, { isSaved }: Before): void {
+    const { agents } = this.#dispatcher;
+    const isWanted = isSaved || agents.checkpoints.has(cell.self);
+    if (isWanted && cell.behavior.snapshot !== undefined) agents.checkpoint(cell, false);
+  }
+
+  #set(cell: AgentCell, behavior: Behavior, state: unknown): void {
+    const { agents, view } = this.#dispatcher;
+    cell.behavior = behavior;
+    cell.state = state;
+    setCapabilities(view.registry, cell.self, agents.capabilities, behavior.capabilities ?? []);
+    noteActs(view.registry, cell.self, behavior);
+  }
+}
+
+/** Converts the state of `cell` for another version. */
+function converted(cell: AgentCell, next: Behavior): unknown {
+  const { behavior, state } = cell;
+  if (behavior.snapshot === undefined || next.restore === undefined) return state;
+  return next.restore(structuredClone(behavior.snapshot(state)), cell.context);
+}
+
+/** The agent's state from before the switch. */
+function kept({ behavior, state, snapshot }: Before, cell: AgentCell): unknown {
+  return snapshot === undefined || behavior.restore === undefined
+    ? state
+    : behavior.restore(structuredClone(snapshot), cell.context);
+}
+
+/** Whether `whole` contains everything in `part`; it may have more properties. */
+function holds(whole: unknown, part: unknown): boolean {
+  if (isDeepStrictEqual(whole, part)) return true;
+  if (!isPlain(whole) || !isPlain(part)) return false;
+  return Object.keys(part).every((name) => holds(whole[name], part[name]));
+}
+
+function isPlain(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && Object.getPrototypeOf(value ?? 0) === Object.prototype;
+}

@@ -1,0 +1,189 @@
+import type { Timer, Timers } from "../api/actor/context.ts";
+import { deadlineError, InvalidOptionError } from "../api/actor/errors.ts";
+import { CONTROL_RESUMED } from "../mailbox/layout.ts";
+import type { AgentCell } from "./cell.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
+
+interface Entry {
+  id: TimerId;
+  readonly message: unknown;
+  /** 0 for a one-shot timer. */
+  readonly periodMs: number;
+  dueMs: number;
+  /** The turn that started it ({@link AgentCell.turn}); NaN when none did. */
+  readonly turn: number;
+}
+
+/**
+ * One pending `sleep`. Many exist at once, so each is a single object that is both the timer target and a node in its
+ * agent's list of sleeps.
+ */
+class Sleep implements TimerTarget {
+  next: Sleep | undefined = undefined;
+  previous: Sleep | undefined = undefined;
+  readonly #timers: CellTimers;
+  /** Also rejects, by resolving with a rejected promise: not keeping `reject` saves the collector copying it. */
+  readonly #resolve: (over: Promise<never> | undefined) => void;
+  #id: TimerId = 0;
+
+  constructor(timers: CellTimers, resolve: (over: Promise<never> | undefined) => void) {
+    this.#timers = timers;
+    this.#resolve = resolve;
+  }
+
+  begin(delayMs: number, late: boolean, { wheel, ports }: Dispatcher): void {
+    this.#id = wheel.schedule(ports.clock.nowMs() + delayMs, this, late ? LATE : 0);
+  }
+
+  onTimer(data: number): void {
+    this.#timers.awake(this);
+    this.#resolve(data === LATE ? Promise.reject(deadlineError()) : undefined);
+  }
+
+  /** Rejects the sleep early. */
+  end(error: Error, { wheel }: Dispatcher): void {
+    wheel.cancel(this.#id);
+    this.#resolve(Promise.reject(error));
+  }
+}
+
+/** Timer data of a sleep that ends at its message's deadline. */
+const LATE = 1;
+
+/** The timers of one incarnation; all end with it. */
+export class CellTimers implements Timers<unknown>, TimerTarget {
+  readonly #cell: AgentCell;
+  /** Created with the first timer: most agents that wait only sleep. */
+  #entries: Map<number, Entry> | undefined = undefined;
+  #firstSleep: Sleep | undefined = undefined;
+  #key = 0;
+
+  constructor(cell: AgentCell) {
+    this.#cell = cell;
+  }
+
+  once(delayMs: number, message: unknown): Timer {
+    return this.#start(duration("delayMs", delayMs, 0), 0, this.#copyOf(message));
+  }
+
+  every(periodMs: number, message: unknown): Timer {
+    const period = duration("periodMs", periodMs, 1);
+    return this.#start(period, period, this.#copyOf(message));
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    const delay = duration("delayMs", delayMs, 0);
+    const leftMs = this.#cell.deadlineMs - this.#cell.clock.nowMs();
+    // A sleep that would outlast the message's deadline rejects at the deadline.
+    const late = leftMs < delay;
+    return new Promise<undefined>((resolve) => {
+      const sleep = new Sleep(this, resolve);
+      sleep.begin(late ? Math.max(0, leftMs) : delay, late, this.#cell.dispatcher);
+      sleep.next = this.#firstSleep;
+      if (sleep.next !== undefined) sleep.next.previous = sleep;
+      this.#firstSleep = sleep;
+      this.#cell.dispatcher.nudge();
+    });
+  }
+
+  /** Unlinks a finished sleep; its turn continues. */
+  awake(sleep: Sleep): void {
+    if (sleep.previous === undefined) this.#firstSleep = sleep.next;
+    else sleep.previous.next = sleep.next;
+    if (sleep.next !== undefined) sleep.next.previous = sleep.previous;
+    const { dispatcher, self } = this.#cell;
+    dispatcher.view.control[CONTROL_RESUMED] = self + 1;
+  }
+
+  /** Whether this incarnation has ever started a timer. */
+  get begun(): boolean {
+    return this.#key > 0;
+  }
+
+  /** Pending timers in start order, except those of the open turn, which will be repeated. */
+  waiting(): readonly { message: unknown; periodMs: number; dueMs: number }[] {
+    return [...(this.#entries?.values() ?? [])].filter(({ turn }) => turn !== this.#cell.turn);
+  }
+
+  /** Restores a saved timer; its message is already known to be encodable. */
+  resume(leftMs: number, periodMs: number, message: unknown): void {
+    this.#start(Math.max(0, leftMs), periodMs, message);
+  }
+
+  /** Copies and validates the message now: when the timer fires, no caller is left to get the error. */
+  #copyOf(message: unknown): unknown {
+    return this.#cell.dispatcher.answers.copyOf(message, "message");
+  }
+
+  /** The number of the latest timer; 0 before the first. */
+  get last(): number {
+    return this.#key;
+  }
+
+  /** Cancels the timers that were started after `last`. */
+  endAfter(last: number): void {
+    for (const key of this.#entries?.keys() ?? []) if (key > last) this.#cancel(key);
+  }
+
+  /** If any timer was started after `last`, cancels all timers up to `last`. */
+  replace(last: number): void {
+    if (this.#key === last) return;
+    for (const key of this.#entries?.keys() ?? []) if (key <= last) this.#cancel(key);
+  }
+
+  /** Cancels all timers, and rejects pending sleeps with `error`. */
+  end(error: Error): void {
+    const { dispatcher } = this.#cell;
+    for (const entry of this.#entries?.values() ?? []) dispatcher.wheel.cancel(entry.id);
+    this.#entries = undefined;
+    let sleep = this.#firstSleep;
+    this.#firstSleep = undefined;
+    for (; sleep !== undefined; sleep = sleep.next) sleep.end(error, dispatcher);
+  }
+
+  onTimer(key: number): void {
+    const entry = this.#entries?.get(key);
+    if (entry === undefined) return;
+    const { dispatcher, self } = this.#cell;
+    if (entry.periodMs === 0) {
+      this.#entries?.delete(key);
+    } else {
+      // Count from the due time, so that the period does not drift; missed periods are skipped.
+      entry.dueMs = Math.max(entry.dueMs + entry.periodMs, dispatcher.nowMs);
+      entry.id = dispatcher.wheel.schedule(entry.dueMs, this, key);
+    }
+    dispatcher.outbox.tell(self, self, entry.message, undefined, undefined);
+  }
+
+  #start(delayMs: number, periodMs: number, message: unknown): Timer {
+    const { wheel, ports } = this.#cell.dispatcher;
+    this.#cell.recordEffects();
+    const key = ++this.#key;
+    const dueMs = ports.clock.nowMs() + delayMs;
+    this.#entries ??= new Map();
+    this.#entries.set(key, {
+      id: wheel.schedule(dueMs, this, key),
+      message,
+      periodMs,
+      dueMs,
+      turn: this.#cell.turn,
+    });
+    this.#cell.dispatcher.nudge();
+    return {
+      cancel: () => this.#cancel(key),
+    };
+  }
+
+  #cancel(key: number): void {
+    const entry = this.#entries?.get(key);
+    if (entry === undefined) return;
+    this.#cell.dispatcher.wheel.cancel(entry.id);
+    this.#entries?.delete(key);
+  }
+}
+
+function duration(field: string, value: number, least: number): number {
+  if (typeof value === "number" && value >= least && value <= 2 ** 40) return value;
+  throw new InvalidOptionError(field, value, `ms from ${least} to ${2 ** 40}`);
+}

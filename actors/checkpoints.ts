@@ -1,0 +1,217 @@
+import type { Behavior } from "../api/actor/behavior.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import { addressOf } from "../coordination/address.ts";
+import { FRAME_BYTES, FRAME_DATA } from "../mailbox/frame.ts";
+import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
+import { FULL } from "../mailbox/ring.ts";
+import type { AgentCell } from "./cell.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { SavedState } from "../runtime/dispatch/control-handler.ts";
+
+/** A snapshot could not be saved. It fails one turn, and is no crash of the agent. */
+export class SnapshotError extends MeshError {}
+
+/**
+ * Keeps agents' snapshots in custody. A snapshot is taken in each turn and commits with that turn's cycle, so a
+ * replacement worker finds states and messages consistent with each other.
+ */
+export class Checkpoints {
+  readonly #dispatcher: Dispatcher;
+  /** Where an agent's newest snapshot is, by row; 0 without one. */
+  readonly #slots: Int32Array;
+  #words = 0;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    this.#slots = new Int32Array(dispatcher.view.topology.rows);
+  }
+
+  /** Words of custody that the snapshots use. */
+  get words(): number {
+    return this.#words;
+  }
+
+  /** Takes over what a predecessor left. */
+  adopt(slots: ReadonlyMap<number, number>): void {
+    for (const [agent, slot] of slots) this.#put(agent, slot);
+    this.#dispatcher.journal?.adopt(slots.keys());
+  }
+
+  /** Where an agent's newest snapshot is; 0 without one. */
+  slotOf(agent: number): number {
+    return this.#slots[agent];
+  }
+
+  has(agent: number): boolean {
+    return this.#slots[agent] !== 0;
+  }
+
+  /** Whether snapshots of this behavior outlive every restart, stop and quarantine that is not a requested reset. */
+  isKept({ onFailure }: Behavior): boolean {
+    return this.#dispatcher.journal !== undefined || onFailure === "restore";
+  }
+
+  /** Whether an agent of this behavior continues from its snapshot after a failure of its own. */
+  survivesFailure(behavior: Behavior): boolean {
+    return behavior.onFailure !== "init" && this.isKept(behavior);
+  }
+
+  /** Saves the agent's snapshot: {@link prepare} and {@link commit} in one. */
+  take(cell: AgentCell, durably = false): void {
+    this.commit(cell.self, this.prepare(cell), durably);
+  }
+
+  /**
+   * Writes the agent's snapshot into a slot that does not count until {@link commit}; {@link discard} frees it.
+   * Throws SnapshotError when it cannot be saved, and whatever the behavior's `snapshot` throws.
+   */
+  prepare(cell: AgentCell): number {
+    return this.#write(cell.self, cell.behavior.snapshot?.(cell.state));
+  }
+
+  /** Makes a prepared snapshot the agent's newest. `durably`: the turn that produced it was a durable one. */
+  commit(agent: number, slot: number, durably: boolean): void {
+    const { view, ledger, journal } = this.#dispatcher;
+    if (slot !== this.#slots[agent]) {
+      view.custody.stamp(slot, SlotState.CHECKPOINT, ledger.cycle);
+      this.leave(agent);
+      this.#put(agent, slot);
+    }
+    journal?.saved(agent, slot, durably);
+    this.#dispatcher.touch();
+  }
+
+  /** Frees a prepared snapshot whose turn has failed after all. */
+  discard(agent: number, slot: number): void {
+    if (slot !== this.#slots[agent]) this.#dispatcher.view.custody.free(slot);
+  }
+
+  /** Whether the newest snapshot is that of the agent's present state. */
+  isCurrent(cell: AgentCell): boolean {
+    if (!this.has(cell.self)) return false;
+    try {
+      const length = this.#dispatcher.codec.encode(
+        cell.behavior.snapshot?.(cell.state),
+        "snapshot",
+      );
+      return this.#equalsScratch(cell.self, length);
+    } catch {
+      return false;
+    }
+  }
+
+  #write(agent: number, snapshot: unknown): number {
+    const { codec, plan } = this.#dispatcher;
+    let length: number;
+    try {
+      length = codec.encode(snapshot, "snapshot");
+    } catch (cause) {
+      throw this.#error("MESH_SNAPSHOT_UNENCODABLE", agent, `cannot be encoded: ${textOf(cause)}`);
+    }
+    if (length > plan.maxPayloadBytes) {
+      const problem = `is ${length} bytes, at most ${plan.maxPayloadBytes} (maxPayloadBytes, --max-payload)`;
+      throw this.#error("MESH_SNAPSHOT_TOO_LARGE", agent, problem);
+    }
+    return this.#store(agent, length);
+  }
+
+  /** Copies `length` bytes of the codec's scratch buffer into custody. */
+  #store(agent: number, length: number): number {
+    const { codec, view } = this.#dispatcher;
+    const { custody } = view;
+    const slot = custody.allocate(FRAME_BYTES + length, true);
+    if (slot === FULL) {
+      // A turn that left the state unchanged needs no space.
+      if (this.has(agent) && this.#equalsScratch(agent, length)) return this.#slots[agent];
+      const problem =
+        `(${length} bytes) does not fit: the worker's ${custody.bytes.length} bytes of shared memory ` +
+        "are full (custodyBytes, --custody)";
+      throw this.#error("MESH_CUSTODY_FULL", agent, problem);
+    }
+    codec.copyTo(custody, slot + SLOT_FRAME + FRAME_DATA, length);
+    custody.describe(slot, agent, -1, 0);
+    custody.words[slot + SLOT_AUX] = length;
+    return slot;
+  }
+
+  #equalsScratch(agent: number, length: number): boolean {
+    const encoded = this.#dispatcher.codec.bytes.subarray(0, length);
+    return Buffer.compare(this.bytesOf(agent), encoded) === 0;
+  }
+
+  #error(code: string, agent: number, problem: string): SnapshotError {
+    const address = addressOf(this.#dispatcher.view.topology, agent);
+    return new SnapshotError(code, `snapshot of ${address} ${problem}`);
+  }
+
+  /** The encoded snapshot of an agent that has one: a view of custody, valid until the next one is saved. */
+  bytesOf(agent: number): Uint8Array {
+    const { custody } = this.#dispatcher.view;
+    const slot = this.#slots[agent];
+    const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
+    return custody.bytes.subarray(from, from + custody.words[slot + SLOT_AUX]);
+  }
+
+  /** Reinstates a copy of {@link bytesOf} as the agent's snapshot. Throws SnapshotError when custody is full. */
+  putBack(agent: number, bytes: Uint8Array): void {
+    this.#dispatcher.codec.adopt(bytes, bytes.length);
+    this.commit(agent, this.#store(agent, bytes.length), true);
+  }
+
+  /** The decoded snapshots of the agents [from, to), for a handoff to another node. */
+  statesOf(from: number, to: number): SavedState[] {
+    const states: SavedState[] = [];
+    for (let agent = from; agent < to; agent++)
+      if (this.has(agent)) states.push([agent, this.#snapshotOf(agent)]);
+    return states;
+  }
+
+  /** Replaces all snapshots of the agents [from, to) with the states that another node handed off. */
+  adoptStates(from: number, to: number, states: readonly SavedState[]): { adopted: number } {
+    for (let agent = from; agent < to; agent++) this.forget(agent);
+    for (const [agent, snapshot] of states) this.commit(agent, this.#write(agent, snapshot), true);
+    return { adopted: states.length };
+  }
+
+  /** Restores the state from the newest snapshot. */
+  restore(cell: AgentCell): unknown {
+    return cell.behavior.restore?.(this.#snapshotOf(cell.self), cell.context);
+  }
+
+  #snapshotOf(agent: number): unknown {
+    const { codec, view } = this.#dispatcher;
+    const { custody } = view;
+    const slot = this.#slots[agent];
+    return codec.decode(
+      custody.words,
+      custody.bytes,
+      slot + SLOT_FRAME + FRAME_DATA,
+      custody.words[slot + SLOT_AUX],
+    );
+  }
+
+  /** Deletes an agent's snapshot, also from the journal. */
+  forget(agent: number): void {
+    if (!this.has(agent)) return;
+    this.leave(agent);
+    this.#dispatcher.journal?.ended(agent);
+  }
+
+  /** Frees the snapshot's custody slot; the journal keeps its copy. */
+  leave(agent: number): void {
+    if (!this.has(agent)) return;
+    const slot = this.#slots[agent];
+    this.#words -= this.#dispatcher.view.custody.wordsOf(slot);
+    this.#dispatcher.giveBack(slot);
+    this.#slots[agent] = 0;
+  }
+
+  #put(agent: number, slot: number): void {
+    this.#slots[agent] = slot;
+    this.#words += this.#dispatcher.view.custody.wordsOf(slot);
+  }
+}
+
+function textOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

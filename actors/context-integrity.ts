@@ -1,0 +1,67 @@
+import type { AgentCell } from "./cell.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+
+/**
+ * Detects CONTEXT_CORRUPTION in this thread's agents. A context is hashed when its agent is first ready, and checked at
+ * each heartbeat and each start. On a mismatch the agent is restarted. If the hash still differs, the context's source
+ * has changed, and the agent is quarantined.
+ */
+export class Contexts {
+  readonly #dispatcher: Dispatcher;
+  /** Agents that were restarted for a mismatch and have not passed the check since. */
+  readonly #reloading = new Set<number>();
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /**
+   * Whether an agent's context matches its first hash; true for an agent without a context. If false, the agent has
+   * been restarted or quarantined.
+   */
+  isWhole(cell: AgentCell): boolean {
+    if (cell.behavior.context === undefined) return true;
+    const { registry } = this.#dispatcher.view;
+    const hash = this.#hashOf(cell);
+    const known = registry.contextHash[cell.self];
+    if (known === 0) registry.contextHash[cell.self] = hash;
+    if (known === 0 || known === hash) {
+      this.#reloading.delete(cell.self);
+      return true;
+    }
+    this.#mend(cell.self, known, hash);
+    return false;
+  }
+
+  /** Drops the reference hash at an operator's restart, so that the next loaded context becomes the reference. */
+  forget(agent: number): void {
+    this.#dispatcher.view.registry.contextHash[agent] = 0;
+    this.#reloading.delete(agent);
+  }
+
+  #mend(agent: number, known: number, hash: number): void {
+    const { agents } = this.#dispatcher;
+    const what = `the hash of its context is ${hexOf(hash)}, expected ${hexOf(known)}`;
+    if (this.#reloading.delete(agent)) {
+      const text = `${what}, after it was loaded again too`;
+      agents.failures.quarantine(agent, text, "CONTEXT_CORRUPTION");
+      return;
+    }
+    this.#reloading.add(agent);
+    agents.failures.found(agent, what, "reload", "CONTEXT_CORRUPTION", true);
+    agents.restart(agent);
+  }
+
+  /** FNV-1a of the encoded context; never 0, which means no hash. Throws if the context cannot be encoded. */
+  #hashOf(cell: AgentCell): number {
+    const { codec } = this.#dispatcher;
+    const length = codec.encode(cell.behavior.context?.(cell.state), "context");
+    let hash = 0x811c9dc5;
+    for (let i = 0; i < length; i++) hash = Math.imul(hash ^ codec.bytes[i], 0x01000193);
+    return hash >>> 0 || 1;
+  }
+}
+
+function hexOf(hash: number): string {
+  return hash.toString(16).padStart(8, "0");
+}

@@ -1,0 +1,78 @@
+import type { Envelope, OperationEnvelope, Priority } from "../api/actor/context.ts";
+import { rowOfRef, senderRefOf } from "../coordination/child-ref.ts";
+import { firstNameAt } from "../mailbox/origin-id.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DEADLINE_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  framePriority,
+} from "../mailbox/frame.ts";
+import { SLOT_FRAME } from "../mailbox/layout.ts";
+import { causationIdOf, messageIdOf } from "../thread/message-id.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+
+/**
+ * The envelope of the message in `slot`. Rarely used fields are getters on the class, because defining accessors on
+ * each object costs twenty times as much.
+ */
+export class SlotEnvelope implements Envelope {
+  readonly sender: Envelope["sender"];
+  readonly sequence: number;
+  readonly priority: Priority;
+  readonly createdMs: number;
+  readonly deadlineMs: number;
+  readonly redelivered: boolean;
+  readonly messageId: string;
+  readonly lamport: number;
+  declare readonly operation?: OperationEnvelope;
+  readonly #dispatcher: Dispatcher;
+  readonly #slot: number;
+  readonly #self: number;
+
+  constructor(dispatcher: Dispatcher, slot: number, self: number) {
+    const { custody, topology, registry } = dispatcher.view;
+    const word = slot + SLOT_FRAME;
+    const double = word >>> 1;
+    const type = custody.words[word + FRAME_TYPE];
+    const source = custody.words[word + FRAME_SOURCE];
+    const isOperation = frameKind(type) === FrameKind.OPERATION;
+    const operation = isOperation ? dispatcher.operations.envelopeOf(slot, self) : undefined;
+    const sequence = custody.doubles[double + FRAME_SEQUENCE_F64];
+    const isOutside = source < 0 || source === topology.orchestrator;
+    this.sender = isOutside ? undefined : senderRefOf(topology, registry, source, sequence);
+    this.sequence = sequence;
+    this.priority = framePriority(type) as Priority;
+    this.createdMs = custody.doubles[double + FRAME_CREATED_F64];
+    this.deadlineMs = custody.doubles[double + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
+    this.redelivered = (frameFlags(type) & FrameFlag.REDELIVERED) !== 0;
+    this.messageId = operation?.id ?? messageIdOf(topology, source, this.sequence);
+    this.lamport = dispatcher.lamport;
+    if (operation !== undefined) this.operation = operation;
+    this.#dispatcher = dispatcher;
+    this.#slot = slot;
+    this.#self = self;
+  }
+
+  get causationId(): string | undefined {
+    const { view } = this.#dispatcher;
+    const source = rowOfRef(view.topology, this.sender ?? view.topology.orchestrator);
+    return causationIdOf(view, source, this.sequence);
+  }
+
+  get originId(): string {
+    const { custody, topology } = this.#dispatcher.view;
+    if (this.operation !== undefined) return this.operation.id;
+    const [source, sequence, createdMs] = firstNameAt(custody, this.#slot + SLOT_FRAME);
+    return `${messageIdOf(topology, source, sequence)} ${createdMs}`;
+  }
+
+  get granted(): readonly string[] {
+    return this.#dispatcher.admittance.granted(this.#self, this.#slot);
+  }
+}

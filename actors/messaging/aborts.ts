@@ -1,0 +1,113 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import { firstNameAt } from "../../mailbox/origin-id.ts";
+import { FRAME_SOURCE, FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { DeadLetterCode } from "./dead-letter-code.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+
+/** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
+export interface AbortRequest {
+  readonly verb: "abort";
+  readonly sequence: number;
+  readonly createdMs: number;
+}
+
+/** An abort may overtake its ask, so it is remembered for at least this long, ms. */
+const EXPECTED_MS = 60_000;
+/** Early aborts that a thread remembers per period. Beyond that, their asks run if they arrive. */
+const MAX_EXPECTED = 65_536;
+
+/** Delivers the abort of an ask to its agent: a waiting message expires, and a running turn's signal aborts. */
+export class Aborts {
+  readonly #dispatcher: Dispatcher;
+  /** Aborted asks that were not found: they are still in transit, or were answered meanwhile. */
+  #expected = new Set<string>();
+  /** The same for the previous period. */
+  #older = new Set<string>();
+  /** Whether {@link drops} can be true at all. */
+  isExpecting = false;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** The caller's side: `asker` no longer waits for the ask that it sent to `target`. */
+  send(asker: number, target: number, sequence: number, createdMs: number): void {
+    const { view, outbox, standstill } = this.#dispatcher;
+    standstill.whenGoing(() => {
+      if (outbox.expireAsk(sequence)) return;
+      const request: AbortRequest = { verb: "abort", sequence, createdMs };
+      if (view.thread !== 0 && view.placement[target] === view.thread)
+        this.receive(asker, target, request);
+      else outbox.control(target, 0, request, asker);
+      this.#dispatcher.nudge();
+    });
+  }
+
+  /** The agent's side. Only the ask's own sender can abort it. */
+  receive(asker: number, agent: number, { sequence, createdMs }: AbortRequest): void {
+    const { agents, mailboxes, burials } = this.#dispatcher;
+    const key = keyOf(asker, sequence, createdMs);
+    const isIt = (slot: number): boolean => {
+      const name = this.#nameOf(slot);
+      return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
+    };
+    const cell = agents.cellOf(agent);
+    if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
+      // Reading `signal` creates it, for a turn that reads it only later.
+      if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
+      return;
+    }
+    const stash = cell?.extras?.stash ?? [];
+    const stashed = stash.findIndex(isIt);
+    const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isIt);
+    if (slot !== EMPTY) burials.bury(slot, DeadLetterCode.EXPIRED);
+    else this.#expect(key);
+  }
+
+  /** Whether the message that has just arrived is an ask whose abort came first. */
+  drops(slot: number): boolean {
+    const name = this.#nameOf(slot);
+    if (name === undefined) return false;
+    const key = keyOf(...name);
+    return this.#expected.delete(key) || this.#older.delete(key);
+  }
+
+  #expect(key: string): void {
+    if (this.#expected.size < MAX_EXPECTED) this.#expected.add(key);
+    if (!this.isExpecting) this.#forgetLater();
+  }
+
+  #forgetLater(): void {
+    const { wheel, nowMs } = this.#dispatcher;
+    const onTimer = (): void => {
+      this.#older = this.#expected;
+      this.#expected = new Set();
+      this.isExpecting = false;
+      if (this.#older.size > 0) this.#forgetLater();
+    };
+    this.isExpecting = true;
+    wheel.schedule(nowMs + EXPECTED_MS, { onTimer }, 0);
+  }
+
+  /** Undefined unless the message is an ask. The sender is the frame's: another node knows a child by its parent. */
+  #nameOf(slot: number): readonly [number, number, number] | undefined {
+    const { custody } = this.#dispatcher.view;
+    const at = slot + SLOT_FRAME;
+    if (frameKind(custody.words[at + FRAME_TYPE]) !== FrameKind.ASK) return undefined;
+    const [, sequence, createdMs] = firstNameAt(custody, at);
+    return [custody.words[at + FRAME_SOURCE], sequence, createdMs];
+  }
+}
+
+function keyOf(asker: number, sequence: number, createdMs: number): string {
+  return `${asker} ${sequence} ${createdMs}`;
+}
+
+/** Named "AbortError" like a standard abort reason, because libraries check that name. */
+function abortError(): MeshError {
+  const error = new MeshError("MESH_ABORTED", "the caller has aborted the ask");
+  error.name = "AbortError";
+  return error;
+}

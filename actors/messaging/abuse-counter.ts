@@ -1,0 +1,41 @@
+import type { FailureClass } from "../../supervisors/failure-classes.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+
+/** Refusals of one sender within the window that make one anomaly: an honest agent may try a bad token a few times. */
+const REFUSALS_AN_ANOMALY = 10;
+const WINDOW_MS = 60_000;
+/** Senders that are tracked; beyond that, the oldest is dropped. */
+const MOST_SENDERS = 1_024;
+
+/**
+ * Counts each agent's refused sends, and reports every tenth refusal to main. Several reports of the class
+ * BYZANTINE_BEHAVIOR, such as forged tokens, make a rogue agent (`coordination/anomaly-tree.ts`).
+ */
+export class Suspicions {
+  readonly #dispatcher: Dispatcher;
+  readonly #refused = new Map<number, { count: number; readonly sinceMs: number }>();
+
+  readonly #failure: FailureClass | undefined;
+
+  constructor(dispatcher: Dispatcher, failure: FailureClass | undefined) {
+    this.#failure = failure;
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Counts a refusal for `sender`; `why` is human-readable. */
+  note(sender: number, why: string): void {
+    const { nowMs, agents } = this.#dispatcher;
+    let known = this.#refused.get(sender);
+    if (known === undefined || nowMs - known.sinceMs > WINDOW_MS) {
+      known = { count: 0, sinceMs: nowMs };
+      this.#refused.delete(sender);
+      this.#refused.set(sender, known);
+      if (this.#refused.size > MOST_SENDERS)
+        this.#refused.delete(this.#refused.keys().next().value as number);
+    }
+    known.count++;
+    if (known.count % REFUSALS_AN_ANOMALY !== 0) return;
+    const text = `${known.count} refused within a minute, the last: ${why}`;
+    agents.failures.found(sender, text, "watch", this.#failure, false);
+  }
+}

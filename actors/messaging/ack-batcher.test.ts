@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
+import { twoThreads } from "../../test/two-threads.ts";
+import { viewMemory } from "../../thread/memory.ts";
+import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { FramePlacer } from "./frame-router.ts";
+import { emptyHeader } from "../../mailbox/header.ts";
+import { succeed } from "../../runtime/dispatch/crash-recovery.ts";
+
+const RECEIPTS = [1, 2, 3];
+
+/** Main has told an agent of the shard something of other nodes, with these receipts. */
+async function told() {
+  const threads = await twoThreads({});
+  const { main } = threads;
+  const finished: number[] = [];
+  main.gateway = {
+    take: () => false,
+    answered: () => false,
+    finished: (receipt) => finished.push(receipt),
+    departures: { holdsBack: () => false, keep: () => false },
+  };
+  const frames = new FramePlacer(main);
+  for (const receipt of RECEIPTS) {
+    const sequence = main.outbox.nextSequence();
+    const header = { ...emptyHeader(), kind: FrameKind.TELL, target: 1, source: -1, sequence };
+    const length = frames.encode(header, { receipt });
+    header.flags |= FrameFlag.RECEIPT;
+    header.operation = receipt;
+    expect(frames.place(header, length)).toBe(true);
+  }
+  main.commit();
+  return { ...threads, finished };
+}
+
+function fillLaneToMain(shard: Dispatcher): void {
+  while (shard.outbox.waiting === 0) {
+    shard.outbox.incidents(["x".repeat(500)]);
+    shard.commit();
+  }
+}
+
+function successorOf(main: Dispatcher, { ports }: Dispatcher): Dispatcher {
+  const view = viewMemory(main.plan, 1, 2);
+  view.control[CONTROL_EPOCH] = 2;
+  const successor = new Dispatcher(main.plan, view, ports);
+  succeed(successor, { blameless: true, current: 0 }).redeliver();
+  return successor;
+}
+
+test("receipts that wait for room on the way to main are told by the successor of their thread", async () => {
+  const { main, shard, settle, finished } = await told();
+  fillLaneToMain(shard);
+  for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
+  expect(shard.ledger.counts[0]).toBe(RECEIPTS.length);
+  settle([main, successorOf(main, shard)]);
+  expect(finished).toEqual(RECEIPTS);
+});
+
+test("so is an answer, and whoever asked hears it", async () => {
+  const { main, shard, settle } = await twoThreads({
+    receive: () => ({ state: 1 as const, value: "done" }),
+  });
+  const { orchestrator } = main.view.topology;
+  const asked = new Promise((resolve, reject) => {
+    const id = main.asks.open(-1, -1, 0, 0, resolve, reject);
+    main.outbox.ask(orchestrator, 1, "do it", 1, id, 0, undefined, -1);
+  });
+  main.commit();
+  fillLaneToMain(shard);
+  for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
+  expect(shard.ledger.counts[0]).toBe(1);
+  settle([main, successorOf(main, shard)]);
+  expect(await asked).toMatchObject({ state: 1, value: "done" });
+});
+
+test("and once each by a thread that lives on", async () => {
+  const { main, shard, settle, finished } = await told();
+  fillLaneToMain(shard);
+  for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
+  expect(finished).toEqual([]);
+  settle([main, shard]);
+  expect(finished).toEqual(RECEIPTS);
+  expect(shard.outbox.waiting).toBe(0);
+});

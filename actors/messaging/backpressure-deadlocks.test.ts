@@ -1,0 +1,51 @@
+import { assert, describe, test } from "vitest";
+import { createRegistry } from "../../coordination/registry.ts";
+import { createTopology } from "../../coordination/topology.ts";
+import { createMemory, planLanes } from "../../thread/memory.ts";
+import type { AgentCell } from "../cell.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { emptyHeader } from "../../mailbox/header.ts";
+import { HeldTurns } from "./backpressure-deadlocks.ts";
+
+/** Cells of the first agents of a mesh that has just been made, and what holds their turns. */
+function agentsOf(count: number): { cells: readonly AgentCell[]; held: HeldTurns } {
+  const topology = createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: count });
+  const memory = createMemory(topology, 2, planLanes(2, 1024), 65_536, "arrival");
+  const registry = createRegistry(memory.registry, topology.rows);
+  const ended: AgentCell[] = [];
+  const turns = { onSendsDone: (cell: AgentCell) => ended.push(cell) };
+  const held = new HeldTurns({ view: { registry }, turns } as unknown as Dispatcher);
+  const cells = Array.from({ length: count }, (_, self) => ({ self, sendsWaiting: 1 }));
+  return { cells: cells as unknown as readonly AgentCell[], held };
+}
+
+/** Whether it closes a ring that `cell` waits for `target`. */
+function waits(held: HeldTurns, cell: AgentCell, target: number): boolean {
+  held.note({ cell, header: { ...emptyHeader(), target } });
+  return held.isRing(cell.self, target);
+}
+
+describe("agents that wait for room at each other", () => {
+  test("are a ring when the last one waits for the first, however many are between", () => {
+    const { cells, held } = agentsOf(5);
+    const rings = cells.map((cell) => waits(held, cell, (cell.self + 1) % 5));
+    assert.deepEqual(rings, [false, false, false, false, true]);
+    held.release(cells[4], 0);
+    assert.isFalse(waits(held, cells[3], 4));
+  });
+
+  test("are in the way of who waits for one of them from outside of the ring, and of its own messages", () => {
+    const { cells, held } = agentsOf(4);
+    assert.isFalse(waits(held, cells[1], 2));
+    assert.isFalse(waits(held, cells[0], 1));
+    assert.isTrue(waits(held, cells[2], 1));
+    assert.isTrue(waits(held, cells[0], 1));
+    assert.isTrue(held.isRing(1, 1));
+    assert.isFalse(held.isRing(3, 3));
+  });
+
+  test("are none when one of them waits for nobody, as far as is known here", () => {
+    const { cells, held } = agentsOf(3);
+    for (const cell of cells.slice(0, 2)) assert.isFalse(waits(held, cell, 2));
+  });
+});

@@ -1,0 +1,191 @@
+import type { SendOptions, TellOptions } from "../../api/actor/context.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { DROPPED, type Receipt } from "../../api/actor/receipt.ts";
+import { type Conflict, type ConflictDetail, conflict } from "../../api/actor/result.ts";
+import { addressOf } from "../../coordination/address.ts";
+import { capabilitiesOf, hasCapability, MAX_CAPABILITIES } from "../../coordination/capability.ts";
+import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
+import { FRAME_SOURCE } from "../../mailbox/frame.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { MAX_TOKEN_BYTES, type TrustedToken, useFault } from "../../trust/crypto/token-chain.ts";
+import { isForged } from "../../trust/lanes/token-checks.ts";
+import type { AgentCell } from "../cell.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+
+const NOTHING: readonly string[] = Object.freeze([]);
+/** Whether a message must be wrapped with its required capabilities or its token. */
+export function isEnclosing(options: SendOptions | undefined): options is SendOptions & object {
+  return (
+    options !== undefined &&
+    (options.requiresCapabilities !== undefined || options.token !== undefined)
+  );
+}
+
+/**
+ * Checks capabilities and tokens twice: on the sender's thread before routing, using the registry, and on the
+ * recipient's thread before the turn. A refusal is a CONFLICT (`CAPABILITY_MISMATCH`), which is recorded and answers
+ * the ask. Messages that require nothing, sent to agents that guard nothing, bypass this class.
+ *
+ * A refused `tell` is `dropped`, or completed without a turn. In the conflict, `expected` lists the capabilities that
+ * the recipient lacks, or is `{ token: names }`, and `received` says what was wrong. Messages from outside the mesh,
+ * and those that an agent sends itself, need no token.
+ */
+export class Admittance {
+  readonly #dispatcher: Dispatcher;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** `Outbox.tell` for a message with required capabilities or a token. A refused one is dropped and recorded. */
+  tell(
+    source: number,
+    target: number,
+    message: unknown,
+    options: TellOptions,
+    cell: AgentCell | undefined,
+    tag?: number,
+  ): Receipt {
+    const enclosed = this.enclose(source, target, message, options, "tell");
+    if ("type" in enclosed) return DROPPED;
+    return this.#dispatcher.outbox.tell(source, target, enclosed, options, cell, tag);
+  }
+
+  /**
+   * Wraps the message for sending. If the check fails, records the conflict and returns it instead. Throws
+   * InvalidOptionError.
+   */
+  enclose(
+    source: number,
+    target: number,
+    message: unknown,
+    options: SendOptions,
+    via: "tell" | "ask",
+  ): EnclosedMessage | ConflictDetail {
+    const { requiresCapabilities: requires = NOTHING } = options;
+    checkRequires(requires);
+    const token = options.token === undefined ? undefined : bytesOfToken(options.token);
+    const detail =
+      this.#lacking(target, requires) ??
+      (token === undefined ? undefined : this.#unserved(source, target, token, requires));
+    if (detail === undefined) return new EnclosedMessage(requires, token, message);
+    const { ledger, conflicts, view } = this.#dispatcher;
+    // No shard counts conflicts of main's own sends.
+    if (view.thread !== 0) ledger.counts[Count.CONFLICTS]++;
+    conflicts.unsent(target, source, via, message, detail);
+    return detail;
+  }
+
+  /** Why the agent must not handle the message in `slot`; undefined when it may. */
+  refusal(cell: AgentCell, slot: number, message: unknown): Conflict | undefined {
+    const { self, behavior } = cell;
+    const enclosed = message instanceof EnclosedMessage ? message : undefined;
+    const requires = enclosed?.requires ?? NOTHING;
+    const lacking = this.#lacking(self, requires);
+    if (lacking !== undefined) return conflict(lacking);
+    const source = this.#sourceOf(slot);
+    if (this.#isTrustedWithAll(source, self)) return undefined;
+    const guarded = guardedOf(behavior.guarded, EnclosedMessage.contentOf(message));
+    const token = enclosed?.token;
+    if (token !== undefined) {
+      const needs = guarded.length === 0 ? requires : [...guarded, ...requires];
+      const detail = this.#unserved(source, self, token, needs);
+      return detail && conflict(detail);
+    }
+    return guarded.length === 0 ? undefined : conflict(withoutToken(guarded, "none"));
+  }
+
+  /** The capabilities that the sender of the message in `slot` is granted at this agent. */
+  granted(self: number, slot: number): readonly string[] {
+    const { inbox, view, agents, nowMs } = this.#dispatcher;
+    const { words, bytes } = view.custody;
+    const source = this.#sourceOf(slot);
+    const message = inbox.decodeWhole(words, bytes, slot + SLOT_FRAME);
+    if (this.#isTrustedWithAll(source, self)) {
+      const guarded = agents.cellOf(self)?.behavior.guarded;
+      return guardedOf(guarded, EnclosedMessage.contentOf(message));
+    }
+    const token = message instanceof EnclosedMessage ? message.token : undefined;
+    if (token === undefined) return NOTHING;
+    const found = this.#check(token, source);
+    if (typeof found === "string") return NOTHING;
+    const use = { sender: source, target: self, needs: NOTHING, nowMs };
+    return useFault(found, use) === undefined ? found.capabilities : NOTHING;
+  }
+
+  #sourceOf(slot: number): number {
+    return this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_SOURCE];
+  }
+
+  /** Messages from outside come from the owner of the mesh, and an agent needs no token to send to itself. */
+  #isTrustedWithAll(source: number, self: number): boolean {
+    return source < 0 || source === self || source === this.#dispatcher.view.topology.orchestrator;
+  }
+
+  #lacking(row: number, requires: readonly string[]): ConflictDetail | undefined {
+    if (requires.length === 0) return undefined;
+    const { agents, view } = this.#dispatcher;
+    const table = agents.capabilities;
+    const { registry } = view;
+    const has = (name: string): boolean => hasCapability(registry, row, table.bitOf(name));
+    if (requires.every(has)) return undefined;
+    // List only the missing ones: the resolution strategy removes all of `expected` from the agent.
+    const expected = requires.filter((name) => !has(name));
+    const received = capabilitiesOf(registry, row, table);
+    return { type: "CAPABILITY_MISMATCH", expected, received };
+  }
+
+  #unserved(
+    sender: number,
+    target: number,
+    token: Uint8Array,
+    needs: readonly string[],
+  ): ConflictDetail | undefined {
+    if (this.#isTrustedWithAll(sender, target)) return undefined;
+    const { nowMs, view } = this.#dispatcher;
+    const found = this.#check(token, sender);
+    const fault =
+      typeof found === "string" ? found : useFault(found, { sender, target, needs, nowMs });
+    if (fault === undefined) return undefined;
+    // Forged, or stolen.
+    if (isForged(fault) || fault === "holder")
+      this.#dispatcher.suspicions.note(sender, `a token, ${fault}`);
+    if (typeof found === "string") return withoutToken(needs, found);
+    const holder = addressOf(view.topology, found.holderRow);
+    return withoutToken(needs, fault === "holder" ? `one that ${holder} holds` : fault);
+  }
+
+  #check(token: Uint8Array, sender: number): TrustedToken | string {
+    const { trust, nowMs } = this.#dispatcher;
+    return trust?.tokens.check(token, sender, nowMs) ?? "the mesh verifies none: trust is off";
+  }
+}
+
+/** `expected` is not a plain list here, or the agent would lose capabilities because its sender lacks a token. */
+function withoutToken(needs: readonly string[], received: string): ConflictDetail {
+  const token = needs.length === 0 ? "one that holds" : needs;
+  return { type: "CAPABILITY_MISMATCH", expected: { token }, received };
+}
+
+function guardedOf(
+  guarded: readonly string[] | ((message: never) => readonly string[]) | undefined,
+  message: unknown,
+): readonly string[] {
+  if (typeof guarded !== "function") return guarded ?? NOTHING;
+  const names = guarded(message as never);
+  if (Array.isArray(names)) return names;
+  throw new TypeError(`guarded returned ${typeof names}: expected a list of names`);
+}
+
+function checkRequires(requires: readonly string[]): void {
+  const isList = Array.isArray(requires) && requires.length <= MAX_CAPABILITIES;
+  if (isList && requires.every((name) => typeof name === "string" && name !== "")) return;
+  throw new InvalidOptionError("requiresCapabilities", requires, "a list of at most 64 names");
+}
+
+/** A token's bytes, given bytes or base64url text; InvalidOptionError for anything else. */
+export function bytesOfToken(token: Uint8Array | string): Uint8Array {
+  const bytes = typeof token === "string" ? Buffer.from(token, "base64url") : token;
+  if (bytes instanceof Uint8Array && bytes.length <= MAX_TOKEN_BYTES) return bytes;
+  throw new InvalidOptionError("token", typeof token, "the bytes of a token, or its text");
+}

@@ -1,0 +1,41 @@
+import type { DeadLetterReason } from "../../api/mesh/mesh-api.ts";
+
+/** Reasons as they travel in a frame; journals store these positions, so new ones go at the end. */
+export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
+  "mailbox-full",
+  "dropped-oldest",
+  "expired",
+  "stopped",
+  "quarantined",
+  "poison",
+  "unknown-actor",
+  "undecodable",
+  "mesh-stopping",
+  "capability",
+  "circuit-open",
+  "volatile",
+  "untrusted",
+  "revoked",
+  "refused",
+];
+
+export const DeadLetterCode = {
+  MAILBOX_FULL: 0,
+  DROPPED_OLDEST: 1,
+  EXPIRED: 2,
+  STOPPED: 3,
+  QUARANTINED: 4,
+  POISON: 5,
+  UNKNOWN_ACTOR: 6,
+  UNDECODABLE: 7,
+  MESH_STOPPING: 8,
+  CAPABILITY: 9,
+  CIRCUIT_OPEN: 10,
+  VOLATILE: 11,
+  UNTRUSTED: 12,
+  REVOKED: 13,
+  REFUSED: 14,
+} as const;
+
+/** In `hash` of a DEAD_LETTER frame: the journal stores the letter, and `createdMs` holds its origin. */
+export const STORED_LETTER = 1;

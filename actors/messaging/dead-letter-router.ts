@@ -1,0 +1,208 @@
+import {
+  FRAME_BYTES,
+  FRAME_DATA,
+  FRAME_OPERATION_F64,
+  FRAME_PAYLOAD,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import { DeadLetterCode, STORED_LETTER } from "./dead-letter-code.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { GATEWAY_IDS } from "./gateway.ts";
+import { doubleAt, type Header, writeHeader } from "../../mailbox/header.ts";
+
+/** Bytes of stored dead letters that may wait for space on the lane to main; more are listed after the next start. */
+const MAX_WAITING_BYTES = 64 * 1024 * 1024;
+
+const CARRIED = FrameFlag.NOTHING | FrameFlag.NUMBER;
+
+/** The reason given to a rejected ask, by dead-letter code. */
+const REFUSALS: Readonly<Record<number, string>> = {
+  [DeadLetterCode.MAILBOX_FULL]: "its mailbox is full",
+  [DeadLetterCode.DROPPED_OLDEST]: "it made room in its mailbox for newer messages",
+  [DeadLetterCode.STOPPED]: "it has stopped",
+  [DeadLetterCode.QUARANTINED]: "it is in quarantine",
+  [DeadLetterCode.POISON]:
+    "the message killed its worker too often, by a crash or by running longer than watchdogMs",
+  [DeadLetterCode.MESH_STOPPING]: "the mesh is stopping",
+  [DeadLetterCode.UNKNOWN_ACTOR]: "there is no such actor",
+  [DeadLetterCode.VOLATILE]: "it was lost with its worker",
+  [DeadLetterCode.UNTRUSTED]: "its sender is not trusted",
+  [DeadLetterCode.REVOKED]: "its keys are revoked",
+  [DeadLetterCode.UNDECODABLE]: "the message could not be decoded",
+};
+
+/** Counts undeliverable messages, routes them to main's dead letters and rejects their asks. */
+export class Burials {
+  readonly #dispatcher: Dispatcher;
+  /** Counts, by reason, of dead letters that could not be sent to main because the lane was full. */
+  readonly #unlisted = new Map<number, number>();
+  /** Frames of stored dead letters that wait for space on that lane: main must list every one of them. */
+  readonly #waiting: Uint8Array[] = [];
+  #waitingBytes = 0;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Dead-letters a message in custody, and rejects it if it is an ask. */
+  bury(slot: number, code: number): void {
+    const { view, ledger, trust } = this.#dispatcher;
+    const { words, doubles, bytes } = view.custody;
+    const at = slot + SLOT_FRAME;
+    if (code === DeadLetterCode.REVOKED) trust?.refusedRevoked();
+    if (frameKind(words[at + FRAME_TYPE]) === FrameKind.ASK) {
+      if (code !== DeadLetterCode.EXPIRED)
+        this.#dispatcher.answers.refuse(
+          slot,
+          FrameFlag.REFUSED,
+          REFUSALS[code] ?? "it was refused",
+        );
+      // An ask from another node: main tracks it until it ends, and no answer will tell it, so request a receipt.
+      else if (doubles[(at >>> 1) + FRAME_OPERATION_F64] >= GATEWAY_IDS)
+        words[at + FRAME_TYPE] |= FrameFlag.RECEIPT << 16;
+    }
+    ledger.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
+    // A durable message that a shutdown cuts off stays in the journal for the next start.
+    if (code === DeadLetterCode.MESH_STOPPING) words[at + FRAME_TYPE] &= ~(FrameFlag.DURABLE << 16);
+    const mark = this.#markOf(words, doubles, at, code);
+    this.#sendDeadLetter(words, doubles, bytes, at, code, mark !== undefined);
+    if (mark !== undefined) this.#dispatcher.journal?.deadIn(slot, mark);
+    this.#dispatcher.finish(slot, false);
+  }
+
+  /**
+   * Dead-letters a message that never reached custody; its payload is in the codec's scratch buffer. `isJournaled` says
+   * that the journal has the message, or the turn that will send it again.
+   */
+  buryUnsent(header: Header, length: number, code: number, isJournaled = false): void {
+    const { ledger, codec } = this.#dispatcher;
+    const words = new Int32Array(((FRAME_BYTES + length + 11) >>> 2) & ~1);
+    const doubles = new Float64Array(words.buffer);
+    const bytes = new Uint8Array(words.buffer);
+    writeHeader(words, doubles, 0, FRAME_BYTES + length, header);
+    if (length > 0) codec.copyTo({ words, bytes }, FRAME_DATA, length);
+    // No thread accepted it, so count it as sent and accepted here to keep the totals balanced.
+    ledger.counts[Count.SENT]++;
+    ledger.counts[Count.ACCEPTED]++;
+    ledger.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
+    const isLeftToNextStart = isJournaled && code === DeadLetterCode.MESH_STOPPING;
+    const mark = isLeftToNextStart ? undefined : this.#markOf(words, doubles, 0, code);
+    if (mark !== undefined) this.#dispatcher.journal?.dead(mark, isJournaled ? undefined : bytes);
+    this.#sendDeadLetter(words, doubles, bytes, 0, code, mark !== undefined);
+    this.#dispatcher.touch();
+  }
+
+  /** Stored dead letters that have not been sent to main yet. */
+  get waiting(): number {
+    return this.#waiting.length;
+  }
+
+  /** Sends those to main while the lane has space. */
+  retry(): void {
+    const lane = this.#dispatcher.view.lanes.bulkTo[0];
+    let sent = 0;
+    for (const frame of this.#waiting) {
+      const word = lane?.tryClaim(frame.length) ?? FULL;
+      if (word === FULL) break;
+      lane?.draft.bytes.set(frame, word * 4);
+      this.#dispatcher.outbox.dirty = true;
+      this.#waitingBytes -= frame.length;
+      sent++;
+    }
+    this.#waiting.splice(0, sent);
+  }
+
+  /** The mark that makes the journal keep a durable message as a dead letter; undefined for any other message. */
+  #markOf(
+    words: Int32Array,
+    doubles: Float64Array,
+    at: number,
+    code: number,
+  ): DeadMark | undefined {
+    const { journal, nowMs } = this.#dispatcher;
+    if (journal === undefined || (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0)
+      return undefined;
+    const origin = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
+    return { origin, sequence, code, atMs: nowMs };
+  }
+
+  /**
+   * Sends a copy of a frame to main's dead letters. If the lane is full, a stored letter waits and any other is only
+   * counted.
+   */
+  #sendDeadLetter(
+    words: Int32Array,
+    doubles: Float64Array,
+    bytes: Uint8Array,
+    at: number,
+    code: number,
+    isStored: boolean,
+  ): void {
+    const { view, inbox, ports, outbox } = this.#dispatcher;
+    const flags = frameFlags(words[at + FRAME_TYPE]);
+    const carried = (flags & (CARRIED | FrameFlag.REFERENCE)) !== 0 ? 0 : words[at + FRAME_PAYLOAD];
+    const sequence = doubles[(at >>> 1) + 3];
+    const header: Header = {
+      kind: FrameKind.DEAD_LETTER,
+      priority: framePriority(words[at + FRAME_TYPE]),
+      flags: (flags & FrameFlag.REFERENCE) !== 0 ? FrameFlag.NOTHING : flags,
+      target: words[at + FRAME_TARGET],
+      source: words[at + FRAME_SOURCE],
+      operation: code + (this.#unlisted.get(code) ?? 0) * 16,
+      sequence,
+      // A stored letter is identified by its origin, which takes this field instead of the creation time.
+      createdMs: doubles[(at >>> 1) + (isStored ? FRAME_OPERATION_F64 : 4)],
+      deadlineMs: this.#dispatcher.nowMs,
+      release: doubleAt(words, at, 6),
+      payload: carried,
+      hash: isStored ? STORED_LETTER : 0,
+    };
+    const from = (at + FRAME_DATA) * 4;
+    const write = (to: FrameMemory, word: number): void => {
+      writeHeader(to.words, to.doubles, word, FRAME_BYTES + carried, header);
+      if (carried > 0) to.bytes.set(bytes.subarray(from, from + carried), (word + FRAME_DATA) * 4);
+    };
+    const copy = (): FrameMemory => {
+      const frame = entryMemory(new ArrayBuffer(entryRoom(FRAME_BYTES + carried)));
+      write(frame, 0);
+      return frame;
+    };
+    const lane = view.lanes.bulkTo[0];
+    if (lane === undefined) {
+      let message: unknown;
+      try {
+        message = inbox.decodeAt(words, bytes, at);
+      } catch {
+        message = undefined;
+      }
+      const frame = copy();
+      ports.sink?.onDeadLetter(frame.words, frame.doubles, 0, message);
+      return;
+    }
+    const word = isStored && this.#waiting.length > 0 ? FULL : lane.tryClaim(FRAME_BYTES + carried);
+    if (word !== FULL) {
+      write(lane.draft, word);
+      outbox.dirty = true;
+    } else if (isStored && this.#waitingBytes < MAX_WAITING_BYTES) {
+      this.#waiting.push(copy().bytes.subarray(0, FRAME_BYTES + carried));
+      this.#waitingBytes += FRAME_BYTES + carried;
+      outbox.retrySoon();
+    } else {
+      this.#unlisted.set(code, (this.#unlisted.get(code) ?? 0) + 1);
+      return;
+    }
+    this.#unlisted.delete(code);
+  }
+}

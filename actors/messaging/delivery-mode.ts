@@ -1,0 +1,157 @@
+import type { TellOptions } from "../../api/actor/context.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { ACCEPTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
+import { FrameFlag } from "../../mailbox/frame.ts";
+import type { AgentCell } from "../cell.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Header } from "../../mailbox/header.ts";
+import type { WaitingSend } from "./send-backlog.ts";
+import { checkTellOptions } from "./send-options.ts";
+import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import type { TurnSends } from "./send-deduplicator.ts";
+
+/** Carries a message's delivery mode, durable or volatile, from its send options through to its receipt. */
+export class SendMarks {
+  readonly #dispatcher: Dispatcher;
+  /** Flag of the message that is sent next: DURABLE, VOLATILE or neither. */
+  #mark = 0;
+  /** The turn that sends the prepared message, if that is durable, and its digest. */
+  #turn: TurnSends | undefined;
+  #digest = 0;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Checks the options and marks the message that is sent next. */
+  mark(options: TellOptions | undefined): void {
+    checkTellOptions(options);
+    if (options?.volatile === true) this.#mark = FrameFlag.VOLATILE;
+    if (options?.durable !== true) return;
+    const { journal } = this.#dispatcher;
+    if (journal === undefined)
+      throw new MeshError(
+        "MESH_NO_JOURNAL",
+        "durable: expected a mesh with a dataDir, got one without",
+      );
+    this.#mark = FrameFlag.DURABLE;
+  }
+
+  /** Takes and clears the mark, so that it applies only to the message being prepared, even if that fails. */
+  take(): number {
+    const mark = this.#mark;
+    this.#mark = 0;
+    return mark;
+  }
+
+  /** Puts the mark onto the header of the message that was prepared. */
+  stamp(header: Header, mark: number): void {
+    header.flags |= mark;
+    if (mark === FrameFlag.DURABLE) header.operation = this.#journal.origin;
+  }
+
+  /** Places a durable message with `place`, after writing it to the journal. False if either has no space. */
+  place(header: Header, length: number, place: () => boolean): boolean {
+    const journal = this.#journal;
+    if (!journal.accept(header, this.#dispatcher.codec, length)) return false;
+    if (place()) return true;
+    journal.unaccept();
+    return false;
+  }
+
+  /**
+   * The receipt for a prepared message that must not be sent: an earlier try of the same turn already sent it, or the
+   * journal is failing. Undefined if it may be sent. `length` is that of its payload.
+   */
+  unsendable(header: Header, length: number, cell: AgentCell | undefined): Receipt | undefined {
+    if (!isDurable(header)) return undefined;
+    const { sends } = this.#dispatcher;
+    this.#turn = cell === undefined ? undefined : sends.of(cell);
+    if (this.#turn !== undefined) {
+      this.#digest = sends.digest(header, length);
+      // It was already sent, whatever has happened to the disk since.
+      if (sends.repeats(this.#turn, this.#digest)) return this.#journal.receipt();
+      // The key of an operation's turn is negative; a deadline may keep that turn from being repeated.
+      const isOfDurableMessage = this.#turn.key !== undefined && this.#turn.key[0] >= 0;
+      if (isOfDurableMessage && this.#dispatcher.plan.hasNodes === true)
+        header.flags |= FrameFlag.PROVISIONAL;
+    }
+    const fault = this.#faultFor(this.#turn);
+    if (fault === undefined) return undefined;
+    const receipt = new WaitingReceipt();
+    receipt.fail(fault);
+    return receipt;
+  }
+
+  /** The receipt of the message that was just sent. */
+  receipt(header: Header): Receipt {
+    if (!isDurable(header)) return ACCEPTED;
+    if (this.#turn !== undefined) this.#dispatcher.sends.note(this.#turn, this.#digest);
+    return this.#journal.receipt();
+  }
+
+  /** The prepared message was stored as a dead letter: a repeated turn must not store it again. */
+  buried(header: Header): void {
+    if (isDurable(header) && this.#turn !== undefined)
+      this.#dispatcher.sends.note(this.#turn, this.#digest);
+  }
+
+  /** Records the sending turn and digest on the backlog entry of the prepared message. */
+  waits(entry: WaitingSend): void {
+    if (!isDurable(entry.header)) return;
+    entry.turn = this.#turn;
+    entry.digest = this.#digest;
+  }
+
+  /**
+   * Refuses a waiting durable message while the journal is failing, or if its turn was cut off and will send it again.
+   * False for all others.
+   */
+  refuse({ header, receipt, slot, turn }: WaitingSend): boolean {
+    if (turn?.isCutOff === true && slot === 0) {
+      receipt?.settle("dropped");
+      return true;
+    }
+    // A message in custody was handed to the journal with its turn, and is written when the disk recovers.
+    const fault = isDurable(header) && slot === 0 ? this.#faultFor(turn) : undefined;
+    if (fault !== undefined) receipt?.fail(fault);
+    return fault !== undefined;
+  }
+
+  /** Settles the receipt of a message that waited. */
+  settle(entry: WaitingSend, state: "sent" | "dropped" | "rejected"): void {
+    const { header, receipt, slot, turn, digest } = entry;
+    if (isDurable(header)) {
+      if (state !== "rejected" && turn !== undefined)
+        this.#dispatcher.sends.note(turn, digest as number);
+      // The journal has had it since its turn ended, and must record that it will never be delivered.
+      if (state === "rejected" && slot !== 0)
+        this.#journal.end({ origin: header.operation, sequence: header.sequence });
+    }
+    if (receipt === undefined) return;
+    if (state === "sent" && isDurable(header) && entry.ahead === undefined)
+      this.#journal.receipt(receipt);
+    // Wait until the journal has recorded its end: a crash before then would deliver it.
+    else if (state === "rejected" && isDurable(header) && slot !== 0)
+      this.#journal.onDisk(() => receipt.settle(state));
+    else receipt.settle(state === "sent" ? "accepted" : state);
+  }
+
+  /**
+   * Why a durable message is rejected now; undefined when it is not. A turn that the journal repeats is one transaction
+   * with its sends: rejecting them would store a debit without its credit, so they wait for the disk with the turn.
+   */
+  #faultFor(turn: TurnSends | undefined): Error | undefined {
+    return turn?.key === undefined ? this.#journal.fault : undefined;
+  }
+
+  /** Defined on any thread that has prepared a durable message. */
+  get #journal(): ThreadJournal {
+    return this.#dispatcher.journal as ThreadJournal;
+  }
+}
+
+/** Whether the message with this header is durable. */
+export function isDurable(header: Header): boolean {
+  return (header.flags & FrameFlag.DURABLE) !== 0;
+}

@@ -1,0 +1,48 @@
+import { expect, test } from "vitest";
+import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
+import { FrameFlag } from "../../mailbox/frame.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import { twoThreads } from "../../test/two-threads.ts";
+import { FramePlacer } from "./frame-router.ts";
+import { emptyHeader } from "../../mailbox/header.ts";
+
+test("what another node is to read as it stands carries its keys, and only what was said", async () => {
+  const { shard } = await twoThreads({});
+  const { codec, plan, view } = shard;
+  const frames = new FramePlacer(shard);
+  const header = { ...emptyHeader(), target: 0 };
+  const encode = (message: unknown, isDurable?: boolean): Buffer => {
+    const length = frames.encode(header, message, isDurable);
+    return Buffer.from(codec.bytes.slice(0, length));
+  };
+  const message = { question: "how many", of: [{ question: "whom" }] };
+  const numbered = encode(message);
+  expect(header.flags).toBe(0);
+
+  view.placement[0] = 0;
+  const keyed = encode(message);
+  expect(header.flags).toBe(FrameFlag.KEYED);
+  const stranger = new PayloadCodec();
+  stranger.adopt(keyed, keyed.length);
+  expect(stranger.decodeOwn(keyed.length)).toEqual(message);
+  expect(codec.decodeOwn(keyed.length)).toEqual(message);
+
+  // By its bytes a repeated turn knows what it has sent durably, wherever that goes now.
+  expect(encode(message, true).equals(numbered)).toBe(true);
+  expect(header.flags).toBe(0);
+  const enclosed = new EnclosedMessage(["summarise"], undefined, message);
+  encode(enclosed);
+  expect(header.flags).toBe(0);
+  // One that is too long only for its keys goes all the same.
+  const many = Array.from({ length: 5000 }, (_, number) => ({ aRatherLongNameOfAField: number }));
+  expect(encode(many).length).toBeLessThan(plan.maxPayloadBytes);
+  expect(header.flags).toBe(0);
+
+  // Where the turn may be repeated at another node, which has other shapes, they are the same there.
+  Object.assign(plan, { hasNodes: true });
+  for (const each of [message, enclosed]) {
+    const length = stranger.encode(each);
+    expect(encode(each, true).equals(stranger.bytes.slice(0, length))).toBe(true);
+  }
+  expect(header.flags).toBe(0);
+});

@@ -1,0 +1,144 @@
+import { PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { sectorOf } from "../../coordination/topology.ts";
+import { bytesOfSends } from "../../mailbox/sent-digests.ts";
+import type { WordMemory } from "../../mailbox/copy.ts";
+import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
+import { bytesOfFirstName, type FirstName } from "../../mailbox/origin-id.ts";
+import {
+  FRAME_BYTES,
+  FRAME_DATA,
+  FrameFlag,
+  FrameKind,
+  MAX_FRAME_KIND,
+} from "../../mailbox/frame.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { type Header, isMessage, writeHeader } from "../../mailbox/header.ts";
+
+/** By kind of frame: what errors and warnings call its value. */
+const ROOTS: string[] = new Array(MAX_FRAME_KIND + 1).fill("message");
+ROOTS[FrameKind.ANSWER] = "answer";
+ROOTS[FrameKind.RESPONSE] = "answer";
+ROOTS[FrameKind.CONFLICT] = "conflict";
+
+/** A control request may be this much longer than a message, so that it can carry the largest snapshot, bytes. */
+const REQUEST_BYTES = 256;
+
+/** The source of a frame's payload. The default is the codec's scratch buffer. */
+export interface FrameBody {
+  /** Copies its first `length` bytes to `word`. */
+  copyTo(to: WordMemory, word: number, length: number): void;
+}
+
+/** Writes frames where they will be read: into this thread's custody, or into the lane to the target's thread. */
+export class FramePlacer {
+  readonly #dispatcher: Dispatcher;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /**
+   * Encodes a message into the codec's scratch buffer and fills in the header; returns the length, bytes. `isOwn`: the
+   * message is a runtime record, to which the value mode does not apply.
+   */
+  encode(header: Header, message: unknown, isDurable = false, isOwn = false): number {
+    header.release = 0;
+    header.payload = 0;
+    if (message === undefined) {
+      header.flags = FrameFlag.NOTHING;
+      return 0;
+    }
+    // A frame for a spawned child needs `release` for the child's tag.
+    if (typeof message === "number" && header.target < this.#dispatcher.view.topology.spawnBase) {
+      header.flags = FrameFlag.NUMBER;
+      header.release = message;
+      return 0;
+    }
+    const { codec, plan } = this.#dispatcher;
+    const { maxPayloadBytes } = plan;
+    header.flags = 0;
+    const isEnclosed = message instanceof EnclosedMessage;
+    // A repeated turn recognises its durable sends by their bytes, so these must not depend on where the target or the
+    // sender runs.
+    const isKeyed = isDurable ? plan.hasNodes === true : !isEnclosed && this.#isAway(header.target);
+    const root = ROOTS[header.kind];
+    if (isKeyed)
+      header.payload = isDurable
+        ? codec.encodeKeyed(message, root)
+        : codec.encodeDescribed(message, root);
+    // Also falls back if the message is too long only because of its keys.
+    if (!isKeyed || header.payload > maxPayloadBytes)
+      header.payload = isOwn ? codec.encodeForwarded(message) : codec.encode(message, root);
+    else if (!isEnclosed) header.flags = FrameFlag.KEYED;
+    const length = header.payload;
+    const limit = maxPayloadBytes + (header.kind === FrameKind.CONTROL ? REQUEST_BYTES : 0);
+    if (length > limit) throw new PayloadTooLargeError(length, maxPayloadBytes);
+    return length;
+  }
+
+  /**
+   * Appends the turn's `sent` digests and the origin id to the payload of `length` bytes in the codec's scratch buffer;
+   * returns the total length.
+   */
+  name(header: Header, length: number, name: FirstName, sent: readonly number[] = []): number {
+    header.flags |= FrameFlag.NAMED;
+    const { codec, plan } = this.#dispatcher;
+    const room = plan.maxPayloadBytes - length;
+    const whole = sent.length === 0 ? length : codec.append(length, bytesOfSends(sent, room));
+    return codec.append(whole, bytesOfFirstName(name));
+  }
+
+  /** Whether an agent runs on another node. To this node's threads, such agents are placed on main. */
+  #isAway(target: number): boolean {
+    const { placement, topology } = this.#dispatcher.view;
+    return placement[target] === 0 && sectorOf(topology, target) >= 0;
+  }
+
+  /** Writes the header and `length` bytes of the body. False when there is no space. */
+  place(header: Header, length: number, body: FrameBody = this.#dispatcher.codec): boolean {
+    const { view, ledger } = this.#dispatcher;
+    const thread = view.placement[header.target];
+    if (thread === view.thread) {
+      const slot = view.custody.allocate(FRAME_BYTES + length, header.priority === 3);
+      if (slot === FULL) return false;
+      const { words, doubles } = view.custody;
+      writeHeader(words, doubles, slot + SLOT_FRAME, FRAME_BYTES + length, header);
+      if (length > 0) body.copyTo(view.custody, slot + SLOT_FRAME + FRAME_DATA, length);
+      view.custody.describe(slot, header.target, -1, 0);
+      ledger.counts[Count.SENT]++;
+      this.#dispatcher.inbox.acceptLocal(slot);
+      return true;
+    }
+    const lane = ((header.priority & 3) === 3 ? view.lanes.urgentTo : view.lanes.bulkTo)[thread];
+    if (lane === undefined) return false;
+    const word = lane.tryClaim(FRAME_BYTES + length);
+    if (word === FULL) {
+      lane.ring.wantRoom();
+      return false;
+    }
+    const { words, doubles } = lane.draft;
+    writeHeader(words, doubles, word, FRAME_BYTES + length, header);
+    if (length > 0) body.copyTo(lane.draft, word + FRAME_DATA, length);
+    if (isMessage(header.kind)) ledger.counts[Count.SENT]++;
+    this.#dispatcher.outbox.dirty = true;
+    return true;
+  }
+
+  /** Writes the header and these words directly into main's lane; false when there is no space. */
+  placeWords(header: Header, words: Int32Array, length: number): boolean {
+    const { lanes } = this.#dispatcher.view;
+    const lane = lanes.bulkTo[0];
+    const word = lane?.tryClaim(FRAME_BYTES + length * 4) ?? FULL;
+    if (lane === undefined || word === FULL) {
+      lane?.ring.wantRoom();
+      return false;
+    }
+    const { draft } = lane;
+    writeHeader(draft.words, draft.doubles, word, FRAME_BYTES + length * 4, header);
+    draft.words.set(words.subarray(0, length), word + FRAME_DATA);
+    this.#dispatcher.outbox.dirty = true;
+    return true;
+  }
+}

@@ -1,0 +1,306 @@
+import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
+import { observeHop } from "../../coordination/profile.ts";
+import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DATA,
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_PAYLOAD,
+  FRAME_RELEASE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import type { InLane } from "../../mailbox/lanes.ts";
+import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
+import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { hasRoom } from "../../mailbox/overflow.ts";
+import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import type { ThreadView } from "../../thread/memory.ts";
+import { childStampAt } from "./child-stamp.ts";
+import { DeadLetterCode } from "./dead-letter-code.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { type DepartureQueue, sendOn } from "./gateway.ts";
+import { doubleAt } from "../../mailbox/header.ts";
+
+/** How long an ask that was withdrawn before it arrived is remembered, ms. */
+const ON_LANE_MS = 10_000;
+/** Delay before retrying a forwarded message that found its lane full, ms. */
+const ROOM_MS = 1;
+
+/**
+ * Shares of the custody not used by states that messages may fill before the worker stops accepting from main, and from
+ * other workers. The rest is reserved for messages between its own agents.
+ */
+const MOST_BY_MAIN = 5 / 8;
+const MOST_BY_OTHERS = 6 / 8;
+
+/** Receives messages from lanes and from agents of this thread, into custody and then a mailbox. */
+export class Inbox {
+  readonly #dispatcher: Dispatcher;
+  /** Withdrawn asks from outside that may still be on their lane. */
+  readonly #withdrawn = new Set<number>();
+  /** Messages for agents that have moved, waiting for space on the lane. */
+  #leaving: number[] = [];
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Takes a message over from a lane. False leaves it there: custody is full. */
+  accept(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
+    const departures = this.#dispatcher.gateway?.departures;
+    if (departures?.holdsBack(lane.urgent) !== true && this.#take(ring, word, end, lane))
+      return true;
+    return departures !== undefined && this.#keep(departures, ring, word, end, lane);
+  }
+
+  #keep(
+    departures: DepartureQueue,
+    ring: FrameMemory,
+    word: number,
+    end: number,
+    lane: InLane,
+  ): boolean {
+    const take = (frame: FrameMemory): boolean => this.#take(frame, 0, end, lane);
+    return departures.keep(ring, word, lane.urgent, take);
+  }
+
+  #take(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
+    const { view, ledger, operations, ports, nowMs } = this.#dispatcher;
+    const { words } = ring;
+    const target = words[word + FRAME_TARGET];
+    const isOperation = frameKind(words[word + FRAME_TYPE]) === FrameKind.OPERATION;
+    if (!isOperation && !lane.urgent && !this.#hasRoomFor(lane)) return false;
+    const slot = isOperation
+      ? operations.slots.take(ring, word, end, lane)
+      : this.#dispatcher.takeIntoCustody(words, word, target, lane.id, end, lane.urgent);
+    if (slot === FULL) return false;
+    view.custody.stamp(slot, SlotState.QUEUED, 0);
+    ports.failpoint?.("frame-taken");
+    ledger.counts[Count.ACCEPTED]++;
+    ledger.counts[Count.IN_FLIGHT]++;
+    this.#dispatcher.touch();
+    if (isOperation) {
+      operations.begin(slot);
+    } else {
+      observeHop(view.registry, target, nowMs - ring.doubles[(word >>> 1) + FRAME_CREATED_F64]);
+      this.deliver(slot);
+    }
+    return true;
+  }
+
+  /**
+   * Whether to accept more from this lane. An agent without memory for its sends takes no turn, and without turns no
+   * memory is freed. So work in progress has precedence over new messages.
+   */
+  #hasRoomFor({ id }: InLane): boolean {
+    const { view, agents, outbox } = this.#dispatcher;
+    // Main buffers what does not fit in its custody: see `outbound-overflow.ts`.
+    if (view.thread === 0) return true;
+    const share = id >>> 1 === 0 ? MOST_BY_MAIN : MOST_BY_OTHERS;
+    return view.custody.hasShareLeft(share, agents.checkpoints.words, outbox.holdingBytes >>> 2);
+  }
+
+  /** Takes a message from an untrusted sender and dead-letters it. False leaves it on the lane: custody is full. */
+  refuse(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
+    const { view, ledger, burials } = this.#dispatcher;
+    const { words } = ring;
+    const target = words[word + FRAME_TARGET];
+    // Allocated as urgent: it is held for this cycle only, and must not block the messages behind it.
+    const slot = this.#dispatcher.takeIntoCustody(words, word, target, lane.id, end, true);
+    if (slot === FULL) return false;
+    view.custody.stamp(slot, SlotState.QUEUED, 0);
+    ledger.counts[Count.ACCEPTED]++;
+    ledger.counts[Count.IN_FLIGHT]++;
+    burials.bury(slot, DeadLetterCode.UNTRUSTED);
+    return true;
+  }
+
+  /** Counts and delivers a message that an agent of this thread has just put into custody. */
+  acceptLocal(slot: number): void {
+    const { view, ledger } = this.#dispatcher;
+    view.custody.stamp(slot, SlotState.QUEUED, ledger.cycle);
+    ledger.counts[Count.ACCEPTED]++;
+    ledger.counts[Count.IN_FLIGHT]++;
+    this.#dispatcher.touch();
+    this.deliver(slot);
+  }
+
+  /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it as state and limits demand. */
+  deliver(slot: number): void {
+    const { view, mailboxes, runQueue, plan, burials, agents, aborts } = this.#dispatcher;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const agent = words[at + FRAME_TARGET];
+    const cell = agents.cellOf(agent);
+    const bytes = words[at + FRAME_LENGTH];
+    const priority = framePriority(words[at + FRAME_TYPE]);
+    const { gateway } = this.#dispatcher;
+    if (gateway !== undefined) {
+      if (!gateway.take(slot)) burials.bury(slot, DeadLetterCode.UNKNOWN_ACTOR);
+      return;
+    }
+    const state = view.registry.state[agent];
+    if (
+      (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(view, slot))) ||
+      (aborts.isExpecting && aborts.drops(slot))
+    ) {
+      burials.bury(slot, DeadLetterCode.EXPIRED);
+      return;
+    }
+    if (agent >= view.topology.spawnBase && isForEarlierChild(view, slot)) {
+      burials.bury(slot, agents.stoppedCode);
+      return;
+    }
+    if (state === QUARANTINED) {
+      burials.bury(slot, DeadLetterCode.QUARANTINED);
+      return;
+    }
+    if (state === STOPPED) {
+      burials.bury(slot, agents.stoppedCode);
+      return;
+    }
+    // A vacant place has no cell either. A topology agent that is about to start already has a mailbox.
+    const isHere = view.placement[agent] === view.thread;
+    const starts = isHere && state === NOT_STARTED && agent < view.topology.agents;
+    if (cell === undefined && !starts) {
+      // An agent that has moved is reached through main.
+      if (isHere) burials.bury(slot, DeadLetterCode.UNKNOWN_ACTOR);
+      else this.passOn(slot);
+      return;
+    }
+    if (
+      priority < 3 &&
+      !hasRoom(plan.bounds, mailboxes.depth[agent], mailboxes.heldBytes[agent], bytes)
+    ) {
+      const policy = plan.bounds.overflow[priority];
+      if (policy === "drop-newest") {
+        burials.bury(slot, DeadLetterCode.MAILBOX_FULL);
+        return;
+      }
+      if (policy === "drop-oldest") {
+        const oldest = this.#oldestDroppable(agent, priority);
+        if (oldest === EMPTY) {
+          burials.bury(slot, DeadLetterCode.MAILBOX_FULL);
+          return;
+        }
+        burials.bury(oldest, DeadLetterCode.DROPPED_OLDEST);
+      }
+      // "block" and "reject" are decided at the sender, which sees this mailbox's depth in the registry. Messages that
+      // were already in transit are accepted: at most a lane's worth.
+    }
+    // A message whose turn was open goes first, so that the repeated turn sees the same state.
+    if (this.#dispatcher.sends.isOpen(agent, slot)) mailboxes.pushFront(agent, 3, slot, bytes);
+    else mailboxes.push(agent, priority, slot, bytes);
+    if (cell !== undefined && !cell.busy && cell.alive) runQueue.push(agent);
+  }
+
+  /** Forwards a message to its agent's current host, behind those that already wait for space. */
+  passOn(slot: number): void {
+    if (this.#leaving.length === 0 && sendOn(this.#dispatcher, slot)) return;
+    this.#leaving.push(slot);
+    if (this.#leaving.length > 1) return;
+    const { wheel, nowMs } = this.#dispatcher;
+    wheel.schedule(nowMs + ROOM_MS, { onTimer: () => this.#passOnAgain() }, 0);
+  }
+
+  #passOnAgain(): void {
+    const leaving = this.#leaving;
+    this.#leaving = [];
+    // The agent may have moved back meanwhile.
+    for (const slot of leaving) this.deliver(slot);
+  }
+
+  /**
+   * Expires these asks in an agent's mailbox; other messages keep their order. Control requests overtake messages, so
+   * an ask that is not found may still be on its lane, and expires when it arrives.
+   */
+  withdraw(agent: number, asks: ReadonlySet<number>): void {
+    const { mailboxes, view, burials, wheel, nowMs } = this.#dispatcher;
+    const { words } = view.custody;
+    const missing = new Set(asks);
+    for (let priority = 0; priority < 4; priority++) {
+      const kept: number[] = [];
+      for (;;) {
+        const slot = mailboxes.popOldest(agent, priority);
+        if (slot === EMPTY) break;
+        if (missing.delete(outsideAsk(view, slot))) burials.bury(slot, DeadLetterCode.EXPIRED);
+        else kept.push(slot);
+      }
+      for (const slot of kept) {
+        const at = slot + SLOT_FRAME;
+        const isShared = frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION;
+        mailboxes.push(agent, priority, slot, isShared ? 0 : words[at + FRAME_LENGTH]);
+      }
+    }
+    if (missing.size === 0) return;
+    for (const ask of missing) this.#withdrawn.add(ask);
+    const forget = (): void => {
+      for (const ask of missing) this.#withdrawn.delete(ask);
+    };
+    wheel.schedule(nowMs + ON_LANE_MS, { onTimer: forget }, 0);
+  }
+
+  /** The oldest message of the lowest priority not above `priority`; never an operation, which agents share. */
+  #oldestDroppable(agent: number, priority: number): number {
+    const { mailboxes, view } = this.#dispatcher;
+    for (let p = 0; p <= priority; p++) {
+      const slot = mailboxes.popOldest(agent, p);
+      if (slot === EMPTY) continue;
+      if (frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]) !== FrameKind.OPERATION)
+        return slot;
+      mailboxes.pushFront(agent, p, slot, 0);
+    }
+    return EMPTY;
+  }
+
+  /** Decodes the message of a slot in this thread's custody. Throws if the bytes are not valid msgpack. */
+  decodeSlot(slot: number): unknown {
+    const { custody } = this.#dispatcher.view;
+    return this.decodeAt(custody.words, custody.bytes, slot + SLOT_FRAME);
+  }
+
+  /** Decodes the message of the frame at `word`, without any capability wrapper. */
+  decodeAt(words: Int32Array, bytes: Uint8Array, word: number): unknown {
+    return EnclosedMessage.contentOf(this.decodeWhole(words, bytes, word));
+  }
+
+  /** Like {@link decodeAt}, but keeps an {@link EnclosedMessage} wrapper with its capabilities and token. */
+  decodeWhole(words: Int32Array, bytes: Uint8Array, word: number): unknown {
+    const flags = frameFlags(words[word + FRAME_TYPE]);
+    if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
+    if ((flags & FrameFlag.NUMBER) !== 0) return doubleAt(words, word, FRAME_RELEASE_F64);
+    if ((flags & FrameFlag.REFERENCE) !== 0)
+      return this.#dispatcher.payloads.messageAt(words, word);
+    return this.#dispatcher.codec.decode(
+      words,
+      bytes,
+      word + FRAME_DATA,
+      words[word + FRAME_PAYLOAD],
+    );
+  }
+}
+
+/** Whether a message was sent to a child that has ended, and whose row another child may have by now. */
+function isForEarlierChild({ custody, registry }: ThreadView, slot: number): boolean {
+  const { words, doubles } = custody;
+  const at = slot + SLOT_FRAME;
+  const stamp = childStampAt(words, doubles, at);
+  return stamp !== 0 && stamp - 1 !== registry.childTag[words[at + FRAME_TARGET]];
+}
+
+/** The id of an ask from outside; 0 for any other message. Agents' asks are numbered by their own threads. */
+export function outsideAsk({ custody, topology }: ThreadView, slot: number): number {
+  const { words, doubles } = custody;
+  const at = slot + SLOT_FRAME;
+  if (frameKind(words[at + FRAME_TYPE]) !== FrameKind.ASK) return 0;
+  if (words[at + FRAME_SOURCE] !== topology.orchestrator) return 0;
+  return doubles[(at >>> 1) + FRAME_OPERATION_F64];
+}

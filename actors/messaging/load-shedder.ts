@@ -1,0 +1,99 @@
+import type { Priority } from "../../api/actor/context.ts";
+import { FloodGate } from "../../coordination/flood-gate.ts";
+import { CIRCUIT_MARKS, isSealed, isShut, RouteMark } from "../../coordination/routes.ts";
+import { UrgentShare } from "../../coordination/urgent-share.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import { Count } from "../../mailbox/layout.ts";
+import { boundsAcrossNodes, type MailboxBounds } from "../../mailbox/overflow.ts";
+import { DeadLetterCode } from "./dead-letter-code.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { Suspicions } from "./abuse-counter.ts";
+
+// A local copy: V8 reloads imported constants from memory on each use.
+const { REVOKED } = RouteMark;
+
+/** Agents' priority-3 messages are admitted until a mailbox holds this multiple of its limits. */
+const URGENT_ROOM = 2;
+
+/** Load shedding at the sender: refuses the excess of a flood, and background messages in degraded modes. */
+export class Admission {
+  readonly #dispatcher: Dispatcher;
+  readonly #gate: FloodGate;
+  readonly #urgent: UrgentShare;
+  /** Mailbox limits for other nodes' agents. */
+  readonly #boundsOnMain: MailboxBounds;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    const { rows, clusters, agentsPerCluster } = dispatcher.view.topology;
+    this.#gate = new FloodGate(rows, clusters, agentsPerCluster);
+    this.#urgent = new UrgentShare(rows);
+    this.#boundsOnMain = boundsAcrossNodes(dispatcher.plan.bounds);
+    // The sender is only reported. Refusing its excess contains the flood, whose cause may be a busy worker.
+    const floods = new Suspicions(dispatcher, undefined);
+    this.#gate.onCutOff = (sender) =>
+      floods.note(sender, "a flood, of which it sent more than its share");
+  }
+
+  /**
+   * The effective priority of a message from `source`. An agent's priority 3 is lowered to 2, where limits apply, once
+   * it exceeds its rate limit or the mailbox is overfull. Main's priority is never changed.
+   */
+  priorityOf(source: number, target: number, priority: Priority): Priority {
+    if (priority !== 3) return priority;
+    const { nowMs, plan, view } = this.#dispatcher;
+    const { registry, routes, topology } = view;
+    if (source < 0 || source === topology.orchestrator) return 3;
+    const { maxMessages, maxBytes } =
+      view.placement[target] === 0 ? this.#boundsOnMain : plan.bounds;
+    if (registry.queueDepth[target] >= URGENT_ROOM * maxMessages) return 2;
+    if (registry.queueBytes[target] >= URGENT_ROOM * maxBytes) return 2;
+    // Children count against their parent's limit; otherwise spawning would multiply it.
+    return this.#urgent.takes(routes.homeOf(source), nowMs) ? 3 : 2;
+  }
+
+  /** Whether to admit a send; refused ones are counted. `fill` is how full the send backlog is, 0 to 1. */
+  takes(source: number, target: number, priority: number, fill: number): boolean {
+    if (priority >= 3) return true;
+    const { nowMs, view, ledger } = this.#dispatcher;
+    const sender = source === view.topology.orchestrator ? -1 : source;
+    const isOff = priority === 0 && view.routes.mode > 0;
+    if (!isOff && this.#gate.admits(sender, target, priority, nowMs, fill)) return true;
+    ledger.counts[Count.SHED + priority]++;
+    this.#dispatcher.touch();
+    return false;
+  }
+
+  /** Whether the keys that identify a sender on this thread are revoked. */
+  isRevoked(source: number): boolean {
+    const { view, agents } = this.#dispatcher;
+    const isChild = source >= view.topology.spawnBase;
+    const identity = isChild ? (agents.cellOf(source)?.identity ?? source) : source;
+    return identity >= 0 && (view.routes.marks[identity] & REVOKED) !== 0;
+  }
+
+  /** The {@link DeadLetterCode} that blocks messages from `source` to `target` now; −1 if none does. */
+  bars(kind: number, source: number, target: number, priority: number): number {
+    const { view, trust } = this.#dispatcher;
+    const { routes, topology } = view;
+    // Fast path: a single word that is 0 if no route was ever restricted.
+    if (routes.isClear || kind === FrameKind.SIGNAL) return -1;
+    if (this.isRevoked(source)) {
+      trust?.refusedRevoked();
+      return DeadLetterCode.UNTRUSTED;
+    }
+    const isBarred =
+      isSealed(routes, topology, source, target) ||
+      (priority < 3 && isShut(routes, topology, source, target));
+    return isBarred ? DeadLetterCode.CIRCUIT_OPEN : -1;
+  }
+
+  /** The reason for refusing an ask, for the caller's error message. */
+  refusalOf(source: number, target: number): string {
+    const { routes, topology } = this.#dispatcher.view;
+    if (this.isRevoked(source)) return "its sender is not trusted";
+    if ((routes.marks[routes.homeOf(target)] & CIRCUIT_MARKS) !== 0) return "its circuit is open";
+    if (isSealed(routes, topology, source, target)) return "its sender is isolated";
+    return "its mailbox is full, or there is a flood of messages";
+  }
+}

@@ -1,0 +1,68 @@
+import {
+  FRAME_OPERATION_F64,
+  FRAME_SOURCE,
+  FRAME_TYPE,
+  FrameKind,
+  frameTrinary,
+} from "../../mailbox/frame.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import { agentInConflict } from "../../conflicts/conflict-reporter.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { readReceipts } from "./ack-batcher.ts";
+
+/** Frames that only the main thread understands: reports, incidents, dead letters. */
+export interface MainSink {
+  onReport(ring: FrameMemory, word: number): void;
+  onResponse(agent: number, operation: number, trinary: number, value: unknown): void;
+  onIncidents(incidents: readonly unknown[]): void;
+  onDeadLetter(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void;
+  onConflict(agent: number, news: unknown): void;
+  /** An ask from main timed out after `waitedMs`. */
+  onSilence?(agent: number, waitedMs: number): void;
+}
+
+/** Hands such a frame on to main; false for one of another kind. */
+export function tellMain(
+  { inbox, ports, gateway }: Dispatcher,
+  kind: number,
+  ring: FrameMemory,
+  word: number,
+): boolean {
+  const { sink } = ports;
+  const { words, doubles, bytes } = ring;
+  switch (kind) {
+    case FrameKind.ACK:
+      sink?.onReport(ring, word);
+      return true;
+    case FrameKind.RECEIPTS:
+      if (gateway !== undefined) readReceipts(ring, word, gateway);
+      return true;
+    case FrameKind.RESPONSE: {
+      const operation = doubles[(word >>> 1) + FRAME_OPERATION_F64];
+      const value = inbox.decodeAt(words, bytes, word);
+      const trinary = frameTrinary(words[word + FRAME_TYPE]);
+      sink?.onResponse(words[word + FRAME_SOURCE], operation, trinary, value);
+      return true;
+    }
+    case FrameKind.INCIDENT:
+      sink?.onIncidents(inbox.decodeAt(words, bytes, word) as readonly unknown[]);
+      return true;
+    case FrameKind.CONFLICT: {
+      const news = inbox.decodeAt(words, bytes, word);
+      sink?.onConflict(agentInConflict(news, words[word + FRAME_SOURCE]), news);
+      return true;
+    }
+    case FrameKind.DEAD_LETTER: {
+      let message: unknown;
+      try {
+        message = inbox.decodeAt(words, bytes, word);
+      } catch {
+        // A dead letter may be dead because it cannot be decoded.
+      }
+      sink?.onDeadLetter(words, doubles, word, message);
+      return true;
+    }
+    default:
+      return false;
+  }
+}

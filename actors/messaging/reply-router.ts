@@ -1,0 +1,218 @@
+import { PayloadTooLargeError, UndeliverableError } from "../../api/actor/errors.ts";
+import { RefusalError, type RefusalReason } from "../../api/actor/refusal.ts";
+import type { Answer, ConflictDetail, Result } from "../../api/actor/result.ts";
+import { addressOf } from "../../coordination/address.ts";
+import {
+  answerPriority,
+  FRAME_HASH,
+  FRAME_OPERATION_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+  framePriority,
+  frameTrinary,
+} from "../../mailbox/frame.ts";
+import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import { isTooLong } from "../../supervisors/failure-detector.ts";
+import type { AskEnd } from "./pending-asks.ts";
+import { extendedDeadline } from "../../thread/debugger-pauses.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { failureError } from "./failure-text.ts";
+import { isSilent } from "./silent-agents.ts";
+import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+
+/** Routes the answers of finished turns to their askers, on this thread or another. */
+export class Answers implements AskEnd {
+  readonly #dispatcher: Dispatcher;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  extendedDeadline(sinceMs: number, deadlineMs: number): number {
+    return extendedDeadline(this.#dispatcher.view.threadDoubles[0], sinceMs, deadlineMs);
+  }
+
+  /** An ask from this thread timed out; reports the target to failure detection if it may be at fault. */
+  onAskTimeout(target: number, waitedMs: number): void {
+    const { view, agents, ports } = this.#dispatcher;
+    // Only the agent's own node can tell whether it was at fault, so main forwards the suspicion.
+    const isSuspect =
+      view.thread === 0 && view.placement[target] === 0
+        ? isTooLong(view.registry, target, waitedMs)
+        : isSilent(this.#dispatcher, target, waitedMs);
+    if (!isSuspect) return;
+    if (view.thread === 0) ports.sink?.onSilence?.(target, waitedMs);
+    else agents.failures.silent(target);
+  }
+
+  /**
+   * Answers the ASK in `slot`; with `durably`, only once the turn's effects are on disk. Throws if the value cannot be
+   * encoded, which fails the turn.
+   */
+  answer(slot: number, result: Result, durably: boolean): void {
+    const value = result.state === 1 ? result.value : result.conflict;
+    const { journal } = this.#dispatcher;
+    if (!durably || journal === undefined) this.#answer(slot, result.state, 0, value);
+    else this.#answerLater(slot, result.state, 0, this.copyOf(value), journal);
+  }
+
+  /** Answers the ASK in `slot` with its handler's refusal: a FAILED answer whose payload is the reason, not text. */
+  answerRefusal(slot: number, reason: RefusalReason, durably: boolean): void {
+    const { journal } = this.#dispatcher;
+    if (!durably || journal === undefined) this.#answer(slot, 0, FrameFlag.FAILED, reason);
+    else this.#answerLater(slot, 0, FrameFlag.FAILED, this.copyOf(reason), journal);
+  }
+
+  #answerLater(
+    slot: number,
+    trinary: number,
+    flag: number,
+    value: unknown,
+    journal: ThreadJournal,
+  ): void {
+    const { words, doubles } = this.#dispatcher.view.custody;
+    const at = slot + SLOT_FRAME;
+    const asker = words[at + FRAME_SOURCE];
+    const agent = words[at + FRAME_TARGET];
+    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    const edge = words[at + FRAME_HASH] - 1;
+    const urgency = framePriority(words[at + FRAME_TYPE]) === 3 ? 3 : 0;
+    // Read it now: by the time of the write, the slot holds another message.
+    const beganMs = this.#dispatcher.spans.beganMs(slot);
+    journal.onDisk(() =>
+      this.#send(agent, asker, id, edge, urgency, trinary, flag, value, beganMs),
+    );
+  }
+
+  /** Answers the ASK in `slot` with the reason why it was not handled. */
+  refuse(slot: number, flag: number, reason: string): void {
+    this.#answer(slot, 0, flag, reason);
+  }
+
+  /** Reports that the turn for the ASK in `slot` gave up. The asker's timeout may be later than the message's TTL. */
+  expire(slot: number): void {
+    this.#answer(slot, 0, 0, undefined);
+  }
+
+  #answer(slot: number, trinary: number, flag: number, value: unknown): void {
+    const { words, doubles } = this.#dispatcher.view.custody;
+    const at = slot + SLOT_FRAME;
+    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    const edge = words[at + FRAME_HASH] - 1;
+    const urgency = framePriority(words[at + FRAME_TYPE]) === 3 ? 3 : 0;
+    this.#send(
+      words[at + FRAME_TARGET],
+      words[at + FRAME_SOURCE],
+      id,
+      edge,
+      urgency,
+      trinary,
+      flag,
+      value,
+      this.#dispatcher.spans.beganMs(slot),
+    );
+  }
+
+  #send(
+    agent: number,
+    asker: number,
+    id: number,
+    edge: number,
+    urgency: number,
+    trinary: number,
+    flag: number,
+    value: unknown,
+    beganMs: number,
+  ): void {
+    const { view, asks } = this.#dispatcher;
+    if (asker < 0) return;
+    // Remove the wait edge now, so that cycle detection does not find it while the answer is in transit.
+    if (asker !== view.topology.orchestrator) view.waits.settle(asker, agent, edge);
+    if (view.placement[asker] === view.thread) {
+      if (flag !== 0) asks.reject(id, this.#refusal(agent, flag, value));
+      else this.#settle(id, trinary, this.copyOf(value));
+      return;
+    }
+    const priority = answerPriority(urgency, trinary);
+    this.#dispatcher.outbox.sendAnswer(agent, asker, id, value, priority, flag, beganMs);
+  }
+
+  /**
+   * Copies a value that stays on this thread exactly as if it were sent, so that agents never share a mutable object.
+   * Throws what sending it would throw.
+   */
+  copyOf(value: unknown, root: string = "answer"): unknown {
+    if (
+      value === undefined ||
+      value === null ||
+      typeof value === "number" ||
+      typeof value === "boolean"
+    )
+      return value;
+    const { codec, plan } = this.#dispatcher;
+    const length = codec.encode(value, root);
+    if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
+    return typeof value === "string" ? value : codec.decodeOwn(length);
+  }
+
+  /** Relays a remote agent's answer to the ASK in `slot`; `flag` says why there is no answer. */
+  relay(slot: number, trinary: number, flag: number, value: unknown): void {
+    this.#answer(slot, trinary, flag, value);
+  }
+
+  /** An ANSWER frame has arrived. */
+  onAnswer(ring: FrameMemory, word: number): void {
+    if (this.#dispatcher.gateway?.answered(ring, word) === true) return;
+    const type = ring.words[word + FRAME_TYPE];
+    const id = ring.doubles[(word >>> 1) + FRAME_OPERATION_F64];
+    const { asks, inbox, spans } = this.#dispatcher;
+    spans.answered(ring, word);
+    let value: unknown;
+    try {
+      value = inbox.decodeAt(ring.words, ring.bytes, word);
+    } catch (error) {
+      asks.reject(id, error);
+      return;
+    }
+    const agent = ring.words[word + FRAME_SOURCE];
+    const { standstill } = this.#dispatcher;
+    if (standstill.stands) standstill.whenGoing(() => this.#arrived(agent, id, type, value));
+    else this.#arrived(agent, id, type, value);
+  }
+
+  #arrived(agent: number, id: number, type: number, value: unknown): void {
+    const flags = frameFlags(type);
+    if ((flags & (FrameFlag.FAILED | FrameFlag.REFUSED)) !== 0)
+      this.#dispatcher.asks.reject(id, this.#refusal(agent, flags, value));
+    else this.#settle(id, frameTrinary(type), value);
+  }
+
+  #settle(id: number, trinary: number, value: unknown): void {
+    const { asks, view, nowMs } = this.#dispatcher;
+    view.control[CONTROL_RESUMED] = asks.askerOf(id) + 1;
+    if (trinary === 0) {
+      asks.expire(id, nowMs);
+      return;
+    }
+    const answer: Answer =
+      trinary === -1 ? { state: -1, conflict: value as ConflictDetail } : { state: 1, value };
+    asks.resolve(id, answer);
+  }
+
+  #refusal(agent: number, flag: number, reason: unknown): Error {
+    const address = addressOf(this.#dispatcher.view.topology, agent);
+    if ((flag & FrameFlag.FAILED) === 0) return new UndeliverableError(address, String(reason));
+    if (typeof reason !== "object" || reason === null) return failureError(address, String(reason));
+    const { code, message } = reason as RefusalReason;
+    return new RefusalError(String(code), String(message), address);
+  }
+
+  onAskEnd(asker: number, edge: number): void {
+    if (edge >= 0) this.#dispatcher.view.waits.remove(asker, edge);
+    if (asker >= 0) this.#dispatcher.view.registry.waitsOn[asker] = -1;
+  }
+}

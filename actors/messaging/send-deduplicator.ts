@@ -1,0 +1,280 @@
+import { createHash } from "node:crypto";
+import { belongingIn, keepBelonging, type SentBelonging } from "../../mailbox/actor-resource.ts";
+import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_OPERATION_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+} from "../../mailbox/frame.ts";
+import { turnKeyOf } from "../../mailbox/journal-entry.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import type { AgentCell } from "../cell.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Header } from "../../mailbox/header.ts";
+
+/** Bytes of the digest that are kept, so that it fits in a double. */
+const DIGEST_BYTES = 6;
+
+/** What an open turn has sent durably. */
+export interface TurnSends {
+  readonly agent: number;
+  readonly sequence: number;
+  readonly createdMs: number;
+  /** The turn's key in the journal: origin and sequence; undefined if a crash does not repeat the turn. */
+  readonly key: readonly [number, number] | undefined;
+  /** Sends of an earlier try of the turn that this try has not repeated yet: counts by digest. */
+  readonly left: Map<number, number>;
+  /** Sent since the last commit. */
+  fresh: number[];
+  /** Custody slots of the send records; `place` is the position of the next one. */
+  readonly slots: number[];
+  place: number;
+  isOver: boolean;
+  /** It ended unfinished, and will be repeated. */
+  isCutOff: boolean;
+  /** Its handler has returned or thrown, so its deferred sends wait for the end of the turn. */
+  isSettled: boolean;
+}
+
+/** A record in custody of a send by a predecessor's turn. */
+interface Left {
+  readonly slot: number;
+  readonly note: SentBelonging;
+}
+
+/**
+ * Deduplicates the durable sends of repeated turns. A turn that awaits or waits for capacity is still open when its
+ * cycle commits, so its durable messages are on disk and in transit before it ends. If the worker or process dies then,
+ * the turn is repeated but those sends are not. Each send is recorded in custody, and also in the journal if the
+ * journal repeats the turn, from the commit of the send until the commit that ends the turn. When another node takes
+ * the message over, the records travel with it: `sent-digests.ts`.
+ */
+export class OpenSends {
+  readonly #dispatcher: Dispatcher;
+  readonly #fresh = new Set<TurnSends>();
+  /** By agent. */
+  readonly #left = new Map<number, Left[]>();
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Digest of the prepared message, of which `length` bytes are the payload. */
+  digest({ target, priority, flags, release }: Header, length: number): number {
+    const shape = flags & (FrameFlag.NOTHING | FrameFlag.NUMBER);
+    // Treat priority 3 as 2: the rate limit may lower it in one try and not in the next.
+    const said = Math.min(priority, 2);
+    const hash = createHash("sha256").update(Float64Array.of(target, said, shape, release));
+    if (length > 0) hash.update(this.#dispatcher.codec.bytes.subarray(0, length));
+    return hash.digest().readUIntBE(0, DIGEST_BYTES);
+  }
+
+  /** At the start of a turn: looks up the sends of any earlier try, by the turn's current message. */
+  begin(cell: AgentCell): void {
+    if (this.#left.size > 0) this.of(cell);
+  }
+
+  /** The open turn of an agent; undefined between turns. */
+  of(cell: AgentCell): TurnSends | undefined {
+    if (cell.slot === 0) return undefined;
+    const { more } = cell;
+    more.sends ??= this.#open(cell);
+    return more.sends;
+  }
+
+  /** Whether an earlier try of the turn already sent this message; consumes that record if so. */
+  repeats({ left }: TurnSends, digest: number): boolean {
+    const times = left.get(digest) ?? 0;
+    if (times === 0) return false;
+    left.set(digest, times - 1);
+    return true;
+  }
+
+  /** Records a send of the turn in the open cycle. */
+  note(turn: TurnSends, digest: number): void {
+    if (turn.isOver) return;
+    turn.fresh.push(digest);
+    this.#fresh.add(turn);
+    this.#dispatcher.journal?.expectSent();
+  }
+
+  /** Before the commit: saves the send records of turns that are still open. */
+  write(): void {
+    if (this.#fresh.size === 0) return;
+    for (const turn of this.#fresh) if (!turn.isOver) this.#write(turn);
+    this.#fresh.clear();
+  }
+
+  /** The agent's turn ends in the open cycle. */
+  end(cell: AgentCell): void {
+    const turn = cell.extras?.sends;
+    if (turn === undefined) return;
+    turn.isOver = true;
+    this.#giveBack(turn.slots);
+    delete cell.more.sends;
+  }
+
+  /** The agent's turn is cut off in the open cycle: keeps its send records for the repeat. */
+  leave(cell: AgentCell): void {
+    this.write();
+    if (cell.extras?.sends === undefined && this.#left.size === 0) return;
+    const { custody } = this.#dispatcher.view;
+    const turn = this.of(cell);
+    if (turn !== undefined) turn.isCutOff = true;
+    for (const slot of turn?.slots.splice(0) ?? [])
+      this.adopt(slot, belongingIn(custody, slot) as SentBelonging);
+  }
+
+  /** Digests of what the turn for the message in this slot had sent, if this thread sent any of it. */
+  notedOf(slot: number): readonly number[] {
+    if (this.#left.size === 0) return [];
+    const { custody } = this.#dispatcher.view;
+    const at = slot + SLOT_FRAME;
+    const agent = custody.words[at + FRAME_TARGET];
+    const name = nameOf(agent, this.#nameIn(slot));
+    const notes = (this.#left.get(agent) ?? []).filter(({ note }) => nameOf(agent, note) === name);
+    if (notes.length === 0) return [];
+    const digests = notes
+      .sort((a, b) => a.note.place - b.note.place)
+      .map(({ note: { digest } }) => digest);
+    return [...broughtSendsAt(custody, at), ...digests];
+  }
+
+  /** Takes over a record that was found in custody, or put there from a cut. */
+  adopt(slot: number, note: SentBelonging): void {
+    // It comes from another mesh's cut; a mesh without a journal sends nothing durable.
+    if (this.#dispatcher.journal === undefined) {
+      this.#dispatcher.giveBack(slot);
+      return;
+    }
+    const others = this.#left.get(note.agent);
+    if (others === undefined) this.#left.set(note.agent, [{ slot, note }]);
+    else others.push({ slot, note });
+  }
+
+  /** Keeps only the adopted records of these messages, and those of operations, which main may resume. */
+  keep(messages: readonly number[]): void {
+    if (this.#left.size === 0) return;
+    const { words } = this.#dispatcher.view.custody;
+    const names = new Set(
+      messages.map((slot) => nameOf(words[slot + SLOT_FRAME + FRAME_TARGET], this.#nameIn(slot))),
+    );
+    this.#drop(({ note }) => note.createdMs !== 0 && !names.has(nameOf(note.agent, note)));
+  }
+
+  /** Whether the turn for the message in this slot was open, and had sent something, on its previous thread or node. */
+  isOpen(agent: number, slot: number): boolean {
+    if (broughtSendsAt(this.#dispatcher.view.custody, slot + SLOT_FRAME).length > 0) return true;
+    if (this.#left.size === 0) return false;
+    const name = nameOf(agent, this.#nameIn(slot));
+    return this.#left.get(agent)?.some(({ note }) => nameOf(agent, note) === name) === true;
+  }
+
+  /** Drops the records of a message that has ended, whether or not its turn was repeated. */
+  forget(slot: number): void {
+    if (this.#left.size === 0) return;
+    const target = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TARGET];
+    const name = nameOf(target, this.#nameIn(slot));
+    this.#drop(({ note }) => nameOf(note.agent, note) === name);
+  }
+
+  /** Drops the records of an ended operation part, by the number of its first attempt. */
+  forgetOperation(root: number): void {
+    if (this.#left.size === 0) return;
+    this.#drop(({ note }) => note.createdMs === 0 && Math.abs(note.sequence) === root);
+  }
+
+  #open(cell: AgentCell): TurnSends {
+    const name = this.#nameOf(cell);
+    const { self: agent } = cell;
+    const isOf = ({ note }: Left): boolean =>
+      note.sequence === name.sequence && note.createdMs === name.createdMs;
+    const notes = (this.#left.get(agent) ?? []).filter(isOf);
+    const brought = broughtSendsAt(this.#dispatcher.view.custody, cell.slot + SLOT_FRAME);
+    const left = new Map<number, number>();
+    for (const digest of [...brought, ...notes.map(({ note }) => note.digest)])
+      left.set(digest, (left.get(digest) ?? 0) + 1);
+    const others = (this.#left.get(agent) ?? []).filter((found) => !isOf(found));
+    if (others.length > 0) this.#left.set(agent, others);
+    else this.#left.delete(agent);
+    return {
+      agent,
+      ...name,
+      left,
+      fresh: [],
+      slots: notes.map(({ slot }) => slot),
+      place: notes.reduce((next, { note }) => Math.max(next, note.place + 1), brought.length),
+      isOver: false,
+      isCutOff: false,
+      isSettled: false,
+    };
+  }
+
+  #nameOf(cell: AgentCell): Pick<TurnSends, "sequence" | "createdMs" | "key"> {
+    const { view, operations } = this.#dispatcher;
+    const { words, doubles } = view.custody;
+    const at = cell.slot + SLOT_FRAME;
+    const type = words[at + FRAME_TYPE];
+    const part = operations.partIn(cell.slot);
+    if (frameKind(type) === FrameKind.OPERATION && part !== undefined) {
+      const acts = operations.isActing(cell.slot, cell.self);
+      const { root: operation } = part;
+      const sequence = acts ? -operation : operation;
+      const isJournaled = operations.isJournaled(cell.slot);
+      const key = isJournaled ? turnKeyOf({ operation, agent: cell.self, acts }) : undefined;
+      return { sequence, createdMs: 0, key };
+    }
+    const name = this.#nameIn(cell.slot);
+    const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0;
+    const origin = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    return { ...name, key: isDurable ? [origin, name.sequence] : undefined };
+  }
+
+  #nameIn(slot: number): Pick<TurnSends, "sequence" | "createdMs"> {
+    const { doubles } = this.#dispatcher.view.custody;
+    const at = (slot + SLOT_FRAME) >>> 1;
+    return {
+      sequence: doubles[at + FRAME_SEQUENCE_F64],
+      createdMs: doubles[at + FRAME_CREATED_F64],
+    };
+  }
+
+  #write(turn: TurnSends): void {
+    const { view, ledger, journal, ports } = this.#dispatcher;
+    const { agent, sequence, createdMs, key } = turn;
+    for (const digest of turn.fresh) {
+      const place = turn.place++;
+      const note = { kind: "sent", agent, place, sequence, createdMs, digest } as const;
+      const slot = keepBelonging(view.custody, note, ledger.cycle);
+      if (slot === FULL)
+        ports.log.warn({ agent }, "no custody to note what a turn has sent: it may be sent again");
+      else turn.slots.push(slot);
+      if (key !== undefined) journal?.sent(key, place, digest);
+    }
+    turn.fresh = [];
+  }
+
+  #drop(isOver: (left: Left) => boolean): void {
+    for (const [agent, notes] of this.#left) {
+      this.#giveBack(notes.filter(isOver).map(({ slot }) => slot));
+      const kept = notes.filter((left) => !isOver(left));
+      if (kept.length > 0) this.#left.set(agent, kept);
+      else this.#left.delete(agent);
+    }
+  }
+
+  #giveBack(slots: readonly number[]): void {
+    for (const slot of slots) this.#dispatcher.giveBack(slot);
+  }
+}
+
+function nameOf(agent: number, { sequence, createdMs }: Pick<TurnSends, "sequence" | "createdMs">) {
+  return `${agent} ${sequence} ${createdMs}`;
+}

@@ -1,0 +1,62 @@
+import type { AskOptions, SendOptions, TellOptions } from "../../api/actor/context.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+
+/** Throws InvalidOptionError, naming the field, for an invalid priority or time. */
+export function checkSendOptions(options: AskOptions | SendOptions | undefined): void {
+  if (options === undefined) return;
+  const { priority } = options;
+  if (
+    priority !== undefined &&
+    priority !== 0 &&
+    priority !== 1 &&
+    priority !== 2 &&
+    priority !== 3
+  ) {
+    throw new InvalidOptionError("priority", priority, "a whole number from 0 to 3");
+  }
+  checkTime("ttlMs", options.ttlMs);
+  if ("timeoutMs" in options) checkTime("timeoutMs", options.timeoutMs);
+}
+
+/** Like {@link checkSendOptions}, and also checks `durable` and `volatile`, which only a `tell` has. */
+export function checkTellOptions(options: TellOptions | undefined): void {
+  if (options === undefined) return;
+  checkSendOptions(options);
+  const { durable, volatile } = options;
+  checkBoolean("durable", durable);
+  checkBoolean("volatile", volatile);
+  if (durable === true && volatile === true)
+    throw new InvalidOptionError("volatile", volatile, "one of durable and volatile");
+}
+
+/** Like {@link checkSendOptions}, and also throws for options that only a `tell` may have. */
+export function checkAskOptions(options: AskOptions | undefined): void {
+  if (options === undefined) return;
+  checkSendOptions(options);
+  for (const field of ["durable", "volatile"] as const) {
+    if ((options as TellOptions)[field] !== undefined)
+      throw new InvalidOptionError(
+        field,
+        (options as TellOptions)[field],
+        "a tell that has it, not an ask",
+      );
+  }
+}
+
+function checkBoolean(field: string, value: boolean | undefined): void {
+  if (value === undefined || typeof value === "boolean") return;
+  throw new InvalidOptionError(field, value, "true or false");
+}
+
+function checkTime(field: string, value: number | undefined): void {
+  if (value === undefined || (typeof value === "number" && value >= 0)) return;
+  throw new InvalidOptionError(field, value, "ms from 0 up, or Infinity");
+}
+
+/** The deadline `ms` from now, ms of the mesh clock; 0 for never, as in frames. */
+export function deadlineAfter(nowMs: number, ms: number | undefined): number {
+  return ms === undefined || ms === Number.POSITIVE_INFINITY ? 0 : nowMs + ms;
+}
+
+/** Distance between the first sequence numbers of a thread's incarnations, so that no number repeats. */
+export const SEQUENCES_AN_EPOCH: number = 2 ** 36;

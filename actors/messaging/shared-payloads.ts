@@ -1,0 +1,160 @@
+import { createHash } from "node:crypto";
+import { types } from "node:util";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { RoutingStrategy, Verb } from "../../api/actor/message.ts";
+import type { Trinary } from "../../api/actor/result.ts";
+import { FRAME_DATA, FRAME_HASH, FRAME_PAYLOAD, FRAME_SOURCE } from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { DIGEST_WORDS, OPERATION_DIGEST } from "../../mailbox/operation-frame.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+
+/** An operation's metadata, sent with its payload; the same for all its agents. */
+export interface OperationFacts {
+  readonly messageId: string;
+  readonly correlationId: string;
+  readonly causationId: string;
+  readonly strategy: RoutingStrategy;
+  readonly verb: Verb;
+  readonly ttlMs: number;
+  readonly payloadWeight: number;
+  readonly requiresCapabilities: readonly string[];
+  readonly trinaryExpectation: Trinary;
+  /** The encoded context of the span that it was sent in; absent if there was none. */
+  readonly context?: Uint8Array;
+}
+
+/** The payload is corrupted: its SHA-256 differs from the one that was sent. */
+export class HashMismatchError extends MeshError {
+  readonly expected: string;
+  readonly received: string;
+
+  constructor(expected: string, received: string) {
+    super("MESH_HASH_MISMATCH", `the payload's SHA-256 is ${received}, expected ${expected}`);
+    this.expected = expected;
+    this.received = received;
+  }
+}
+
+/** Decoded payloads that a thread caches; with more running operations, some are decoded again. */
+const MAX_KEPT = 256;
+
+/** A cached payload, or its hash mismatch. */
+interface Kept {
+  /** Identifies this use of the slot. */
+  readonly hash: number;
+  readonly message: unknown;
+  /** The bytes of a payload that freezing cannot protect: each agent decodes its own copy. */
+  readonly encoded?: Uint8Array | undefined;
+  readonly facts: OperationFacts | undefined;
+  readonly error: HashMismatchError | undefined;
+}
+
+/**
+ * Caches operation payloads that main holds once for many agents. They are kept decoded, and frozen because all agents
+ * of the thread share them. A payload's hash is checked when it is decoded, once per thread.
+ */
+export class SharedPayloads {
+  readonly #dispatcher: Dispatcher;
+  /** By slot: only main holds payloads. */
+  readonly #kept = new Map<number, Kept>();
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** The message of the OPERATION frame at `word`. Throws HashMismatchError, or when the payload is gone. */
+  messageAt(words: Int32Array, word: number): unknown {
+    const { message, encoded } = this.#read(words, word);
+    if (encoded === undefined) return message;
+    return (this.#dispatcher.codec.decodeBytes(encoded) as unknown[])[0];
+  }
+
+  /** The operation's metadata; throws as {@link messageAt} does. */
+  factsAt(words: Int32Array, word: number): OperationFacts {
+    return this.#read(words, word).facts as OperationFacts;
+  }
+
+  /** Clears the cache when no operation is running. */
+  forget(): void {
+    this.#kept.clear();
+  }
+
+  #read(words: Int32Array, word: number): Kept {
+    const slot = words[word + FRAME_PAYLOAD];
+    let kept = this.#kept.get(slot);
+    // Compare the hash too: main may have reused the slot while the earlier operation is still in a mailbox.
+    if (kept?.hash !== words[word + FRAME_HASH]) {
+      kept = this.#decode(words, word, slot);
+      if (this.#kept.size >= MAX_KEPT) this.#kept.clear();
+      this.#kept.set(slot, kept);
+    }
+    if (kept.error !== undefined) throw kept.error;
+    return kept;
+  }
+
+  #decode(words: Int32Array, word: number, slot: number): Kept {
+    const { view, codec } = this.#dispatcher;
+    const thread = view.placement[words[word + FRAME_SOURCE]];
+    const hash = words[word + FRAME_HASH];
+    const held = view.custodyWords[thread];
+    const bytes = view.custodyBytes[thread];
+    const frame = slot + SLOT_FRAME;
+    // Main frees the slot when the operation ends, so a late reader finds a different hash.
+    if (held[frame + FRAME_HASH] !== hash) {
+      throw new MeshError(
+        "MESH_OPERATION_OVER",
+        "the operation's payload is gone: it was over before this agent's turn",
+      );
+    }
+    const from = (frame + FRAME_DATA) * 4;
+    const payload = bytes.subarray(from, from + Math.max(0, held[frame + FRAME_PAYLOAD]));
+    const { length } = payload;
+    // Copy first, so that the decoded bytes are the checked ones even if shared memory changes in between.
+    const copy = new Uint8Array((length + 7) & ~7);
+    copy.set(payload);
+    const error = mismatch(words, word, copy.subarray(0, length));
+    if (error !== undefined) return { hash, message: undefined, facts: undefined, error };
+    const [message, facts] = codec.decode(new Int32Array(copy.buffer), copy, 0, length) as [
+      unknown,
+      OperationFacts,
+    ];
+    const encoded = deepFreeze(message) ? undefined : copy.subarray(0, length);
+    return { hash, message, encoded, facts, error };
+  }
+}
+
+function mismatch(
+  words: Int32Array,
+  word: number,
+  payload: Uint8Array,
+): HashMismatchError | undefined {
+  const digest = digestOf(payload);
+  for (let i = 0; i < DIGEST_WORDS; i++) {
+    if (digest[i] === words[word + OPERATION_DIGEST + i]) continue;
+    const expected = words.slice(word + OPERATION_DIGEST, word + OPERATION_DIGEST + DIGEST_WORDS);
+    return new HashMismatchError(hexOf(expected), hexOf(digest));
+  }
+  return undefined;
+}
+
+/** SHA-256, as eight words. */
+export function digestOf(bytes: Uint8Array): Int32Array {
+  const digest = createHash("sha256").update(bytes).digest();
+  return new Int32Array(digest.buffer.slice(digest.byteOffset, digest.byteOffset + 32));
+}
+
+/** The hexadecimal form of such a digest. */
+export function hexOf(digest: Int32Array): string {
+  return Buffer.from(digest.buffer, digest.byteOffset, digest.byteLength).toString("hex");
+}
+
+/** False when the value holds a Map, Set, typed array or the like. Buffers and dates are shared though writable. */
+function deepFreeze(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || Buffer.isBuffer(value)) return true;
+  if (Object.isFrozen(value) && !ArrayBuffer.isView(value)) return true;
+  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
+  if (!isPlain && !types.isDate(value)) return false;
+  for (const inner of Object.values(value)) if (!deepFreeze(inner)) return false;
+  Object.freeze(value);
+  return true;
+}

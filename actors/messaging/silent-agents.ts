@@ -1,0 +1,36 @@
+import { RouteMark } from "../../coordination/routes.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_CURRENT, CONTROL_SINCE_F64 } from "../../mailbox/layout.ts";
+import { CRASHED_AFTER_MS, isTooLong } from "../../supervisors/failure-detector.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { stalledMs } from "../../thread/stalls.ts";
+
+/**
+ * Whether it is the agent's own fault that a message sent `waitedMs` ago has no answer: one of its turns has run for
+ * much longer than the agent needs. A message that only waited for the worker is no evidence, and neither is a turn
+ * that waits for another agent. False for an agent of another node. Reads shared memory only, from any thread.
+ */
+export function isSilent(dispatcher: Dispatcher, agent: number, waitedMs: number): boolean {
+  const { registry, routes, placement } = dispatcher.view;
+  if (placement[agent] === 0 || registry.waitsOn[agent] >= 0) return false;
+  if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) return false;
+  return isTooLong(registry, agent, Math.min(waitedMs, ownTurnMs(dispatcher, agent, waitedMs)));
+}
+
+/** How long the agent's open turn, or one that it abandoned within `withinMs`, has run, excluding stalls, ms. */
+function ownTurnMs({ view, plan, ports }: Dispatcher, agent: number, withinMs: number): number {
+  const { registry, placement, threadDoubles } = view;
+  const nowMs = ports.clock.nowMs();
+  const worker = threadDoubles[placement[agent]];
+  const running = Atomics.load(controlOf(plan.memory.control, placement[agent]), CONTROL_CURRENT);
+  if (running === agent + 1) {
+    const sinceMs = worker[CONTROL_SINCE_F64];
+    return nowMs - sinceMs - stalledMs(threadDoubles[0], sinceMs, nowMs);
+  }
+  const abandonedMs = registry.abandonedSinceMs[agent];
+  const sinceMs = abandonedMs >= nowMs - withinMs ? abandonedMs : registry.currentSinceMs[agent];
+  if (sinceMs === 0) return 0;
+  // Bounded, so that a turn that never ends is also found on a worker that never catches up.
+  const backlogMs = Math.min(stalledMs(worker, sinceMs, nowMs), CRASHED_AFTER_MS);
+  return nowMs - sinceMs - Math.max(backlogMs, stalledMs(threadDoubles[0], sinceMs, nowMs));
+}

@@ -1,0 +1,107 @@
+import { FRAME_BYTES } from "../../mailbox/frame.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Header } from "../../mailbox/header.ts";
+import type { WaitingSend } from "./send-backlog.ts";
+import type { MessageName, ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+
+/**
+ * Bytes for one thread's agents that may be in the journal and not delivered yet. They have passed the mailbox limit,
+ * like the messages on a lane, so this is how far a mailbox can exceed it.
+ */
+const MAX_UNDELIVERED_BYTES = 256 * 1024;
+
+/** How far a message has come on its way to the disk. */
+export type WriteAheadState = "unwritten" | "writing" | "written" | "rejected";
+
+/** A stored dead letter that is being replayed. One journal transaction ends it and begins the new message. */
+export interface Replaced extends MessageName {
+  /** Set once that transaction is on disk. */
+  isGone: boolean;
+}
+
+/**
+ * Durable messages from outside the mesh go to disk before they go to their agent, so one that the disk refuses has had
+ * no effect and can be rejected. They wait in the outbox's backlog meanwhile, which keeps later messages behind them.
+ * Messages from agents are different: they belong to their turn's transaction, and are never rejected later.
+ */
+export class WriteAhead {
+  /** The journal has settled some of them since the backlog was last retried. */
+  hasNews = false;
+  /** Set while a stored dead letter is sent again. */
+  replacing: Replaced | undefined;
+  readonly #dispatcher: Dispatcher;
+  readonly #journal: ThreadJournal;
+  /** By target: messages that are not in the journal yet. Later ones must not get there first. */
+  readonly #unwritten = new Map<number, number>();
+  /** By thread: bytes of the messages that are in the journal and still wait here. */
+  readonly #undelivered: number[];
+
+  constructor(dispatcher: Dispatcher, journal: ThreadJournal) {
+    this.#dispatcher = dispatcher;
+    this.#journal = journal;
+    this.#undelivered = new Array(dispatcher.plan.threads).fill(0);
+  }
+
+  /** Takes charge of a new entry of the backlog; true when no earlier one for its target is still unwritten. */
+  add(entry: WaitingSend): boolean {
+    entry.ahead = "unwritten";
+    entry.replaces = this.replacing;
+    const { target } = entry.header;
+    const earlier = this.#unwritten.get(target) ?? 0;
+    this.#unwritten.set(target, earlier + 1);
+    return earlier === 0;
+  }
+
+  /** Hands an unwritten entry to the journal; false if there is no space. Overwrites the codec's scratch buffer. */
+  write(entry: WaitingSend): boolean {
+    const { header, bytes, length, replaces } = entry;
+    const { codec, view } = this.#dispatcher;
+    const thread = view.placement[header.target];
+    if (this.#undelivered[thread] >= MAX_UNDELIVERED_BYTES) return false;
+    codec.adopt(bytes, length);
+    const isTaken = this.#journal.acceptOrWithdraw(
+      header,
+      length,
+      replaces,
+      () => this.#written(entry),
+      (error) => this.#rejected(entry, error),
+    );
+    if (!isTaken) return false;
+    entry.ahead = "writing";
+    entry.thread = thread;
+    this.#undelivered[thread] += FRAME_BYTES + length;
+    this.#countOut(header);
+    return true;
+  }
+
+  /** The entry leaves the backlog. */
+  release(entry: WaitingSend): void {
+    if (entry.ahead === "unwritten") this.#countOut(entry.header);
+    else this.#undelivered[entry.thread as number] -= FRAME_BYTES + entry.length;
+  }
+
+  /** The mesh stops with the entry in the journal: it is accepted when on disk, and delivered at the next start. */
+  leaveToNextStart(entry: WaitingSend): void {
+    entry.isLeft = true;
+    if (entry.ahead === "written") entry.receipt?.settle("accepted");
+  }
+
+  #written(entry: WaitingSend): void {
+    entry.ahead = "written";
+    if (entry.replaces !== undefined) entry.replaces.isGone = true;
+    if (entry.isLeft === true) entry.receipt?.settle("accepted");
+    this.hasNews = true;
+  }
+
+  #rejected(entry: WaitingSend, error: Error): void {
+    entry.ahead = "rejected";
+    entry.receipt?.fail(error);
+    this.hasNews = true;
+  }
+
+  #countOut({ target }: Header): void {
+    const left = (this.#unwritten.get(target) ?? 1) - 1;
+    if (left === 0) this.#unwritten.delete(target);
+    else this.#unwritten.set(target, left);
+  }
+}

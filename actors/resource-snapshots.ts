@@ -1,0 +1,204 @@
+import type { Behavior } from "../api/actor/behavior.ts";
+import { QUARANTINED, STOPPED } from "../coordination/agent-state.ts";
+import { refOf } from "../coordination/child-ref.ts";
+import {
+  type Belonging,
+  belongingIn,
+  type ChildBelonging,
+  keepBelonging,
+  type TimerBelonging,
+  type WatchBelonging,
+} from "../mailbox/actor-resource.ts";
+import { CONTROL_UNKEPT } from "../mailbox/layout.ts";
+import { FULL } from "../mailbox/ring.ts";
+import type { AgentCell } from "./cell.ts";
+import { CellTimers } from "./cell-timers.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+
+/** Locates a behavior in another process: the index of an agent module, and the name of its export. */
+export interface Origin {
+  readonly module: number;
+  readonly name: string;
+}
+
+/** The behaviors that the mesh's agent modules export, mapped to their origins and back (key: `module name`). */
+export interface Breeds {
+  readonly origins: ReadonlyMap<Behavior, Origin>;
+  readonly behaviors: ReadonlyMap<string, Behavior>;
+}
+
+const NO_BREEDS: Breeds = { origins: new Map(), behaviors: new Map() };
+
+/** The key of {@link Breeds.behaviors}. */
+export function breedKey({ module, name }: Origin): string {
+  return `${module} ${name}`;
+}
+
+/**
+ * Saves the timers, children and death watches of a thread's agents. They normally live in the thread's heap, and are
+ * copied to custody only while it is frozen. Main reads them there for a cut. They are restored by the first worker of
+ * a mesh that starts from a cut, or by the replacement of a worker that died while frozen.
+ */
+export class Belongings {
+  readonly #dispatcher: Dispatcher;
+  /** The behaviors from which spawned children can be recreated in another process. */
+  breeds: Breeds = NO_BREEDS;
+  /** Custody slots that were saved or adopted. */
+  #slots: number[] = [];
+  readonly #timers = new Map<number, TimerBelonging[]>();
+  readonly #children = new Map<number, ChildBelonging>();
+  #watches: WatchBelonging[] = [];
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Copies everything to custody, parents before their children. What cannot be saved is counted for main. */
+  keep(): void {
+    const { agents, view } = this.#dispatcher;
+    this.letGo();
+    let unkept = 0;
+    const unborn = new Set<number>();
+    const cells = [...agents.living()];
+    // Children are appended during the loop, so each comes after its parent.
+    for (let i = 0; i < cells.length; i++) {
+      const cell = cells[i];
+      unkept += this.#keepTimers(cell);
+      for (const child of agents.childrenOf(cell.self).toReversed()) {
+        const born = agents.cellOf(child);
+        // The open turn will be repeated, and will spawn its children again.
+        if (born === undefined || born.bornIn === cell.turn) unborn.add(child);
+        else if (this.#keepChild(born)) cells.push(born);
+        else unkept++;
+      }
+    }
+    for (const [watcher, watched] of agents.watches.ofThisThread())
+      if (!unborn.has(watcher) && !unborn.has(watched))
+        this.#keep({ kind: "watch", watcher, watched });
+    view.control[CONTROL_UNKEPT] = unkept;
+    this.#dispatcher.touch();
+  }
+
+  /** Saves an agent's timers; returns how many could not be saved. */
+  #keepTimers(cell: AgentCell): number {
+    const waiting = cell.extras?.timers?.waiting() ?? [];
+    const { codec, nowMs } = this.#dispatcher;
+    let unkept = 0;
+    for (const { message, periodMs, dueMs } of waiting) {
+      const length = codec.encodeForwarded(message);
+      const bytes = codec.bytes.slice(0, length);
+      const leftMs = dueMs - nowMs;
+      if (!this.#keep({ kind: "timer", agent: cell.self, leftMs, periodMs, bytes })) unkept++;
+    }
+    return unkept;
+  }
+
+  #keepChild({ self, parent, origin }: AgentCell): boolean {
+    const state = this.#dispatcher.view.registry.state[self];
+    if (state === QUARANTINED || state === STOPPED) return false;
+    const from = this.breeds.origins.get(origin);
+    return from !== undefined && this.#keep({ kind: "child", child: self, parent, ...from });
+  }
+
+  #keep(belonging: Belonging): boolean {
+    const { view, ledger } = this.#dispatcher;
+    const slot = keepBelonging(view.custody, belonging, ledger.cycle);
+    if (slot === FULL) return false;
+    this.#slots.push(slot);
+    return true;
+  }
+
+  /** Frees the copies, after a thaw or once everything is restored. */
+  letGo(): void {
+    for (const slot of this.#slots) this.#dispatcher.giveBack(slot);
+    this.#slots = [];
+  }
+
+  /** Takes over what was found in custody. */
+  adopt(slots: readonly number[]): void {
+    this.#slots = [];
+    for (const slot of slots) {
+      const belonging = belongingIn(this.#dispatcher.view.custody, slot);
+      if (belonging.kind === "sent") {
+        this.#dispatcher.sends.adopt(slot, belonging);
+        continue;
+      }
+      this.#slots.push(slot);
+      switch (belonging.kind) {
+        case "timer": {
+          const others = this.#timers.get(belonging.agent);
+          if (others === undefined) this.#timers.set(belonging.agent, [belonging]);
+          else others.push(belonging);
+          break;
+        }
+        case "child":
+          this.#children.set(belonging.child, belonging);
+          break;
+        case "watch":
+          this.#watches.push(belonging);
+          break;
+        default:
+          belonging satisfies never;
+      }
+    }
+  }
+
+  /** Whether a spawned child was saved and is to be restored. */
+  brings(child: number): boolean {
+    return this.#children.has(child);
+  }
+
+  /** The saved children, each after its parent and its older siblings. */
+  get children(): Iterable<ChildBelonging> {
+    return this.#children.values();
+  }
+
+  /** The behavior of a child; undefined when no agent module exports it any more. */
+  behaviorOf(child: ChildBelonging): Behavior | undefined {
+    return this.breeds.behaviors.get(breedKey(child));
+  }
+
+  /** Restores the timers of an agent that has started, unless it has started timers of its own. */
+  onReady(cell: AgentCell): void {
+    if (this.#timers.size === 0) return;
+    const timers = this.#timers.get(cell.self);
+    if (timers === undefined) return;
+    this.#timers.delete(cell.self);
+    if (cell.extras?.timers?.begun === true) return;
+    const { codec, ports } = this.#dispatcher;
+    const { more } = cell;
+    more.timers ??= new CellTimers(cell);
+    for (const { leftMs, periodMs, bytes } of timers) {
+      try {
+        codec.adopt(bytes, bytes.length);
+        more.timers.resume(leftMs, periodMs, codec.decodeOwn(bytes.length));
+      } catch (error) {
+        ports.log.warn({ actor: cell.address, error: String(error) }, "a timer cannot be read");
+      }
+    }
+  }
+
+  /** Discards the saved timers of these agents, because another node has run them since. */
+  forget(from: number, to: number): void {
+    if (this.#timers.size === 0) return;
+    for (let agent = from; agent < to; agent++) this.#timers.delete(agent);
+  }
+
+  /**
+   * Called when all agents have started: restores the watches and discards the rest, except the timers of agents that
+   * may still move to this node.
+   */
+  settle(): void {
+    const { agents, view } = this.#dispatcher;
+    for (const { watcher, watched } of this.#watches) {
+      const cell = agents.cellOf(watcher);
+      if (cell?.alive === true)
+        agents.watches.watch(cell.context.self, refOf(view.topology, view.registry, watched));
+    }
+    this.#watches = [];
+    for (const agent of this.#timers.keys())
+      if (view.placement[agent] === view.thread) this.#timers.delete(agent);
+    this.#children.clear();
+    this.letGo();
+  }
+}

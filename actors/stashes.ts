@@ -1,0 +1,67 @@
+/** Stashed messages: still owned by their agents, but out of the mailbox. */
+import { MeshError } from "../api/actor/errors.ts";
+import {
+  FRAME_LENGTH,
+  FRAME_TYPE,
+  FrameKind,
+  frameKind,
+  framePriority,
+} from "../mailbox/frame.ts";
+import { SLOT_FRAME } from "../mailbox/layout.ts";
+import type { AgentCell } from "./cell.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+
+/** The stashes of a thread's agents. */
+export class Stashes {
+  readonly #dispatcher: Dispatcher;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Puts the message of the current turn aside. */
+  add(cell: AgentCell): void {
+    const { plan, view } = this.#dispatcher;
+    const { more } = cell;
+    if (cell.slot === 0)
+      throw new MeshError("MESH_NO_MESSAGE", `${cell.address} is handling no message to stash`);
+    const kind = frameKind(view.custody.words[cell.slot + SLOT_FRAME + FRAME_TYPE]);
+    if (kind === FrameKind.OPERATION)
+      throw new MeshError("MESH_STASH", "a message for many agents cannot be stashed");
+    more.stash ??= [];
+    if (more.stash.length >= plan.bounds.maxMessages) {
+      throw new MeshError(
+        "MESH_STASH_FULL",
+        `${cell.address} has stashed ${more.stash.length} messages, its mailbox bound`,
+      );
+    }
+    if (more.stash[more.stash.length - 1] !== cell.slot) more.stash.push(cell.slot);
+  }
+
+  /** Puts stashed messages back in front of the mailbox, oldest first. */
+  empty(cell: AgentCell): void {
+    const stash = cell.extras?.stash;
+    if (stash === undefined) return;
+    const { mailboxes, view, runQueue } = this.#dispatcher;
+    // The message of the running turn, if it was stashed in this very turn, stays aside.
+    const running = stash[stash.length - 1] === cell.slot ? stash.pop() : undefined;
+    for (let slot = stash.pop(); slot !== undefined; slot = stash.pop()) {
+      const { words } = view.custody;
+      const at = slot + SLOT_FRAME;
+      mailboxes.pushFront(
+        cell.self,
+        framePriority(words[at + FRAME_TYPE]),
+        slot,
+        words[at + FRAME_LENGTH],
+      );
+    }
+    if (running !== undefined) stash.push(running);
+    if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);
+  }
+}
+
+/** Removes the running turn's message from the stash: if the turn fails after stashing it, it is still consumed. */
+export function unstashRunning(cell: AgentCell): void {
+  const stash = cell.extras?.stash;
+  if (stash?.[stash.length - 1] === cell.slot) stash.pop();
+}

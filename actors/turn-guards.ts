@@ -1,0 +1,64 @@
+/** Checks that can deny a waiting message its turn. */
+import { RouteMark } from "../coordination/routes.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DEADLINE_F64,
+  FRAME_SOURCE,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameKind,
+} from "../mailbox/frame.ts";
+import { SLOT_FRAME } from "../mailbox/layout.ts";
+import type { ThreadView } from "../thread/memory.ts";
+import type { AgentCell } from "./cell.ts";
+import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
+import { extendedDeadline } from "../thread/debugger-pauses.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+
+/** The flag of a liveness probe, shifted to its position in a frame's type word. */
+export const PROBE: number = FrameFlag.PROBE << 16;
+/** The message may have its turn. */
+export const NO_BAR = -1;
+
+const { REVOKED } = RouteMark;
+
+/** Why the message in `slot` gets no turn: a {@link DeadLetterCode}, or {@link NO_BAR}. */
+export function barOf(dispatcher: Dispatcher, cell: AgentCell, slot: number): number {
+  const { view, nowMs, trust, operations } = dispatcher;
+  const { words, doubles } = view.custody;
+  const at = slot + SLOT_FRAME;
+  const type = words[at + FRAME_TYPE];
+  const kind = frameKind(type);
+  const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
+  const isOver = deadlineMs !== 0 && deadlineMs <= nowMs && deadlineOf(view, slot) <= nowMs;
+  if (isOver && !(kind === FrameKind.OPERATION && operations.mayAct(slot, cell.self)))
+    return DeadLetterCode.EXPIRED;
+  if (isShunned(view.routes.marks, cell, type)) return DeadLetterCode.REVOKED;
+  const isWord = kind === FrameKind.TELL || kind === FrameKind.ASK;
+  const sender = words[at + FRAME_SOURCE];
+  if (!isWord || sender < 0 || trust === undefined || view.routes.isClear) return NO_BAR;
+  // The sender may have been revoked while the message waited. A child is identified by its ancestor's keys.
+  const saidMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
+  if (!trust.isVoid(view.routes.homeOf(sender), saidMs)) return NO_BAR;
+  trust.refusedRevoked();
+  return DeadLetterCode.UNTRUSTED;
+}
+
+/**
+ * The deadline of the message in `slot`, ms of the mesh clock; Infinity when it has none. A debugger's pause extends
+ * it, except for an operation, which is due at one moment everywhere.
+ */
+export function deadlineOf({ custody, threadDoubles }: ThreadView, slot: number): number {
+  const { words, doubles } = custody;
+  const at = slot + SLOT_FRAME;
+  const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
+  if (frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION) return deadlineMs;
+  return extendedDeadline(threadDoubles[0], doubles[(at >>> 1) + FRAME_CREATED_F64], deadlineMs);
+}
+
+/** Whether the agent's keys are revoked, so that it may neither get nor answer a message of this type. */
+export function isShunned(marks: Uint16Array, { identity }: AgentCell, type: number): boolean {
+  const isRevoked = (marks[identity] & REVOKED) !== 0;
+  return isRevoked && frameKind(type) !== FrameKind.SIGNAL && (type & PROBE) === 0;
+}

@@ -1,0 +1,610 @@
+import { thrownMessage } from "../api/actor/error-details.ts";
+import { isRefusal, type RefusalError, reasonOf, refuse } from "../api/actor/refusal.ts";
+import { asResult, type Result, ready } from "../api/actor/result.ts";
+import type { Signal } from "../api/actor/signal.ts";
+import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
+import { observeOutcome } from "../coordination/profile.ts";
+import { RouteMark } from "../coordination/routes.ts";
+import { EnclosedMessage } from "../mailbox/authorized-message.ts";
+import {
+  FRAME_LENGTH,
+  FRAME_SEQUENCE_F64,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  framePriority,
+} from "../mailbox/frame.ts";
+import {
+  CONTROL_CURRENT,
+  CONTROL_CURRENT_SLOT,
+  CONTROL_CYCLES,
+  CONTROL_SINCE_F64,
+  CONTROL_TURNS,
+  Count,
+  SLOT_FRAME,
+} from "../mailbox/layout.ts";
+import { EMPTY } from "../mailbox/mailboxes.ts";
+import { type AgentCell, forgetTurn } from "./cell.ts";
+import { SnapshotError } from "./checkpoints.ts";
+import { turnsMsACommit } from "../thread/commit-size.ts";
+import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { failureText, MAX_REASON } from "./messaging/failure-text.ts";
+import { confirmTurn, rollBackTurn } from "./rollback.ts";
+import { isTraced } from "./messaging/spans.ts";
+import { unstashRunning } from "./stashes.ts";
+import { isThenable, Suspensions } from "./awaiting-turns.ts";
+import { isTimeoutError } from "./timeout-error.ts";
+import { barOf, isShunned, NO_BAR, PROBE } from "./turn-guards.ts";
+import { TurnTimes } from "./turn-times.ts";
+
+/** Consecutive turns of one agent before the next agent is served: trades fairness against throughput. */
+const TURNS_AN_AGENT = 16;
+/**
+ * Turns before the cycle commits and checks timers, lanes and the event loop again. Each commit may wake another
+ * thread, which costs as much as a hundred short turns.
+ */
+const TURNS_A_CYCLE = 2048;
+/**
+ * What turns do after an `await` runs between two cycles, where no time budget applies. So a backlog begins with few
+ * suspended turns a cycle, which double while the gap between cycles stays short and halve when it does not. Otherwise
+ * thousands of short continuations in a row would look like one hang.
+ */
+const FIRST_SUSPENSIONS = 64;
+const FEWEST_SUSPENSIONS = 4;
+const SHORT_GAP_MS = 20;
+const UNMEASURED = { rttMs: 0, processingMs: 0 };
+/** Time budget for a cycle's turns while releases are pending, ms: those must be punctual to well under 1 ms. */
+const CYCLE_WITH_RELEASES_MS = 0.25;
+
+const { FROZEN } = RouteMark;
+
+/** Runs agents' turns, one message at a time per agent, and records each turn's outcome. */
+export class Turns {
+  readonly times: TurnTimes;
+  readonly #dispatcher: Dispatcher;
+  readonly #marks: Uint16Array;
+  /** When the current turn began. It is the end of the previous one, so that the clock is read once per turn. */
+  #sinceMs = 0;
+  /** Turns that the next cycle may suspend, while there is a backlog; 0 when the last cycle left none. */
+  #suspendable = 0;
+  readonly #suspensions = new Suspensions((cell, slot, value, error) =>
+    this.#resume(cell, slot, value, error),
+  );
+
+  /** Continuations of the turns that wait for their sends to go out. */
+  readonly #unsent = new WeakMap<AgentCell, () => void>();
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    this.#marks = dispatcher.view.routes.marks;
+    this.times = new TurnTimes(dispatcher.view);
+  }
+
+  /** True when the agent cannot take a turn now: suspended in one, frozen, restarting, or gone. */
+  isBusy(agent: number): boolean {
+    return !this.#isReady(this.#dispatcher.agents.cellOf(agent));
+  }
+
+  #isReady(cell: AgentCell | undefined): cell is AgentCell {
+    return (
+      cell !== undefined && !cell.busy && cell.alive && (this.#marks[cell.self] & FROZEN) === 0
+    );
+  }
+
+  /** Serves runnable agents in queue order, within the cycle's budget; returns the number of turns. */
+  run(): number {
+    const { runQueue, releases, trust } = this.#dispatcher;
+    const startMs = this.#dispatcher.nowMs;
+    const budgetMs = releases.size > 0 ? CYCLE_WITH_RELEASES_MS : turnsMsACommit(trust);
+    const suspendable = this.#mostSuspensions(startMs - this.#sinceMs);
+    const mostSuspended = this.#suspensions.size + suspendable;
+    this.#sinceMs = startMs;
+    let turns = 0;
+    while (runQueue.length > 0 && turns < TURNS_A_CYCLE) {
+      turns += this.#serve(runQueue.shift());
+      if (this.#dispatcher.nowMs - startMs > budgetMs || this.#suspensions.size >= mostSuspended)
+        break;
+    }
+    this.#suspendable = runQueue.length > 0 ? suspendable : 0;
+    return turns;
+  }
+
+  #mostSuspensions(gapMs: number): number {
+    if (this.#suspendable === 0) return FIRST_SUSPENSIONS;
+    return gapMs < SHORT_GAP_MS
+      ? Math.min(TURNS_A_CYCLE, 2 * this.#suspendable)
+      : Math.max(FEWEST_SUSPENSIONS, this.#suspendable >> 1);
+  }
+
+  #serve(agent: number): number {
+    const { agents, mailboxes, runQueue } = this.#dispatcher;
+    for (let turns = 0; turns < TURNS_AN_AGENT; turns++) {
+      const cell = agents.cellOf(agent);
+      if (!this.#isReady(cell)) return turns;
+      const slot = mailboxes.pop(agent);
+      if (slot === EMPTY || this.#isHeld(cell, slot)) return turns;
+      this.#turn(cell, slot);
+    }
+    if (mailboxes.depth[agent] > 0) runQueue.push(agent);
+    return TURNS_AN_AGENT;
+  }
+
+  /** Puts a message back if the journal has no space for its turn. */
+  #isHeld(cell: AgentCell, slot: number): boolean {
+    const { journal, mailboxes, view } = this.#dispatcher;
+    if (journal === undefined || !this.#isPromised(cell, slot) || journal.hasRoom) return false;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const type = words[at + FRAME_TYPE];
+    // An operation counts no bytes against the mailbox.
+    const bytes = frameKind(type) === FrameKind.OPERATION ? 0 : words[at + FRAME_LENGTH];
+    mailboxes.pushFront(cell.self, framePriority(type), slot, bytes);
+    journal.hold(cell.self);
+    return true;
+  }
+
+  /** Whether the turn's effects must be journaled. */
+  #isPromised(cell: AgentCell, slot: number): boolean {
+    const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    return (
+      (frameFlags(type) & FrameFlag.DURABLE) !== 0 ||
+      cell.behavior.durable === true ||
+      (frameKind(type) === FrameKind.OPERATION && this.#dispatcher.operations.isJournaled(slot))
+    );
+  }
+
+  #turn(cell: AgentCell, slot: number): void {
+    const { view, inbox, operations, burials, sends, spans, nowMs } = this.#dispatcher;
+    const { control, custody } = view;
+    const { words } = custody;
+    const at = slot + SLOT_FRAME;
+    const type = words[at + FRAME_TYPE];
+    const kind = frameKind(type);
+    const bar = barOf(this.#dispatcher, cell, slot);
+    if (bar !== NO_BAR) {
+      if (kind === FrameKind.OPERATION) operations.skip(slot, cell.self);
+      else burials.bury(slot, bar);
+      return;
+    }
+    if (kind === FrameKind.OPERATION && operations.isKnown(slot, cell.self)) return;
+    let message: unknown;
+    try {
+      message = inbox.decodeWhole(words, custody.bytes, at);
+    } catch (error) {
+      if (kind === FrameKind.OPERATION) operations.refuse(slot, cell.self, error);
+      else burials.bury(slot, DeadLetterCode.UNDECODABLE);
+      return;
+    }
+    control[CONTROL_TURNS]++;
+    view.controlDoubles[CONTROL_SINCE_F64] = nowMs;
+    control[CONTROL_CURRENT_SLOT] = slot;
+    control[CONTROL_CURRENT] = cell.self + 1;
+    cell.slot = slot;
+    sends.begin(cell);
+    this.#dispatcher.clockStale = true;
+    let result: unknown;
+    try {
+      result = isTraced(type)
+        ? spans.turn(cell, slot, () => this.#handle(cell, slot, type, message))
+        : this.#handle(cell, slot, type, message);
+    } catch (error) {
+      control[CONTROL_CURRENT] = 0;
+      this.#measure(cell);
+      if (cell.alive) this.fail(cell, error);
+      return;
+    }
+    this.#dispatcher.ports.failpoint?.("turn-returned");
+    control[CONTROL_CURRENT] = 0;
+    // The turn itself may have ended the incarnation (a child's escalation), which consumed its message.
+    if (!cell.alive) {
+      if (isThenable(result)) result.then(undefined, ignore);
+      return;
+    }
+    if (isThenable(result)) {
+      this.#suspend(cell, result);
+      return;
+    }
+    let snapshot = 0;
+    try {
+      if (cell.extras?.sends !== undefined) snapshot = confirmTurn(this.#dispatcher, cell, result);
+    } catch (error) {
+      this.#measure(cell);
+      this.fail(cell, error);
+      return;
+    }
+    if (cell.sendsWaiting > 0 && !this.#stage(cell)) {
+      this.#discard(cell, snapshot);
+      this.#hold(cell);
+      this.#whenSent(cell, result);
+    } else {
+      // Sends to itself do not block the agent, but are staged too so that they are not lost.
+      if (cell.sendsLoose > 0) this.#stage(cell);
+      this.#measure(cell);
+      this.#complete(cell, result, snapshot);
+      if (cell.sendsWaiting > 0) this.#holdUntilSent(cell);
+    }
+  }
+
+  /** Frees a prepared snapshot, if there is one: its turn has failed, or will take another when it ends. */
+  #discard(cell: AgentCell, snapshot: number): void {
+    if (snapshot !== 0) this.#dispatcher.agents.checkpoints.discard(cell.self, snapshot);
+  }
+
+  /** Passes the message to the right hook of the behavior. */
+  #handle(cell: AgentCell, slot: number, type: number, message: unknown): unknown {
+    const { behavior, state } = cell;
+    const kind = frameKind(type);
+    if (kind === FrameKind.SIGNAL) return this.#signal(cell, message as Signal);
+    if ((type & PROBE) !== 0) return this.#answerProbe(cell);
+    if (kind === FrameKind.OPERATION && this.#dispatcher.operations.isActing(slot, cell.self))
+      return behavior.act?.(state, message, cell.context);
+    this.#dispatcher.ports.overhear?.(cell.address, EnclosedMessage.contentOf(message));
+    // Fast path: without guards and tokens, the cost is one field test and one `instanceof`.
+    if (behavior.guarded === undefined && !(message instanceof EnclosedMessage))
+      return behavior.receive(state, message, cell.context);
+    const refusal = this.#dispatcher.admittance.refusal(cell, slot, message);
+    return refusal ?? behavior.receive(state, EnclosedMessage.contentOf(message), cell.context);
+  }
+
+  /**
+   * Stages the turn's waiting sends in custody, so that they commit together with the end of the turn. False if they do
+   * not fit; the turn then ends when the last of them is sent.
+   */
+  #stage(cell: AgentCell): boolean {
+    return cell.sendsLoose === 0 || this.#dispatcher.outbox.stage(cell);
+  }
+
+  /** After a turn whose sends wait in custody: blocks the agent's next turn until they have gone out. */
+  #holdUntilSent(cell: AgentCell): void {
+    if (cell.sendsWaiting === 0 || !cell.alive) return;
+    this.#hold(cell);
+    this.#unsent.set(cell, () => {
+      if (!cell.alive) return;
+      this.#dispatcher.view.registry.currentSinceMs[cell.self] = 0;
+      cell.busy = false;
+      this.wake(cell.self);
+    });
+  }
+
+  /** Clock reading at the end of a turn; the next one begins with it. */
+  #measure(cell: AgentCell): void {
+    const nowMs = this.#dispatcher.ports.clock.nowMs();
+    this.times.ran(cell.self, this.#sinceMs, nowMs, cell.extras?.measured === undefined);
+    this.#sinceMs = nowMs;
+    this.#dispatcher.nowMs = nowMs;
+    this.#dispatcher.clockStale = false;
+  }
+
+  /** Answers a liveness probe: the agent got its turn, and its remote system, if any, responds. */
+  #answerProbe(cell: AgentCell): unknown {
+    // A probe's duration says nothing about the agent's processing time.
+    cell.more.measured ??= UNMEASURED;
+    const probe = cell.behavior.probe?.(cell.state, cell.context);
+    return isThenable(probe) ? probe.then(nothing) : undefined;
+  }
+
+  #signal(cell: AgentCell, signal: Signal): unknown {
+    if (signal.type === "terminated")
+      this.#dispatcher.agents.watches.heard(cell.context.self, signal.actor);
+    return cell.behavior.signal?.(cell.state, signal, cell.context);
+  }
+
+  /** Suspends the turn until the promise settles. */
+  #suspend(cell: AgentCell, promise: PromiseLike<unknown>): void {
+    this.#hold(cell);
+    this.#suspensions.begin(cell, cell.slot, promise);
+  }
+
+  /** Blocks the agent's other turns until this one resumes. */
+  #hold(cell: AgentCell): void {
+    const { view, ports } = this.#dispatcher;
+    const { registry } = view;
+    const nowMs = ports.clock.nowMs();
+    this.times.suspended(cell.self, this.#sinceMs, nowMs);
+    this.#sinceMs = nowMs;
+    this.#dispatcher.nowMs = nowMs;
+    this.#dispatcher.clockStale = false;
+    cell.busy = true;
+    registry.currentSinceMs[cell.self] = nowMs;
+    if (cell.slot !== 0) registry.currentMessage[cell.self] = this.#sequenceOf(cell.slot);
+  }
+
+  #resume(cell: AgentCell, slot: number, value: unknown, error: unknown): void {
+    // The incarnation may have ended meanwhile: its message was dealt with then.
+    if (!cell.alive || cell.slot !== slot || !cell.busy) return;
+    const { view, ports, arrivals, standstill } = this.#dispatcher;
+    const sends = cell.extras?.sends;
+    if (sends !== undefined) sends.isSettled = true;
+    if (standstill.stands) {
+      standstill.whenGoing(() => this.#resume(cell, slot, value, error));
+      return;
+    }
+    const nowMs = ports.clock.nowMs();
+    const continuedMs = (nowMs - this.#dispatcher.nowMs) / (this.#suspensions.size + 1);
+    this.#dispatcher.nowMs = nowMs;
+    // Continuations run between cycles, and a long run of them is both a backlog and progress.
+    this.#dispatcher.stalls?.busy(nowMs);
+    view.control[CONTROL_CYCLES]++;
+    let snapshot = 0;
+    try {
+      if (error === undefined && sends !== undefined)
+        snapshot = confirmTurn(this.#dispatcher, cell, value);
+    } catch (thrown) {
+      this.#resume(cell, slot, undefined, thrown ?? new Error("threw without a reason"));
+      return;
+    }
+    if (error === undefined && cell.sendsWaiting > 0 && !this.#stage(cell)) {
+      this.#discard(cell, snapshot);
+      this.#whenSent(cell, value);
+      return;
+    }
+    const { journal } = this.#dispatcher;
+    if (journal !== undefined && this.#isPromised(cell, slot) && !journal.hasRoom) {
+      this.#discard(cell, snapshot);
+      journal.whenRoom(() => this.#resume(cell, slot, value, error));
+      return;
+    }
+    const { registry } = view;
+    const sinceMs = registry.currentSinceMs[cell.self];
+    this.times.resumed(cell.self, nowMs, continuedMs, cell.extras?.measured === undefined);
+    if (error !== undefined && cell.deadlineMs <= nowMs)
+      registry.abandonedSinceMs[cell.self] = sinceMs;
+    if (error === undefined) arrivals.answered(cell.self, slot, sinceMs);
+    registry.currentSinceMs[cell.self] = 0;
+    cell.busy = false;
+    if (error === undefined) this.#complete(cell, value, snapshot);
+    else this.fail(cell, error);
+    this.#holdUntilSent(cell);
+    this.wake(cell.self);
+    this.#dispatcher.nudge();
+  }
+
+  /** Queues an agent that has messages, if it can take a turn. */
+  wake(agent: number): void {
+    const { mailboxes, runQueue } = this.#dispatcher;
+    if (mailboxes.depth[agent] > 0 && !this.isBusy(agent)) runQueue.push(agent);
+  }
+
+  /** Completes the turn once its waiting sends have gone out. */
+  #whenSent(cell: AgentCell, value: unknown): void {
+    const { slot } = cell;
+    this.#unsent.set(cell, () => this.#resume(cell, slot, value, undefined));
+  }
+
+  /**
+   * Called when a cell's last waiting send has gone out. The turn must end in the same cycle: a death in between would
+   * redeliver its message and repeat its sends.
+   */
+  onSendsDone(cell: AgentCell): void {
+    const end = this.#unsent.get(cell);
+    this.#unsent.delete(cell);
+    end?.();
+  }
+
+  /** `prepared` is the turn's snapshot if that has been taken already, else 0. */
+  #complete(cell: AgentCell, returned: unknown, prepared: number): void {
+    const { view, answers, operations, ledger, agents } = this.#dispatcher;
+    const slot = cell.slot;
+    const type = view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const kind = frameKind(type);
+    const { extras } = cell;
+    if (extras?.stash?.[extras.stash.length - 1] === slot) {
+      this.#endTurn(cell);
+      if (extras.stopping === true) agents.failures.ended(cell);
+      return;
+    }
+    if (isShunned(this.#marks, cell, type)) {
+      this.#discard(cell, prepared);
+      this.spend(cell, "its keys were revoked while it worked");
+      if (extras?.stopping === true) agents.failures.ended(cell);
+      return;
+    }
+    // Undefined for a refusal. Checking `state` first spares READY results the slower `isRefusal`.
+    let result: Result | undefined;
+    // Saving and answering can both fail, and neither may count unless both succeed.
+    let snapshot = prepared;
+    try {
+      if (kind === FrameKind.SIGNAL) result = ready();
+      else if ((returned as Result | undefined)?.state === 1 || !isRefusal(returned))
+        result = asResult(returned);
+      const onlyLooks = kind === FrameKind.OPERATION && operations.onlyLooks(slot);
+      if (snapshot === 0 && cell.behavior.snapshot !== undefined && !onlyLooks)
+        snapshot = agents.checkpoints.prepare(cell);
+      if (result !== undefined) {
+        if (kind === FrameKind.ASK) answers.answer(slot, result, cell.behavior.durable === true);
+        else if (kind === FrameKind.OPERATION) operations.respond(slot, cell.self, result);
+      }
+    } catch (error) {
+      this.#discard(cell, snapshot);
+      this.fail(cell, error);
+      return;
+    }
+    if (snapshot !== 0)
+      agents.checkpoints.commit(cell.self, snapshot, this.#isPromised(cell, slot));
+    if (result === undefined) {
+      this.#refuse(cell, returned as RefusalError);
+      if (extras?.stopping === true) agents.failures.ended(cell);
+      return;
+    }
+    const { registry } = view;
+    observeOutcome(registry, cell.self, true);
+    if (result.state === -1 && !operations.isStandIn(slot, cell.self)) {
+      ledger.counts[Count.CONFLICTS]++;
+      this.#dispatcher.conflicts.note(cell.self, slot, result.conflict);
+    }
+    if (kind === FrameKind.OPERATION) {
+      operations.note(slot, cell.self, result.state);
+    } else {
+      ledger.counts[Count.HANDLED]++;
+      this.#dispatcher.finish(slot, true);
+    }
+    if (extras?.measured !== undefined && extras.measured !== UNMEASURED) {
+      this.#dispatcher.arrivals.ownWord.turned(cell.self, extras.measured);
+    }
+    this.#endTurn(cell);
+    if (extras?.stopping === true) agents.failures.ended(cell);
+  }
+
+  /**
+   * The current turn threw. A refusal, a snapshot that cannot be saved and a timeout end just this turn. Anything else
+   * is a failure: the message is consumed, and the supervisor decides what happens to the agent.
+   */
+  fail(cell: AgentCell, thrown: unknown): void {
+    const { view, agents } = this.#dispatcher;
+    const slot = cell.slot;
+    const error = thrown instanceof UnsupportedValueError ? this.#asRefusal(cell, thrown) : thrown;
+    if (isRefusal(error)) {
+      const end = (): void => this.#refuse(cell, error);
+      if (cell.behavior.snapshot === undefined) end();
+      else rollBackTurn(this.#dispatcher, cell, end);
+      if (cell.extras?.stopping === true) agents.failures.ended(cell);
+      return;
+    }
+    if (error instanceof SnapshotError) {
+      agents.failures.rolledBack(cell.self, error);
+      const reason = `${error.message}; its previous state is kept`;
+      rollBackTurn(this.#dispatcher, cell, () => this.spend(cell, reason, error));
+      return;
+    }
+    const isAborted = cell.extras?.controller?.signal.aborted === true;
+    const isLate = isAborted || cell.deadlineMs <= this.#dispatcher.nowMs;
+    if (isLate && isTimeoutError(error, isAborted)) {
+      this.#expireRunning(cell);
+      return;
+    }
+    // Cancel the pending reload: the next incarnation starts with the current version and any rollback state.
+    if (cell.extras?.nextBehavior !== undefined) delete cell.extras.nextBehavior;
+    this.spend(cell, thrownMessage(error, MAX_REASON), error);
+    // If the restart's `init` hangs, the watchdog blames this message.
+    const { control } = view;
+    control[CONTROL_CURRENT_SLOT] = slot;
+    control[CONTROL_CURRENT] = cell.self + 1;
+    agents.fail(cell, error);
+    control[CONTROL_CURRENT] = 0;
+  }
+
+  /** An answer or a sent message that cannot be copied: a restart would fix nothing. */
+  #asRefusal(cell: AgentCell, { code, message }: UnsupportedValueError): RefusalError {
+    // Logged, because the sender of a tell gets no error.
+    this.#dispatcher.ports.log.warn({ actor: cell.address, code }, message);
+    return refuse(code, message);
+  }
+
+  /** Ends the turn with its handler's refusal. The agent has worked as it should, so its reliability does not fall. */
+  #refuse(cell: AgentCell, refusal: RefusalError): void {
+    const { view, answers, operations, outbox, burials, ledger, plan } = this.#dispatcher;
+    const { slot } = cell;
+    const reason = reasonOf(refusal, plan.maxPayloadBytes);
+    unstashRunning(cell);
+    observeOutcome(view.registry, cell.self, true);
+    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    if (kind === FrameKind.OPERATION) {
+      const part = operations.partIn(slot);
+      if (part !== undefined && !operations.isStandIn(slot, cell.self))
+        outbox.respond(cell.self, part.operation, 0, reason);
+      operations.note(slot, cell.self, 0);
+    } else if (kind === FrameKind.ASK) {
+      answers.answerRefusal(slot, reason, cell.behavior.durable === true);
+      ledger.counts[Count.HANDLED]++;
+      this.#dispatcher.finish(slot, true);
+    } else {
+      burials.bury(slot, DeadLetterCode.REFUSED);
+    }
+    this.#endTurn(cell);
+  }
+
+  /** The handler gave up because its message's deadline passed or its caller aborted: no failure of the agent. */
+  #expireRunning(cell: AgentCell): void {
+    const { view, answers, operations, burials } = this.#dispatcher;
+    const slot = cell.slot;
+    unstashRunning(cell);
+    const waitedFor = cell.extras?.waitsFor;
+    this.#endTurn(cell);
+    if (waitedFor !== undefined) cell.more.waitedFor = waitedFor;
+    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    if (kind === FrameKind.OPERATION) {
+      operations.skip(slot, cell.self);
+      return;
+    }
+    if (kind === FrameKind.ASK) answers.expire(slot);
+    burials.bury(slot, DeadLetterCode.EXPIRED);
+  }
+
+  /** Consumes the message of a turn that will not complete. An asker gets the reason and what was `thrown`. */
+  spend(cell: AgentCell, reason: string, thrown?: unknown): void {
+    const { view, agents, answers, operations, outbox, ledger, plan } = this.#dispatcher;
+    const slot = cell.slot;
+    if (slot === 0) return;
+    if (cell.behavior.snapshot !== undefined && agents.checkpoints.survivesFailure(cell.behavior))
+      outbox.dropDurable(cell);
+    unstashRunning(cell);
+    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    observeOutcome(view.registry, cell.self, false);
+    if (kind === FrameKind.ASK)
+      answers.refuse(slot, FrameFlag.FAILED, failureText(reason, thrown, plan.maxPayloadBytes));
+    if (kind === FrameKind.OPERATION) {
+      operations.note(slot, cell.self, 0);
+    } else {
+      ledger.counts[Count.HANDLED]++;
+      this.#dispatcher.finish(slot, false);
+    }
+    this.#endTurn(cell);
+  }
+
+  /**
+   * Cuts off an open turn as its worker's death would. An ordinary message returns to the front of the mailbox for the
+   * agent's next host, and an operation stays open. At shutdown, only durable or journaled turns are cut off.
+   */
+  cutOff(cell: AgentCell, isMeshEnd: boolean): void {
+    const { view, mailboxes, operations, sends } = this.#dispatcher;
+    const { slot } = cell;
+    if (slot === 0) return;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const type = words[at + FRAME_TYPE];
+    const isOperation = frameKind(type) === FrameKind.OPERATION;
+    const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0;
+    if (isMeshEnd && !(isOperation ? operations.isJournaled(slot) : isDurable)) return;
+    unstashRunning(cell);
+    // Keep the record of its sends, including those of the open cycle, so that the repeat does not resend them.
+    sends.leave(cell);
+    const controller = cell.extras?.controller;
+    this.#endTurn(cell);
+    // Keep the controller: the end of the incarnation, which follows, aborts the turn's remaining work.
+    if (controller !== undefined) cell.more.controller = controller;
+    if (isOperation) {
+      operations.skip(slot, cell.self, true);
+      return;
+    }
+    words[at + FRAME_TYPE] = type | (FrameFlag.REDELIVERED << 16);
+    mailboxes.pushFront(cell.self, framePriority(type), slot, words[at + FRAME_LENGTH]);
+  }
+
+  #endTurn(cell: AgentCell): void {
+    // What is still deferred belongs to a turn that is not rolled back, such as one that timed out.
+    if (cell.extras?.sends !== undefined) this.#dispatcher.outbox.flush(cell.extras.sends);
+    this.#dispatcher.sends.end(cell);
+    cell.slot = 0;
+    const { extras } = cell;
+    if (extras === undefined) return;
+    if (extras.deadlineTimer) this.#dispatcher.wheel.cancel(extras.deadlineTimer);
+    forgetTurn(extras);
+    if (extras.nextBehavior !== undefined) this.#dispatcher.agents.swap.late(cell);
+  }
+
+  #sequenceOf(slot: number): number {
+    return (
+      this.#dispatcher.view.custody.doubles[((slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64] %
+      2 ** 32
+    );
+  }
+}
+
+function ignore(): void {}
+
+function nothing(): undefined {
+  return undefined;
+}

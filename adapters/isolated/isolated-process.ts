@@ -1,0 +1,262 @@
+// The process for one module's untrusted agents. It has no shared memory, no environment and no handle except one pipe,
+// and its memory, turn time and message rate are limited. At worst it dies, which fails the agents that had open turns
+// in it.
+import { type ChildProcess, spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+import type { Duplex } from "node:stream";
+import { describeError, reviveError, withoutInternals } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { ValueMode } from "../../mailbox/value-rewriter.ts";
+import { reportStrayError, STRAYS_A_WINDOW } from "../../platform/stray-errors.ts";
+import { isolatedCommand, type Reach } from "./isolated-command.ts";
+import { FrameReader, FrameWriter } from "./isolated-frames.ts";
+import { type Order, readSaying, type Saying } from "./isolated-messages.ts";
+import { checkExpansion, checkValues } from "./isolated-values.ts";
+
+/** Resource limits of the process. */
+export interface IsolationLimits {
+  /** Heap limit, MiB. Total memory is limited to this plus {@link BASE_MIB}. */
+  readonly memoryMb: number;
+  /** Time limit of one turn, ms. */
+  readonly turnMs: number;
+  /** Size limit of one message from the process, bytes. */
+  readonly frameBytes: number;
+  readonly reach: Reach;
+  /** The value mode of the mesh. */
+  readonly values?: ValueMode | undefined;
+}
+
+/** Callbacks that receive a turn's messages on behalf of its agent. */
+export interface TurnEnd {
+  readonly resolve: (done: Extract<Saying, { kind: "done" }>) => void;
+  readonly reject: (error: Error) => void;
+  /** Handles a `tell`, an `ask` or a log line. If it throws, the process is killed. */
+  readonly say: (saying: Saying) => void;
+  /** Its abort is passed on to the turn's `ctx.signal` in the process. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+interface OpenTurn extends TurnEnd {
+  readonly timer: NodeJS.Timeout;
+  said: number;
+}
+
+/** Baseline memory of a Node process, MiB. */
+const BASE_MIB = 160;
+/** Maximum messages from the process in one turn; more count as a flood. */
+const SAYINGS_A_TURN = 10_000;
+/** Burst limit for stray errors. Each memory check allows one more, a rate that a well-behaved host stays under. */
+const STRAYS_AT_ONCE = 10 * STRAYS_A_WINDOW;
+/** Interval between memory checks, ms. */
+const LOOK_MS = 50;
+/** Timeout for loading the module, ms. */
+const START_MS = 15_000;
+/** Restart delay, ms. Doubles with each crash until a turn completes, up to `LONGEST_PAUSE_MS`. */
+const PAUSE_MS = 50;
+const LONGEST_PAUSE_MS = 5_000;
+
+/** The process of one module on one thread. Started on first use, and restarted after it dies. */
+export class IsolatedProcess {
+  readonly #module: string;
+  readonly #options: unknown;
+  readonly #limits: IsolationLimits;
+  readonly #turns = new Map<number, OpenTurn>();
+  #child: ChildProcess | undefined;
+  #writer: FrameWriter | undefined;
+  #ready: Promise<void> | undefined;
+  /** Rejects the callers waiting for the current process to start. Has no effect once it is ready. */
+  #failStart: ((error: Error) => void) | undefined;
+  #look: NodeJS.Timeout | undefined;
+  #deaths = 0;
+  /** Why there is no process. */
+  #death = new MeshError("MESH_ISOLATED", "its process has not been started");
+  #lastTurn = 0;
+  /** Incremented for each new process, which has none of its predecessor's state. */
+  generation = 0;
+  snapshots = false;
+  /** Its behavior has a `cleanup` hook. */
+  cleansUp = false;
+  /** Stray errors that it may still report; more is a flood. */
+  #strays = 0;
+
+  constructor(module: string, options: unknown, limits: IsolationLimits) {
+    this.#module = module;
+    this.#options = options;
+    this.#limits = limits;
+  }
+
+  /** Resolves when the process is ready. Rejects with MESH_ISOLATED if it cannot be started. */
+  ready(): Promise<void> {
+    if (this.#ready !== undefined) return this.#ready;
+    const started = this.#start();
+    this.#ready = started;
+    // After a failed start, the next caller retries.
+    started.catch(() => {
+      if (this.#ready === started) this.#ready = undefined;
+    });
+    return started;
+  }
+
+  /** Starts a turn in the current process and reports the outcome to `end`. Rejects at once if there is no process. */
+  begin(make: (turn: number) => Order, end: TurnEnd): void {
+    const child = this.#child;
+    if (child === undefined) {
+      // The process was killed for a message that followed the one this turn was waiting for.
+      end.reject(this.#death);
+      return;
+    }
+    const turn = ++this.#lastTurn;
+    const late = (): void => this.#kill(child, `a turn of more than ${this.#limits.turnMs} ms`);
+    this.#turns.set(turn, { ...end, timer: setTimeout(late, this.#limits.turnMs), said: 0 });
+    this.send(make(turn));
+    const { signal } = end;
+    const abort = (): void => {
+      const reason = withoutInternals(describeError(signal?.reason));
+      if (this.#turns.has(turn)) this.send({ kind: "abort", turn, reason });
+    };
+    // The signal is this turn's alone, and the listener goes with it.
+    if (signal?.aborted === true) abort();
+    else signal?.addEventListener("abort", abort, { once: true });
+  }
+
+  /** Whether there is a process. */
+  get isRunning(): boolean {
+    return this.#child !== undefined;
+  }
+
+  /** Sends a command to the process. Does nothing if it has died. */
+  send(order: Order): void {
+    this.#writer?.send(order);
+  }
+
+  async #start(): Promise<void> {
+    if (this.#deaths > 0) {
+      const pauseMs = Math.min(LONGEST_PAUSE_MS, PAUSE_MS * 2 ** (this.#deaths - 1));
+      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+    }
+    this.generation++;
+    this.#strays = STRAYS_AT_ONCE;
+    const child = this.#spawn();
+    const pipe = child.stdio[3] as Duplex;
+    this.#child = child;
+    this.#writer = new FrameWriter((bytes) => pipe.write(bytes), this.#limits.values);
+    this.#look = setInterval(() => this.#weigh(child), LOOK_MS).unref();
+    const reader = new FrameReader(this.#limits.frameBytes, checkValues);
+    await new Promise<void>((resolve, reject) => {
+      const late = (): void => this.#kill(child, `no sign of it within ${START_MS} ms`);
+      const timer = setTimeout(late, START_MS);
+      this.#failStart = (error) => {
+        clearTimeout(timer);
+        reject(error);
+      };
+      const hear = (said: unknown): void => {
+        checkExpansion(said);
+        const saying = readSaying(said);
+        if (saying === undefined) throw new RangeError("it said what there is not to say");
+        if (saying.kind === "unloadable")
+          throw new Error(`it cannot load its module: ${saying.text}`);
+        if (saying.kind === "stray") {
+          if (--this.#strays < 0) throw new RangeError("a flood of stray errors");
+          reportStrayError(reviveError(saying.error));
+        } else if (saying.kind !== "ready") this.#hear(saying);
+        else {
+          clearTimeout(timer);
+          this.snapshots = saying.snapshots;
+          this.cleansUp = saying.cleansUp;
+          resolve();
+        }
+      };
+      pipe.on("data", (piece: Buffer) => {
+        if (this.#child !== child) return;
+        try {
+          reader.take(piece, hear);
+        } catch (error) {
+          this.#kill(child, String((error as Error).message));
+        }
+      });
+      pipe.on("error", () => this.#kill(child, "its pipe broke"));
+      child.on("error", (error) => this.#died(child, error.message));
+      child.on("exit", (code, signal) => this.#died(child, signal ?? `exit ${code}`));
+      const { values } = this.#limits;
+      this.send({ module: this.#module, options: this.#options, values } as unknown as Order);
+    });
+  }
+
+  #spawn(): ChildProcess {
+    const { reach, memoryMb } = this.#limits;
+    const [program, ...args] = isolatedCommand(this.#module, reach, memoryMb);
+    return spawn(program, args, {
+      env: {},
+      stdio: ["ignore", "ignore", "ignore", "pipe"],
+      // Use a separate process group: a signal to the group would also reach members outside the namespace.
+      detached: true,
+    });
+  }
+
+  #hear(saying: Exclude<Saying, { kind: "ready" | "unloadable" | "stray" }>): void {
+    const turn = this.#turns.get(saying.turn);
+    // The process may send only in an open turn, and therefore only as that turn's agent.
+    if (turn === undefined) throw new RangeError("it spoke in a turn that is not open");
+    if (++turn.said > SAYINGS_A_TURN)
+      throw new RangeError(`more than ${SAYINGS_A_TURN} sayings in a turn`);
+    if (saying.kind !== "done" && saying.kind !== "failed") {
+      turn.say(saying);
+      return;
+    }
+    // Before the turn is closed: should this throw, the turn fails with the process.
+    const error = saying.kind === "failed" ? reviveError(saying.error) : undefined;
+    clearTimeout(turn.timer);
+    this.#turns.delete(saying.turn);
+    this.#deaths = 0;
+    if (saying.kind === "done") turn.resolve(saying);
+    else turn.reject(error as Error);
+  }
+
+  /** Kills the process if its resident memory, including off-heap memory, is over the limit. Requires /proc. */
+  #weigh(child: ChildProcess): void {
+    this.#strays = Math.min(STRAYS_AT_ONCE, this.#strays + 1);
+    const pid = child.pid as number;
+    let pages: number;
+    try {
+      // With namespaces, the Node process is a child of the process that created them.
+      const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "latin1").split(" ");
+      const all = [`${pid}`, ...children.filter(Boolean)];
+      pages = all.reduce((sum, one) => sum + pagesOf(one), 0);
+    } catch {
+      return;
+    }
+    const mib = (pages * 4_096) / 1024 / 1024;
+    if (mib > this.#limits.memoryMb + BASE_MIB)
+      this.#kill(child, `${Math.round(mib)} MiB of memory`);
+  }
+
+  #kill(child: ChildProcess, why: string): void {
+    // Late events from an earlier process must not affect its successor.
+    if (this.#child !== child) return;
+    child.kill("SIGKILL");
+    this.#died(child, why);
+  }
+
+  /** Fails the open turns and any pending start. Does nothing if this process's death was already handled. */
+  #died(child: ChildProcess, why: string): void {
+    if (this.#child !== child) return;
+    this.#child = undefined;
+    this.#writer = undefined;
+    this.#ready = undefined;
+    this.#deaths++;
+    clearInterval(this.#look);
+    const error = new MeshError("MESH_ISOLATED", `its process has ended: ${why}`);
+    this.#death = error;
+    const turns = [...this.#turns.values()];
+    this.#turns.clear();
+    for (const { timer, reject } of turns) {
+      clearTimeout(timer);
+      reject(error);
+    }
+    this.#failStart?.(error);
+  }
+}
+
+function pagesOf(pid: string): number {
+  return Number(readFileSync(`/proc/${pid}/statm`, "latin1").split(" ")[1]);
+}

@@ -1,0 +1,84 @@
+/** Interprets an HTTP response as READY, CONFLICT, pending, retryable or refused. */
+import { conflict, type Result, ready } from "../../api/actor/result.ts";
+import { CONFLICT_TYPES, type ConflictDetail } from "../../coordination/conflict.ts";
+import type { HttpReply } from "./http-pool.ts";
+
+/** When the server received and answered the request, in Unix ms by its own clock. */
+export interface Stamps {
+  readonly receivedMs: number;
+  readonly answeredMs: number;
+}
+
+/** An interpreted response. */
+export type Understood =
+  | { readonly kind: "result"; readonly result: Result; readonly stamps: Stamps | undefined }
+  /** Accepted but not finished; poll with the same key. */
+  | { readonly kind: "transit" }
+  /** A transient server failure. */
+  | { readonly kind: "again" }
+  | { readonly kind: "refused"; readonly why: string };
+
+/** Retryable status codes. */
+const PASSING: ReadonlySet<number> = new Set([408, 425, 429, 500, 502, 503, 504]);
+const ACCEPTED = 202;
+/** Statuses for a valid request that contradicts the server's state. */
+const CONFLICTS: ReadonlySet<number> = new Set([409, 422]);
+/** The conflict status that can also mean that the same request is still in progress. */
+const OUTSTANDING = 409;
+/** Maximum characters of the body quoted in a refusal. */
+const MAX_WHY = 200;
+
+/**
+ * Interprets a response. `isRepeated` means that an earlier attempt may have reached the server. A 409 then means
+ * "still in progress" (IETF Idempotency-Key draft), unless the body describes a conflict.
+ *
+ * - 2xx with `{ state: 1 | -1 | 0, value | conflict }` gives the result explicitly.
+ * - 202 is TRANSIT. Any other 2xx is READY, with its JSON as the value.
+ * - 409 and 422 are CONFLICT.
+ * - 408, 425, 429, 500, 502, 503 and 504 are retried.
+ * - Any other status is a refusal.
+ */
+export function understand({ status, body }: HttpReply, isRepeated = false): Understood {
+  if (PASSING.has(status)) return { kind: "again" };
+  if (status === ACCEPTED) return { kind: "transit" };
+  if ((status < 200 || status > 299) && !CONFLICTS.has(status))
+    return { kind: "refused", why: refusalOf(status, body.slice(0, MAX_WHY)) };
+  let said: unknown;
+  try {
+    said = body === "" ? undefined : JSON.parse(body);
+  } catch {
+    return { kind: "refused", why: `${status} with a body that is no JSON` };
+  }
+  const { state, value, conflict: detail } = Object(said) as Record<string, unknown>;
+  if (status === OUTSTANDING && isRepeated && state !== -1 && !isDetail(detail ?? said))
+    return { kind: "again" };
+  const stamps = stampsOf(said);
+  if (CONFLICTS.has(status) || state === -1)
+    return { kind: "result", result: conflict(detailOf(detail ?? said)), stamps };
+  if (state === 0) return { kind: "transit" };
+  return { kind: "result", result: ready(state === 1 ? value : said), stamps };
+}
+
+/** The human-readable text of a refusal. */
+export function refusalOf(status: number, said: string): string {
+  const isElsewhere = status >= 300 && status < 400;
+  const why = isElsewhere ? "leads elsewhere, where nobody follows: give the URL of there" : said;
+  return `${status} ${why}`.trim();
+}
+
+/** Reads a response body as a conflict. A body of any other shape becomes a DATA_CONTRADICTION. */
+export function detailOf(said: unknown): ConflictDetail {
+  return isDetail(said) ? said : { type: "DATA_CONTRADICTION", received: said };
+}
+
+function isDetail(said: unknown): said is ConflictDetail {
+  const { type } = Object(said) as Record<string, unknown>;
+  return CONFLICT_TYPES.some((known) => known === type);
+}
+
+function stampsOf(said: unknown): Stamps | undefined {
+  const { receivedMs, answeredMs } = Object(said) as Record<string, unknown>;
+  if (typeof receivedMs !== "number" || !Number.isFinite(receivedMs)) return undefined;
+  const isLater = typeof answeredMs === "number" && answeredMs >= receivedMs;
+  return { receivedMs, answeredMs: isLater ? answeredMs : receivedMs };
+}

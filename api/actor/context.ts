@@ -1,0 +1,230 @@
+import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { Behavior } from "./behavior.ts";
+import type { MeshMessage, Verb } from "./message.ts";
+import type { Clock, Log, Random } from "./ports.ts";
+import type { Receipt } from "./receipt.ts";
+import type { ActorRef, Target } from "./ref.ts";
+import type { Answer } from "./result.ts";
+
+/**
+ * 0 background, 1 normal, 2 high, 3 critical. Priority 3 has a dedicated lane and an eighth of custody, ignores the
+ * mailbox limit, and passes its thread's waiting sends to the same target.
+ *
+ * An agent and its children together may send 100 priority-3 messages a second, until the target's mailbox holds twice
+ * its limit. The rest travel, and are ordered, as priority 2. Sends from main are not counted.
+ */
+export type Priority = 0 | 1 | 2 | 3;
+
+export interface SendOptions {
+  /** Default 1. */
+  readonly priority?: Priority;
+  /**
+   * The message is dropped (a dead letter) if its turn has not begun after this time, ms. Default: never.
+   *
+   * A send that expires while it is `waiting` is `dropped`. An ask expires at the earlier of this and `timeoutMs`: if
+   * its turn has not begun, it resolves TRANSIT at that moment. A turn that has begun is awaited until the timeout,
+   * except on another node.
+   */
+  readonly ttlMs?: number;
+  /**
+   * Capabilities that the receiver must have. Checked before sending and again before the turn. If one is missing, the
+   * answer is CONFLICT (`CAPABILITY_MISMATCH`).
+   */
+  readonly requiresCapabilities?: readonly string[];
+  /**
+   * Capability token for an agent whose behavior has `guarded`, from `mesh.trust.grant` or `ctx.passOn`. Either bytes
+   * or base64url text, as `tokens grant` prints it.
+   */
+  readonly token?: Uint8Array | string;
+}
+
+export interface TellOptions extends SendOptions {
+  /**
+   * The message survives a process crash: the receipt is `accepted` only once the message is on disk, and an accepted
+   * message is handled even after a crash. Requires a mesh with a `dataDir` (else `MESH_NO_JOURNAL`).
+   */
+  readonly durable?: boolean;
+  /** At-most-once delivery: the message is not redelivered if its worker dies. Cannot be combined with `durable`. */
+  readonly volatile?: boolean;
+}
+
+export interface AskOptions extends SendOptions {
+  /** The answer is TRANSIT when none came within this time, ms. Default 5,000. No work starts after it. */
+  readonly timeoutMs?: number;
+  /**
+   * Rejects the ask with the signal's reason. A waiting message is dropped; a running turn's `ctx.signal` aborts.
+   *
+   * The abort is sent once, and not repeated after a worker's death or a sector's move, so the work may still be done.
+   * It does not cut `ctx.timers.sleep` short.
+   */
+  readonly signal?: AbortSignal;
+}
+
+/** A request for a capability token. */
+export interface TokenWish {
+  /** The holder: the only agent that can use the token. */
+  readonly to: Target;
+  /** The capabilities to grant. A delegated token may have only those of its parent, or fewer. */
+  readonly capabilities: readonly string[];
+  /** Valid targets: an agent, a cluster, a sector or `all`. Default: `all`, or the parent's audience if delegated. */
+  readonly audience?: string;
+  /** Lifetime, ms, up to 15 minutes. Default 5 minutes. A delegated token does not outlive its parent. */
+  readonly ttlMs?: number;
+}
+
+/** Handle of a timer; `cancel` twice is harmless. */
+export interface Timer {
+  cancel(): void;
+}
+
+/**
+ * Timers of one agent. A timer is a priority-1 message to the agent itself, and waits for its turn like any other.
+ *
+ * Timers end with the incarnation and are in no snapshot, so start them in `restore` as well as in `init`. A frozen
+ * file keeps them with their remaining time, unless that hook starts its own; an old handle cannot cancel a restored
+ * timer.
+ */
+export interface Timers<Message> {
+  /** Tells the agent itself `message` after `delayMs` (≥ 0). */
+  once(delayMs: number, message: Message): Timer;
+  /** Tells the agent itself `message` every `periodMs` (≥ 1), counted from the due time. Missed periods are skipped. */
+  every(periodMs: number, message: Message): Timer;
+  /** Resolves after `delayMs`; rejects at the message's deadline, and when the incarnation ends. */
+  sleep(delayMs: number): Promise<void>;
+}
+
+/** Metadata of the current turn's message. */
+export interface Envelope {
+  /** The sender; undefined when the message came from outside the mesh. */
+  readonly sender: ActorRef | undefined;
+  /** The sender's sequence number. Together with `sender` it identifies the message. */
+  readonly sequence: number;
+  readonly priority: Priority;
+  /** When it was created, ms of the mesh clock. */
+  readonly createdMs: number;
+  /** When it expires, ms of the mesh clock; Infinity when never. */
+  readonly deadlineMs: number;
+  /**
+   * True when the message was in the custody of a worker or process that died, whether or not its turn had begun. Its
+   * external effects may have happened.
+   */
+  readonly redelivered: boolean;
+  /** Identifies the message in conflicts and traces: sender and sequence, or the operation's id. */
+  readonly messageId: string;
+  /** The current Lamport timestamp: greater than that of every message that led to this turn. */
+  readonly lamport: number;
+  /**
+   * A permanent id for deduplication. It is unique to the message and the same for every delivery, even by another node
+   * or process, and for a retry of an operation. `originId`, `causationId` and `granted` are computed on access, so a
+   * copy such as `{ ...envelope }` lacks them.
+   */
+  readonly originId: string;
+  /** Id of the message whose turn sent this one; undefined if there was none or it is no longer recorded. */
+  readonly causationId: string | undefined;
+  /**
+   * Capabilities that the message's token grants the sender at this agent; empty without a token. A message from
+   * outside the mesh needs no token and is granted everything that this agent guards.
+   */
+  readonly granted: readonly string[];
+  /** The operation that the message belongs to; absent for other messages. */
+  readonly operation?: OperationEnvelope;
+}
+
+/** Metadata that an agent receives with the payload of a multi-agent operation. */
+export interface OperationEnvelope {
+  /** The same for all agents and for retries. */
+  readonly id: string;
+  readonly verb: Verb;
+  /** T, when agents should be READY, ms of the mesh clock; undefined means as soon as possible. */
+  readonly arrivalMs: number | undefined;
+  /**
+   * T on the clock of the remote system that the agent proxies, as estimated from its probes; on the mesh clock if
+   * there is no estimate. For adapters whose remote side waits for T and acts itself.
+   */
+  readonly localArrivalMs: number | undefined;
+  /** True in `act`, false in `receive`. */
+  readonly acting: boolean;
+  /** The full message, with only this agent's part of the plan. Built on demand. */
+  message(): MeshMessage;
+}
+
+/**
+ * An agent's view of the mesh. The runtime and the simulator implement the same interface, so a behavior cannot tell
+ * them apart. Valid for the life of the incarnation.
+ *
+ * A callback that outlives its turn may use `state` and `tell`; its changes reach a snapshot when the next turn
+ * completes. After the incarnation has ended, `tell`, `ask`, `spawn` and `stop` throw MESH_INCARNATION_ENDED.
+ */
+export interface ActorContext<Message = unknown, State = unknown> {
+  readonly self: ActorRef<Message>;
+  /** `sector-7/cluster-4/agent-12` */
+  readonly address: string;
+  /** This agent's impedance class. */
+  readonly impedanceClass: ImpedanceClass;
+  /** The message of the current turn. */
+  readonly envelope: Envelope;
+  /** Aborts at the message's deadline, when the caller aborts the ask, and when the incarnation ends. */
+  readonly signal: AbortSignal;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly timers: Timers<Message>;
+  /** The agent's state, for timers and callbacks that outlive a turn. */
+  readonly state: unknown;
+
+  /**
+   * Sends without waiting for an answer. Await the receipt for backpressure. Throws PayloadTooLargeError
+   * and UnknownActorError.
+   */
+  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt;
+  /**
+   * Sends and waits for the answer. Resolves READY, CONFLICT or (deadline) TRANSIT; rejects when the
+   * handler failed, on an ask cycle (AskCycleError names its path), and when `options.signal` aborts.
+   */
+  ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
+  /** Creates a child on the same shard, supervised by this actor. */
+  spawn<S, M, A>(behavior: Behavior<S, M, A>): ActorRef<M, A>;
+  /**
+   * Stops this actor after the current turn, or one of its children.
+   *
+   * `stop(child)` takes effect at once. Children stop in reverse order, waiting messages become dead letters, and
+   * `stopped` is called but not awaited. With the restart type `permanent` the actor starts again.
+   */
+  stop(child?: ActorRef): void;
+  /**
+   * Death watch: `signal` is called once with `terminated` when the actor ends, and immediately if it has ended or
+   * never existed. A restart, even a delayed one, does not count as an end, nor does the death of a topology agent's
+   * worker.
+   *
+   * A watch is lost with the watcher's worker: set it again in `restore`. A spawned child that died with its worker is
+   * reported as `lost`, or as `stopped` once its slot has been reused.
+   */
+  watch(actor: ActorRef): void;
+  unwatch(actor: ActorRef): void;
+  /**
+   * Puts the current message aside; bounded by the mailbox limit.
+   *
+   * The message is not completed: it returns to the mailbox at a restart or after the worker's death. A message of an
+   * operation cannot be stashed.
+   */
+  stash(): void;
+  /** Puts all stashed messages back in front of the mailbox, in their order. */
+  unstashAll(): void;
+  /** Handles the next messages with another behavior over the same state, until a restart. */
+  become(behavior: Pick<Behavior<State, Message>, "receive">): void;
+  /** The same with a behavior that declares other types. */
+  become(behavior: Pick<Behavior<never, never>, "receive">): void;
+  /**
+   * Describes what the current turn is waiting for ("GPU memory"). `why` and `inspect` show the text until the turn
+   * ends or replaces it. At most 200 characters are kept.
+   */
+  waitsFor(what: string): void;
+  /**
+   * Delegates all or part of a token that this agent holds to another agent. A token that exceeds its parent's
+   * permissions is rejected when used. Rejects with MESH_TOKEN if this agent is not the holder, and with MESH_KEYS if
+   * the mesh has no keys.
+   */
+  passOn(token: Uint8Array | string, grant: TokenWish): Promise<Uint8Array>;
+  /** Reports this turn's measurements of the remote system, which replace the runtime's own. */
+  measured(rttMs: number, processingMs: number): void;
+}

@@ -1,0 +1,131 @@
+/** Types of `mesh.live`, the data for visualizations. Everything is read from shared memory on demand. */
+import type { Verb } from "../actor/message.ts";
+import type { ActorRef } from "../actor/ref.ts";
+import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
+
+/** What a cell shows of its agent, as a byte: see {@link Live.cells}. */
+export type CellColumn = "impedance" | "state" | "class" | "operation";
+
+/** Data for charts and gauges, computed only on demand. */
+export interface Live {
+  /**
+   * Writes one byte per agent, in index order. Throws RangeError if `into` is too short.
+   *
+   * - `impedance`: the score ÷ 4, 0 to 250; 254 for a vacant place; 255 for an agent that is not up.
+   * - `state`: the state code, 0 to 7; 4 also for a slow agent.
+   * - `class`: 0 to 5.
+   * - `operation`: the {@link OperationMark} for agents of the newest operation, else 0.
+   */
+  cells(column: CellColumn, into: Uint8Array): void;
+  /** Running operations, newest first, at most eight. */
+  operations(): readonly LiveOperation[];
+  /** Running operations that involve any of these agents. With several nodes, only those known to this node. */
+  operationsOf(agents: readonly ActorRef[]): AgentOperations;
+  /** The last 60 ended operations, oldest first. */
+  endedOperations(): readonly EndedOperation[];
+  /** Grows by one with each operation that ends. */
+  readonly endedCount: number;
+  /** The load of each cluster or sector, vacant ones included, in address order. */
+  loads(level: GroupLevel): readonly GroupLoad[];
+  /** For each of the ascending `boundsMs`, how many arrivals since the start were less than that from T. */
+  arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts;
+}
+
+/** The level at which agents are aggregated. */
+export type GroupLevel = "cluster" | "sector";
+
+/** How many agents are in which state. */
+export interface AgentCounts {
+  readonly total: number;
+  readonly active: number;
+  readonly degraded: number;
+  readonly offline: number;
+  readonly quarantined: number;
+}
+
+/** The total load of the agents of a cluster or a sector. */
+export interface GroupLoad {
+  readonly address: string;
+  readonly agents: AgentCounts;
+  /** Agents that are handling a message or have one waiting. */
+  readonly busy: number;
+  /** Messages and bytes that wait in mailboxes. */
+  readonly messages: number;
+  readonly bytes: number;
+  /**
+   * Messages handled per second since this level's loads were last read. Null if the last read was over ten seconds
+   * ago, and for agents on another node.
+   */
+  readonly handledPerS: number | null;
+  readonly meanImpedance: number;
+  /** Mean of latency, queued work and processing over measured agents that are up, in ms; null without any. */
+  readonly meanDelayMs: number | null;
+}
+
+/** An operation's agents, counted by status. */
+export interface OperationCounts {
+  readonly selected: number;
+  /** Addressed, and not yet sent to. */
+  readonly planned: number;
+  /** TRANSIT: sent, with no answer yet. */
+  readonly sent: number;
+  /** READY, those that have acted included. */
+  readonly ready: number;
+  readonly acted: number;
+  readonly conflict: number;
+  readonly failed: number;
+  readonly skipped: number;
+}
+
+/** A running operation. Times are ms of the mesh clock. */
+export interface LiveOperation {
+  readonly id: string;
+  readonly verb: Verb;
+  /** `wave` confirms by tiers; `broadcast` goes to all at once. */
+  readonly strategy: "wave" | "broadcast" | "scatter-gather";
+  readonly createdMs: number;
+  /** T; undefined means as soon as possible. */
+  readonly arrivalMs: number | undefined;
+  readonly hold: boolean;
+  readonly sectors: { readonly expected: number; readonly confirmed: number };
+  readonly clusters: { readonly expected: number; readonly reached: number };
+  readonly agents: OperationCounts;
+}
+
+/** The running operations that involve a set of agents. */
+export interface AgentOperations {
+  readonly count: number;
+  /** At most eight of them, newest first. */
+  readonly newest: readonly LiveOperation[];
+}
+
+/** An operation that has ended. */
+export interface EndedOperation extends LiveOperation {
+  readonly endedMs: number;
+  readonly end: "reported" | "timeout" | "gate-failed" | "aborted" | "mesh-stopped";
+  /** Another node started the operation; this entry covers only this node's agents. */
+  readonly isPart?: true;
+  /** Undefined for an operation without a T. */
+  readonly moments: OperationMoments | undefined;
+}
+
+/**
+ * Histograms of the times, relative to T, at which agents were sent to, were READY and acted. Bins are `binMs` wide and
+ * start at `fromMs`. The first and last bins include everything out of range.
+ */
+export interface OperationMoments {
+  readonly fromMs: number;
+  readonly binMs: number;
+  readonly released: readonly number[];
+  readonly ready: readonly number[];
+  readonly acted: readonly number[];
+  /** Quantiles of |READY − T| and |acting − T|, ms; NaN without samples. */
+  readonly readyError: MomentQuantiles;
+  readonly actError: MomentQuantiles;
+}
+
+export interface MomentQuantiles {
+  readonly p50: number;
+  readonly p90: number;
+  readonly p99: number;
+}

@@ -1,0 +1,573 @@
+import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
+import type { Receipt } from "../actor/receipt.ts";
+import type { ActorRef, Target } from "../actor/ref.ts";
+import type { Answer } from "../actor/result.ts";
+import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
+import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { Kpis } from "../../coordination/kpis.ts";
+import type { PredictorKind } from "../../coordination/prediction.ts";
+import type { ClusterSummary, GlobalStats, SectorSummary } from "../../coordination/summary.ts";
+import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
+import type { ValueMode } from "../../mailbox/value-rewriter.ts";
+import type { RestartType, SupervisionOptions } from "../../supervisors/restart.ts";
+import type { AgentSource, AgentsByClass } from "./agent-api.ts";
+import type { BreakerOptions, CircuitEvent, Circuits, OpenCircuits } from "./circuit-api.ts";
+import type { Conflicts, HumanInbox, Quarantine } from "./conflict-api.ts";
+import type { Cut, LiveCut } from "./cut.ts";
+import type { FailureReport } from "./failure-api.ts";
+import type { FreezeOptions, FreezeResult, Frozen, ThawResult } from "./freeze-api.ts";
+import type { HealOptions, HealResult } from "./heal-api.ts";
+import type { Incident } from "./incident-api.ts";
+import type { Journal, JournalStatus } from "./journal-api.ts";
+import type { AgentCounts, Live } from "./live-api.ts";
+import type { LogEntry } from "./log-api.ts";
+import type { ModeEvent, Modes, OperatorOptions } from "./mode-api.ts";
+import type { NodeOptions, Nodes, NodesStatus } from "./node-api.ts";
+import type {
+  AskGroups,
+  AskSelection,
+  CascadeOptions,
+  CascadeResult,
+  DelegateOptions,
+  DelegationResult,
+  Forecast,
+  ForecastOptions,
+  GatherOptions,
+  GatherResult,
+  Operation,
+  PipelineOptions,
+  PipelineResult,
+  RefusalReport,
+  Routes,
+  SkipCounts,
+} from "./operation-api.ts";
+import type { ReloadOptions, ReloadResult } from "./reload-api.ts";
+import type { RestartOptions, RestartResult } from "./restart-api.ts";
+import type { CoordinatorReport, LeadReport, Roles } from "./roles-api.ts";
+import type { Scale } from "./scale-api.ts";
+import type { AuditStore, StoreOptions, StoreStatus } from "./store-api.ts";
+import type { Tasks } from "./task-api.ts";
+import type { Threat, ThreatStatus, Threats } from "./threat-api.ts";
+import type { Traces } from "./trace-api.ts";
+import type { Trust, TrustLevel, TrustStatus } from "./trust-api.ts";
+import type { Why } from "./why-api.ts";
+
+/** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
+export interface MeshStatus {
+  readonly agents: AgentCounts;
+  readonly sectors: { readonly total: number; readonly healthy: number };
+  /** Mean impedance score, on a scale of 0 to 1,000. */
+  readonly meanImpedance: number;
+  readonly p95Impedance: number;
+  /** Since the mesh started. */
+  readonly heartbeats: number;
+  readonly messages: {
+    /** Put on a lane or into custody, mesh-wide. */
+    readonly sent: number;
+    /** Taken into custody. */
+    readonly accepted: number;
+    readonly handled: number;
+    readonly expired: number;
+    readonly deadLettered: number;
+    /** In custody now. */
+    readonly inFlight: number;
+    /** Delivered again after the death of a worker. */
+    readonly redelivered: number;
+    /** Messages of priority 0, 1 and 2 that were refused at the sender, because of a flood or the operating mode. */
+    readonly shed: readonly [background: number, normal: number, high: number];
+    readonly conflicts: number;
+    /** Frames rejected as malformed. */
+    readonly corrupt: number;
+  };
+  /** accepted − handled − expired − dead-lettered − in flight: 0, always. */
+  readonly lost: number;
+  readonly restarts: { readonly agents: number; readonly workers: number };
+  /** This node's workers; those of other nodes are in `nodes`. */
+  readonly workers: readonly WorkerStatus[];
+  readonly uptimeMs: number;
+  /** Conflicts reported within the last hour; absent while they are not counted. */
+  readonly conflictsLastHour?: number;
+  /** The operating mode, once it has been determined; otherwise it follows from the active rate. */
+  readonly mode?: "FULL" | "DEGRADED_LIGHT" | "DEGRADED_MODERATE" | "DEGRADED_SEVERE" | "EMERGENCY";
+  /** How long ago the last cascade ended, ms; absent when there was none. */
+  readonly lastCascadeMs?: number;
+  /** `frozen` only when the whole mesh is frozen. */
+  readonly state: "starting" | "running" | "frozen" | "stopping" | "stopped";
+  /** Signing between threads; absent when signing is off. */
+  readonly trust?: TrustStatus;
+  /** Where the conflict log is stored, and whether it is reachable. */
+  readonly store?: StoreStatus;
+  /** This node's journal; absent without a `dataDir`. */
+  readonly journal?: JournalStatus;
+  /** Log lines of this process, from all threads, that were dropped because the log could not be written. */
+  readonly droppedLogLines?: number;
+  /** Open threats and the responses in force; absent if no threat has been detected. */
+  readonly threats?: ThreatStatus;
+  /** Agents behind these breakers count as active but get little or no traffic; absent when all are CLOSED. */
+  readonly openCircuits?: OpenCircuits;
+  /** Agents for which those circuits refuse traffic; they still count as active. Absent when there are none. */
+  readonly isolatedAgents?: number;
+  /**
+   * Agents that are stopped because their snapshots could not be restored, and the first few; absent when there are
+   * none.
+   */
+  readonly unrestored?: { readonly count: number; readonly addresses: readonly string[] };
+  /** What is frozen, the mesh or parts of it; absent when nothing is. */
+  readonly frozen?: readonly Frozen[];
+  /** The nodes that run the mesh; absent for a standalone mesh. */
+  readonly nodes?: NodesStatus;
+}
+
+/** One shard as the watchdog sees it. */
+export interface WorkerStatus {
+  /** `worker-1`, … */
+  readonly name: string;
+  readonly state:
+    | "starting"
+    | "running"
+    | "parked"
+    | "blocked"
+    | "frozen"
+    | "restarting"
+    | "stopped";
+  readonly agents: number;
+  readonly turns: number;
+  readonly restarts: number;
+  /** The agent whose turn is running, and for how long, ms. */
+  readonly current?: { readonly address: string; readonly sinceMs: number };
+}
+
+/** Everything `inspect` shows of one address (agent, cluster, sector or orchestrator). */
+export interface Inspection {
+  readonly address: string;
+  readonly kind: "agent" | "lead" | "coordinator" | "orchestrator" | "spawned";
+  readonly worker: string;
+  readonly impedance: AgentImpedance;
+  readonly restarts: number;
+  /** Incarnations so far. */
+  readonly generation: number;
+  readonly handled: number;
+  readonly failed: number;
+  /** The message being handled, if any, and since when. */
+  readonly current?: {
+    readonly sequence: number;
+    readonly sinceMs: number;
+    readonly waitsOn: readonly string[];
+    /** The turn is awaiting something, so its thread is free for other agents. */
+    readonly suspended: boolean;
+  };
+  readonly queue: { readonly depth: number; readonly bytes: number };
+  /** Last failures and what the supervisor decided, newest first; bounded. */
+  readonly incidents: readonly Incident[];
+  /** The agent's state as its shard printed it, or why it is unavailable (its shard is blocked). */
+  readonly state: { readonly value: string } | { readonly unavailable: string };
+  readonly cluster?: ClusterSummary;
+  readonly sector?: SectorSummary;
+  /** The lead of its cluster; `coordinator` is that of its sector. */
+  readonly lead?: LeadReport;
+  readonly coordinator?: CoordinatorReport;
+}
+
+export type DeadLetterReason =
+  | "mailbox-full"
+  | "dropped-oldest"
+  | "expired"
+  | "stopped"
+  | "quarantined"
+  | "poison"
+  | "unknown-actor"
+  | "undecodable"
+  | "mesh-stopping"
+  | "capability"
+  | "circuit-open"
+  /** A `volatile` message whose worker died. */
+  | "volatile"
+  /** Its sender is revoked, or does not run on the thread that sent it (see {@link MeshOptions.trust}). */
+  | "untrusted"
+  /** It was for an agent whose keys are revoked. */
+  | "revoked"
+  /** Its agent called `refuse`, and there was no caller to tell. */
+  | "refused";
+
+export interface DeadLetter {
+  readonly id: number;
+  /** Name of the node that holds the letter; ids are per node. Absent in a single-process mesh. */
+  readonly node?: string;
+  readonly atMs: number;
+  readonly reason: DeadLetterReason;
+  readonly target: string;
+  readonly sender: string | undefined;
+  readonly sequence: number;
+  readonly priority: number;
+  /** The decoded message, if it is still stored and can be decoded. */
+  readonly message: unknown;
+  /** Present when the message was durable: the letter is stored, and is listed again after a restart, with a new id. */
+  readonly durable?: true;
+}
+
+export interface DeadLetters {
+  /** Newest first. */
+  list(options?: {
+    readonly reason?: DeadLetterReason;
+    readonly target?: string;
+    readonly limit?: number;
+  }): readonly DeadLetter[];
+  /** Counts by reason, since the start and in the current window. With `node`, for this node only. */
+  summary(of?: "mesh" | "node"): {
+    readonly total: Readonly<Record<DeadLetterReason, number>>;
+    readonly window: Readonly<Record<DeadLetterReason, number>>;
+    readonly windowMs: number;
+  };
+  /**
+   * Resends a dead letter to its target. True if it was accepted, which removes it from the list. For another node's
+   * letter pass that node's name; MESH_NODE_SILENT if it does not answer. A durable letter is sent durably and at most
+   * once, even across a crash. If the journal cannot be written (MESH_JOURNAL_DISK), the letter stays.
+   *
+   * A durable letter is sent from outside the mesh, with its priority and without a TTL. If it is refused at once, for
+   * example by an open breaker, the result is false and the letter stays; if it dies later, it becomes a new letter. A
+   * letter that cannot be decoded, or was for a spawned child of an earlier run, cannot be replayed.
+   */
+  replay(id: number, node?: string): Promise<boolean>;
+}
+
+export interface AgentFilter {
+  readonly class?: ImpedanceClass;
+  /** `active` includes agents that are degraded but still work, as the counts of `status` do. */
+  readonly state?: "active" | "degraded" | "offline" | "quarantined";
+  readonly capability?: string;
+  /** `sector-7`, `sector-7/cluster-4` */
+  readonly within?: string;
+  /** Slowest first, by latency plus queued work plus processing time. */
+  readonly slow?: boolean;
+  /** Default 100. */
+  readonly limit?: number;
+}
+
+/** Events of `mesh.on`. */
+export interface MeshEvents {
+  incident: Incident;
+  deadLetter: DeadLetter;
+  workerLost: { readonly worker: string; readonly reason: string };
+  workerBack: { readonly worker: string; readonly afterMs: number; readonly redelivered: number };
+  /** Startup progress: how many agents are ready, and the total. */
+  progress: { readonly ready: number; readonly total: number };
+  state: MeshStatus["state"];
+  frozen: Frozen;
+  thawed: ThawResult;
+  /** A circuit breaker has become OPEN, HALF_OPEN or CLOSED. */
+  circuit: CircuitEvent;
+  /** `mesh.restart`, or the `restart` command, has restarted agents. A restart after a failure is an `incident`. */
+  restart: { readonly address: string; readonly restarted: number };
+  /** A scatter-gather or a cascade has ended without its quorum. */
+  quorumMissed: {
+    readonly kind: string;
+    /** One id, or one for each phase of a priority-first cascade. */
+    readonly operationIds: readonly string[];
+    readonly addressed: number;
+    readonly ready: number;
+    readonly reason: string;
+  };
+  /** The operating mode has changed. */
+  mode: ModeEvent;
+  /** A module reload has succeeded or failed. */
+  reload: ReloadResult;
+  /** A threat was detected, contained or lifted, or has ended. */
+  threat: Threat;
+}
+
+/** A running mesh. `await using mesh = await createMesh(…)` stops it at the end of the block. */
+export interface Mesh extends AsyncDisposable {
+  readonly topology: Topology;
+  /** The data directory; undefined if nothing is persisted. */
+  readonly dataDir: string | undefined;
+  /** Its agent modules, as URLs. */
+  readonly modules: readonly string[];
+  /** The options that the modules were configured with. */
+  readonly agentOptions: unknown;
+  /** The mesh-wide status, on any node. With `node`, only this node's counts, for callers that sum over nodes. */
+  status(of?: "mesh" | "node"): MeshStatus;
+  stats(): GlobalStats;
+  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt;
+  ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
+  /**
+   * Asks a sample of the selected agents and groups their answers by value. Rejects with MESH_NOBODY if no agent
+   * matches.
+   */
+  ask<Value = unknown>(
+    selection: AskSelection,
+    message: unknown,
+    options?: AskOptions,
+  ): Promise<AskGroups<Value>>;
+  /** Predicts the outcome of an operation without sending anything. */
+  forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast>;
+  /** Sends to the selected agents so that they are READY at the same time, and gathers their outcomes. */
+  scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult>;
+  /** Like `scatterGather`, but down the supervision tree, tier by tier or class by class. */
+  cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult>;
+  /** Sends a task to the agent that is predicted to finish it first, and waits for the answer. */
+  delegate<Value = unknown>(
+    task: unknown,
+    options?: DelegateOptions,
+  ): Promise<DelegationResult<Value>>;
+  /** Passes a message through stages (addresses, classes, capabilities); each gets the previous one's answer. */
+  pipeline<Value = unknown>(
+    message: unknown,
+    stages: readonly string[],
+    options?: PipelineOptions,
+  ): Promise<PipelineResult<Value>>;
+  /** The mesh's key performance indicators. */
+  kpis(): Kpis;
+  /** Data for charts and gauges. */
+  readonly live: Live;
+  /** The agents that traffic is routed around. */
+  readonly route: Routes;
+  /** The circuit breakers. */
+  readonly circuits: Circuits;
+  /** The operating mode, which restricts what a degraded mesh does. */
+  readonly mode: Modes;
+  /** Failure counts by class. */
+  readonly failures: FailureReport;
+  /** Security threats and the responses to them. */
+  readonly threats: Threats;
+  /** Tells every agent of the selection down the tree, one frame a sector, and gathers their outcomes. */
+  broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult>;
+  /** Refs of the agents that a selection matches: `sector-7`, `sector-7/cluster-4`, a class or a capability. */
+  select(selection: string): readonly ActorRef[];
+  ref(address: string): ActorRef;
+  address(ref: ActorRef): string;
+  inspect(address: string): Promise<Inspection>;
+  /** What an agent is processing and what blocks it: its message, pending asks, and a blocked worker's stack. */
+  why(address: string): Promise<Why>;
+  agents(filter?: AgentFilter): readonly AgentImpedance[];
+  clusters(sector: string): readonly ClusterSummary[];
+  sectors(): readonly SectorSummary[];
+  findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[];
+  readonly deadLetters: DeadLetters;
+  /** The journal of durable messages and states; undefined without a `dataDir`. */
+  readonly journal: Journal | undefined;
+  /** Conflicts that agents have reported: their permanent records and their resolution. */
+  readonly conflicts: Conflicts;
+  /** Conflicting data that is withheld from the mesh until a decision is made. */
+  readonly quarantine: Quarantine;
+  /** Questions to people. */
+  readonly inbox: HumanInbox;
+  /** Audit entries of all nodes that share a store; undefined without a {@link MeshOptions.store}. */
+  readonly audits: AuditStore | undefined;
+  /** Causal traces of messages and operations. */
+  readonly traces: Traces;
+  /** Signing, revocation and tokens; undefined when signing is off. */
+  readonly trust: Trust | undefined;
+  /** The other nodes that run this mesh; undefined without {@link MeshOptions.nodes}. */
+  readonly nodes: Nodes | undefined;
+  /** The last 1,024 log lines of this process's threads, oldest first. Empty with `log: "silent"`. */
+  logs(): readonly LogEntry[];
+  /** Recent incidents, newest first; bounded. */
+  incidents(): readonly Incident[];
+  /**
+   * Restarts an agent, a cluster or a sector with the same mailbox and, unless `keepState` is set, a new state: stored
+   * states are reset. Resolves when the agents are ready again.
+   */
+  restart(address: string, options?: RestartOptions): Promise<RestartResult>;
+  /**
+   * Kills an agent, a role holder or a worker immediately. For an agent, its supervisor decides what follows.
+   * `sector-1` kills that sector's coordinator and `sector-1/cluster-2` that cluster's lead; another holder takes over.
+   * A worker (`worker-1`, or `two/worker-1` on node `two`) is replaced.
+   */
+  kill(target: string): Promise<void>;
+  /**
+   * Hot-reloads an agent module from its file, between turns and keeping the agents' states. A version that cannot be
+   * loaded is refused. One whose agents fail within `windowMs` is rolled back. `module` is a file name, path or URL;
+   * default: all file modules. The module's imports are not reloaded.
+   *
+   * - A version is also refused when it ends its trial thread, takes over 20 s to load, or has a capability that the
+   *   mesh lacks.
+   * - `configure` runs again, `become` ends, and spawned children keep their behavior. Timers continue unless `restore`
+   *   starts new ones. If a `restore` throws, all agents roll back.
+   * - A rollback keeps the agents' current states where the old version can restore them, and otherwise returns to the
+   *   states from before the reload. A worker that does not roll back is replaced; one that an operator kills causes no
+   *   rollback.
+   * - Running versions are copied to `.reloaded/` in the data directory, or to the temporary directory, so a replaced
+   *   worker gets the same version. New files that a module writes beside `import.meta.url` are deleted with the copy.
+   */
+  reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]>;
+  /** The current leads and coordinators, and their terms. */
+  readonly roles: Roles;
+  /** Delegated tasks in progress: listing, finding misassigned ones, and reassigning them. */
+  readonly tasks: Tasks;
+  /** Adds and removes agents while the mesh runs. */
+  readonly scale: Scale;
+  /**
+   * Diagnoses `auto` (the whole mesh), a sector, a cluster, an agent or a worker. Reports a repair plan, carries it out
+   * and verifies the result.
+   */
+  heal(target?: string, options?: HealOptions): Promise<HealResult>;
+  /**
+   * Pauses all agents, or a sector, a cluster or one agent, between messages. Freezing the whole mesh also saves its
+   * state to a file if there is a data directory. Resolves when the agents have paused, or with the late workers.
+   *
+   * Rejects with MESH_FROZEN if it is frozen already, and with MESH_FREEZE_BUSY during another freeze or thaw of the
+   * whole mesh. After MESH_NOT_PRESERVED the mesh is frozen but its state was not saved.
+   *
+   * While the mesh is frozen, `restart` and `kill` of agents reject with MESH_FROZEN; a killed worker's replacement is
+   * frozen too. `stop` drains nothing: waiting messages become dead letters, and are in the file.
+   *
+   * Frozen parts may be nested. In a part, awaiting turns finish and spawned children keep running.
+   */
+  freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult>;
+  /**
+   * Resumes everything that is frozen, or the part that `scope` names.
+   *
+   * Rejects with MESH_NOT_FROZEN when there is nothing to thaw. A scope thaws only that part, not others inside it.
+   */
+  thaw(scope?: string): Promise<ThawResult>;
+  /** The state of the mesh while it is frozen as a whole, as plain data. */
+  cut(): Cut;
+  /**
+   * Takes a cut of a running mesh, pausing it briefly. The mesh stays frozen if it was frozen before or is frozen
+   * meanwhile. Waits for a freeze or thaw in progress. Rejects while only a part is frozen, and if a worker does not
+   * pause in time.
+   */
+  liveCut(): Promise<LiveCut>;
+  on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void;
+  /**
+   * Drains within `deadlineMs` (default 10,000), then stops in reverse order of start. Rejects, after it has stopped,
+   * when the disk did not take the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log
+   * (MESH_CONFLICT_LOG).
+   *
+   * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. `stopped` hooks get 2 s. At
+   * the deadline running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is
+   * cut off rejects with MESH_STOPPED and continues at the next start.
+   */
+  stop(options?: { readonly deadlineMs?: number }): Promise<void>;
+}
+
+export interface BroadcastOptions extends SendOptions {
+  /** Default: all agents. */
+  readonly select?: string;
+  /** An agent that has not answered by then counts as TRANSIT, ms. Default 5,000. */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface BroadcastResult {
+  /** Every agent that the selection names: `addressed + skipped`. */
+  readonly selected: number;
+  readonly addressed: number;
+  readonly ready: number;
+  readonly conflict: number;
+  /** Addressed and neither READY nor in CONFLICT: timed out, failed or `refused`. */
+  readonly transit: number;
+  /** Agents in `transit` whose handler refused the message. */
+  readonly refused: number;
+  /** Those agents, with their reasons. */
+  readonly refusals: readonly RefusalReport[];
+  /** Selected and not sent to. */
+  readonly skipped: number;
+  /** The same by reason. */
+  readonly skippedBy: SkipCounts;
+  readonly elapsedMs: number;
+}
+
+/** Mailbox limits and overflow policies (docs/semantics.md). */
+export interface MailboxOptions {
+  /** Messages waiting at one agent. Default 1,024. */
+  readonly maxMessages?: number;
+  /**
+   * Bytes waiting at one agent. Default 1 MiB.
+   *
+   * Each message counts with a header of 64 bytes.
+   */
+  readonly maxBytes?: number;
+  /** By priority 0…3. Default: drop-oldest, block, block, block. */
+  readonly overflow?: readonly [OverflowPolicy, OverflowPolicy, OverflowPolicy, OverflowPolicy];
+}
+
+export type OverflowPolicy = "block" | "drop-oldest" | "drop-newest" | "reject";
+
+export interface MeshOptions {
+  /**
+   * The agents' code: the URL or path of a module whose default export is a behavior, a built-in kind (`{ http: { url }
+   * }`), one of these per class (`{ CLASS_A_EDGE: …, default: … }`), or a function that returns one for an address.
+   */
+  readonly agent:
+    | AgentSource
+    | AgentsByClass
+    | ((address: string, impedanceClass: ImpedanceClass) => AgentSource);
+  /** Passed to the `configure(options)` export of each module that has no options of its own. Must be cloneable. */
+  readonly agentOptions?: unknown;
+  /** Default: that of `from`, or else 100 sectors of 10 clusters of 30 agents. */
+  readonly topology?: TopologyOptions;
+  /**
+   * A cut to start from, such as one from `readCut`. Restores its states, messages and learned timings. The topology
+   * must match; the number of workers may differ.
+   */
+  readonly from?: Cut;
+  /** Threads that run agents. Default: one per core. */
+  readonly workers?: number;
+  readonly mailbox?: MailboxOptions;
+  /**
+   * How messages, answers and snapshots are copied. `exact` copies them as `structuredClone` does (Map, Set, typed
+   * arrays, Error, RegExp), and throws UnsupportedValueError for what it cannot copy. The default, `convert`, turns a
+   * Map into a plain object, a Set into an array and so on, and warns at the first such conversion.
+   */
+  readonly values?: ValueMode;
+  /** Encoded bytes of one message. Default 64 KiB. */
+  readonly maxPayloadBytes?: number;
+  /** Shared memory for each worker's unfinished messages and snapshots. Default 64 MiB. */
+  readonly custodyBytes?: number;
+  /** Deliveries of one message to dying workers before it is quarantined as poison. Default 3. */
+  readonly maxDeliveries?: number;
+  /** Heartbeat period, ms. Default 5,000. */
+  readonly heartbeatMs?: number;
+  /** A turn that has not yielded for this long is reported and its worker replaced, ms. Default 2,000. */
+  readonly watchdogMs?: number;
+  readonly supervision?: SupervisionOptions;
+  /** Default "arrival". */
+  readonly predictor?: PredictorKind;
+  /** Whether an agent that ends is started again. Default "transient": after a failure, not after `ctx.stop()`. */
+  readonly restart?: RestartType;
+  /**
+   * Directory for the conflict log, frozen files and the journal; created if missing. Without it nothing is written to
+   * disk, and a bounded amount of this data is kept in memory.
+   */
+  readonly dataDir?: string;
+  /**
+   * A PostgreSQL database for a conflict log that several nodes share, instead of one in each data directory:
+   * `postgres://user@host/database`. The start rejects with MESH_STORE if it is unreachable.
+   */
+  readonly store?: string | StoreOptions;
+  /**
+   * Starts with an empty journal; the old one is renamed and kept next to it. Default: continues with the journal's
+   * states and messages.
+   */
+  readonly fresh?: boolean;
+  /** Interval for writing changed states to disk, ms. A crash can lose this much of their changes. Default 1,000. */
+  readonly checkpointMs?: number;
+  /**
+   * Which messages the sending thread signs and the receiving thread verifies: `all` that cross threads, those that
+   * enter the process and are forwarded (`boundary`), or none (`off`). Uses the keys from `keys init`, or else
+   * ephemeral keys. Default "all".
+   */
+  readonly trust?: TrustLevel;
+  /**
+   * Runs the mesh across several processes, on one or more machines, over a NATS server with JetStream. Each node runs
+   * some sectors and takes over those of a node that dies. All nodes must have the same topology and agents.
+   */
+  readonly nodes?: NodeOptions;
+  /** `pino` level. Default "info"; "silent" for none. */
+  readonly log?: "debug" | "info" | "warn" | "error" | "silent";
+  /** Path of the log file; default stderr. One JSON line per event, or human-readable lines on a terminal. */
+  readonly logFile?: string;
+  /** Also logs each message that an agent receives, with its full payload. Default false. */
+  readonly logBodies?: boolean;
+  /** Overrides the default thresholds and times of the circuit breakers. */
+  readonly breakers?: BreakerOptions;
+  /** Callbacks for approving operations and saving state while the mesh is degraded. */
+  readonly operators?: OperatorOptions;
+  /** Reloads the agents' modules when their files change, as {@link Mesh.reload} does. Default false. */
+  readonly watch?: boolean | ReloadOptions;
+  /** Seed of every agent's `ctx.random`; default from the system. */
+  readonly seed?: number;
+  readonly signal?: AbortSignal;
+  readonly onProgress?: (progress: MeshEvents["progress"]) => void;
+}

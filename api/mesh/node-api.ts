@@ -1,0 +1,263 @@
+import type { OperatingMode } from "../../coordination/operating-mode.ts";
+import type { TopologySize } from "../../coordination/topology.ts";
+import type { KeyOrder } from "../../trust/crypto/key-orders.ts";
+import type { CircuitStatus } from "./circuit-api.ts";
+import type { Frozen } from "./freeze-api.ts";
+import type { MeshStatus, WorkerStatus } from "./mesh-api.ts";
+import type { AvoidedRoute } from "./operation-api.ts";
+import type { ToldTasks } from "./task-api.ts";
+import type { Threat } from "./threat-api.ts";
+
+/** Options for joining other nodes through a NATS server with JetStream. */
+export interface NodeOptions {
+  /**
+   * URL of a server, `nats://host:4222` or `tls://…`, or of several servers in one NATS cluster. With three or more,
+   * each record has three replicas and survives the loss of one server. The URL may include a login:
+   * `nats://user:password@host`.
+   */
+  readonly join: string | readonly string[];
+  /** Unique name of this node: letters, digits, `-` and `_`. Default: derived from the host and the process. */
+  readonly name?: string;
+  /** Name of the mesh; nodes with the same value run one mesh. Default "mesh". */
+  readonly mesh?: string;
+  /**
+   * A node that is silent for this long is declared dead, and other nodes take its sectors, ms. Default 2,000.
+   *
+   * A lease is renewed four times in this period. A node is declared dead after 1.25 of its own leases, or 2.25 if the
+   * observer could not write in the meantime. Nodes may use different values, so it can be changed one node at a time.
+   */
+  readonly leaseMs?: number;
+  /** Number of nodes expected at startup. Until they have joined, each takes only its share of sectors. Default 1. */
+  readonly expected?: number;
+  /** How long to wait for the expected nodes, ms. Default 30,000. */
+  readonly patienceMs?: number;
+  /** How long agents may drain their mailboxes before their sector moves to another node, ms. Default 2,000. */
+  readonly drainMs?: number;
+  /**
+   * The transport for this node's messages and acknowledgements; both deliver at least once. "core" uses core NATS,
+   * with up to 1,024 messages per frame. "jetstream" uses an in-memory stream on the server, with up to 256 per frame,
+   * and buffers them for a node that is briefly disconnected. Default "core", which is faster.
+   */
+  readonly frames?: FrameWay;
+  /**
+   * The shared secret with which nodes authenticate each other, at least 32 characters (`openssl rand -hex 32`).
+   * Default: MESH_JOIN_SECRET, else ~/.mesh-30k/join.secret, which the first node creates. Not used if the data
+   * directory has keys or if trust is off.
+   */
+  readonly secret?: string;
+  /** Path of a `.creds` file. Alternatives: `user` and `password`, or `token`. */
+  readonly credentials?: string;
+  readonly user?: string;
+  readonly password?: string;
+  readonly token?: string;
+  /** Paths of PEM files: the CA of the server's certificate, and the client certificate and key. */
+  readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
+}
+
+/** The values of `NodeOptions.frames`, the default first. */
+export const FRAME_WAYS: readonly FrameWay[] = ["core", "jetstream"];
+
+/** The transport for frames between nodes. */
+export type FrameWay = "core" | "jetstream";
+
+/** A node as this one sees it. */
+export interface NodeStatus {
+  readonly name: string;
+  /** True for the local node. */
+  readonly here: boolean;
+  readonly state: "alive" | "draining";
+  /** Sectors that it runs. */
+  readonly sectors: number;
+  /** It holds the orchestrator role, and makes mesh-wide decisions such as the operating mode. */
+  readonly orchestrator: boolean;
+  /** How long it has been silent, ms; absent while it reports every second. */
+  readonly silentMs?: number;
+  /** Its workers; absent until it has reported them, and for this node (see `MeshStatus.workers`). */
+  readonly workers?: readonly WorkerStatus[];
+  /** One-way latency to it, ms; absent for this node, and until measured. */
+  readonly latencyMs?: number;
+  /** Its clock minus this node's, ms, accurate to within `clockBoundMs`. */
+  readonly clockOffsetMs?: number;
+  readonly clockBoundMs?: number;
+}
+
+/**
+ * The nodes of a mesh.
+ *
+ * - Mesh-wide counts are sums over the live nodes: a message between two nodes is accepted and handled on both.
+ * - For another node's agent, `agents` and `top` show the queue that this node holds for it; `inspect` has the whole
+ *   queue. `failures` and `evidence` cover this node only.
+ * - `inspect` and `why` wait 3 s for another node, then show its last known rows. A silent node is missing from
+ *   `conflicts.list`, makes `conflicts.verify` fail and leaves a `scale` result incomplete.
+ * - Without the server, `route.avoid` applies to this node only.
+ * - No sector moves while the mesh is frozen, and a node that joins is frozen too.
+ * - An operator who is suspended on one node cannot act on another over the network. That threat is lifted at the
+ *   console of the node that found it. An isolation found in a node's last second is lost with the node.
+ * - With `fresh`, the mesh starts empty only if no other node is alive. Otherwise the node joins with the mesh's
+ *   states, and an incident says so.
+ * - A node without a `dataDir` does not take over a lost node's durable messages: they wait for a node that has one.
+ */
+export interface NodesStatus {
+  /** Name of this node. */
+  readonly name: string;
+  /** Whether the NATS server is reachable. Without it, each node keeps running its own sectors. */
+  readonly connected: boolean;
+  /** Sorted by name. */
+  readonly nodes: readonly NodeStatus[];
+  /** Nodes that were declared dead within the last hour and have not returned. Other nodes run their sectors. */
+  readonly lost: readonly { readonly name: string; readonly sinceMs: number }[];
+  /** Sectors that no node runs. */
+  readonly unhosted: number;
+  /** Messages of this node's agents that other nodes have not finished. */
+  readonly held: number;
+  /**
+   * Whether this node's journal is fully replicated to the server, so that other nodes can continue from it. While
+   * false, some accepted work is only on this node's disk. Absent without a `dataDir`: after a takeover, this node's
+   * agents start with new states.
+   */
+  readonly copied?: boolean;
+}
+
+/** Other nodes of a mesh; see {@link NodeOptions}. */
+export interface Nodes {
+  status(): NodesStatus;
+  /** Name of the node that runs an address's sector; undefined if no node does, or the address has no sector. */
+  hostOf(address: string): string | undefined;
+  /** Recent changes made from any node's console, in the console's own format, so that `undo` works on every node. */
+  readonly changes: readonly unknown[];
+  /** Replaces {@link changes}, as JSON, for all nodes. Rejects with MESH_NODES_APART while they are unreachable. */
+  rewriteChanges(rewrite: (changes: readonly unknown[]) => readonly unknown[]): Promise<void>;
+  /** One key per live node, this node's first. A node gets a new key at each start. */
+  readonly keys: readonly string[];
+  /**
+   * Updates the shared budget record `name`, as JSON, for all nodes. Return `undefined` to leave it unchanged.
+   * `rewrite` is called again if another node has written meanwhile. Rejects like {@link rewriteChanges}.
+   */
+  rewriteBudgets(name: string, rewrite: (budgets: unknown) => unknown): Promise<void>;
+  /** Broadcasts a message to all other nodes, best effort: a node that is unreachable now never gets it. */
+  tellOthers(name: string, word: unknown): void;
+  /** Sets the listener for other nodes' broadcasts under `name`; one listener per name. */
+  onTold(name: string, listener: (word: unknown) => void): void;
+}
+
+/** An agent, a cluster or a sector that is isolated for a threat. */
+export interface IsolatedPart extends Pick<Threat, "kind" | "subject"> {
+  readonly evidence: string;
+}
+
+/** A sector, a cluster or an agent that is frozen separately from the whole mesh. */
+export interface PausedPart extends Pick<Frozen, "sinceMs" | "agents"> {
+  readonly subject: string;
+}
+
+/** A sector to which agents were added, or from which some were removed. */
+export interface SeatedPart {
+  readonly subject: string;
+  /** Bitmap of the occupied places, least significant bit first, in base64url. */
+  readonly seats: string;
+}
+
+/** The topology, which must match on all nodes because agents are identified by position. */
+export interface MeshShape extends TopologySize {
+  /** Digest of which agent is of which class. */
+  readonly classes: string;
+}
+
+/** The mesh-wide configuration: one record that all nodes share and apply. */
+export interface MeshOrders {
+  /** Revision, incremented by each change; 0 before the first. */
+  readonly number: number;
+  readonly mode: OperatingMode;
+  /** An operator set the mode, and it stays until an operator changes it. */
+  readonly forced: boolean;
+  /** The revision that froze the mesh; null while it runs. */
+  readonly frozen: number | null;
+  /** Key of the node whose live cut has paused the mesh; null otherwise, and once the mesh is frozen explicitly. */
+  readonly passing: string | null;
+  /** Targets that traffic is routed around. */
+  readonly avoided: readonly AvoidedRoute[];
+  /** Parts that are isolated for a threat, enforced by the node that runs their sector. */
+  readonly isolated: readonly IsolatedPart[];
+  /** Parts that are frozen separately, enforced in the same way. */
+  readonly paused: readonly PausedPart[];
+  /** Sectors whose occupied places differ from the initial topology; absent in records of earlier versions. */
+  readonly seats?: readonly SeatedPart[];
+  /** See {@link Nodes.changes}. */
+  readonly changes: readonly unknown[];
+  /** Name of the cut that the mesh started from; null if there was none. */
+  readonly cut: string | null;
+  /** Null until the first node has written it. */
+  readonly size: MeshShape | null;
+  /** Key revocations and renewals, with their times; absent before the first. */
+  readonly keyOrders?: readonly KeyOrder[];
+  /** By name: see {@link Nodes.rewriteBudgets}. */
+  readonly budgets?: Readonly<Record<string, unknown>>;
+  /** The keeper of each journal replica on the server, by replica name; absent before the first. */
+  readonly journals?: Readonly<Record<string, JournalKeeper>>;
+}
+
+/** The node that is responsible for the unfinished durable messages in a journal replica. */
+export interface JournalKeeper {
+  readonly node: string;
+  readonly incarnation: string;
+  /** The keeper took the journal over from a lost node. */
+  readonly isHeir: boolean;
+}
+
+export const NO_ORDERS: MeshOrders = Object.freeze({
+  number: 0,
+  mode: "FULL",
+  forced: false,
+  frozen: null,
+  passing: null,
+  avoided: [],
+  isolated: [],
+  paused: [],
+  seats: [],
+  changes: [],
+  cut: null,
+  size: null,
+  journals: {},
+});
+
+/** One node's counts, which other nodes add to their own. */
+export type NodeCounts = Pick<
+  MeshStatus,
+  | "heartbeats"
+  | "messages"
+  | "lost"
+  | "restarts"
+  | "workers"
+  | "conflictsLastHour"
+  | "lastCascadeMs"
+  | "frozen"
+  | "threats"
+> & {
+  /** The most recently detected threats. */
+  readonly threatList: readonly Threat[];
+  /** Circuits that are not CLOSED. */
+  readonly circuits: readonly CircuitStatus[];
+  /** Tasks delegated through this node: the open ones, and totals for the finished ones. */
+  readonly tasks: ToldTasks;
+};
+
+/** This process's membership in a multi-node mesh. */
+export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
+  /** Identifies this node to the others. It changes at each start, and after the node was declared dead. */
+  readonly key: string;
+  /** The other live nodes, as the links know them, by name. */
+  readonly others: ReadonlyMap<string, string>;
+  /** Whether this node has the orchestrator's role. */
+  readonly leads: boolean;
+  /** Whether anything that this node has sent is still in flight. */
+  readonly isTalking: boolean;
+  readonly orders: MeshOrders;
+  /** Updates the shared record, unless `change` returns undefined. MESH_NODES_APART if the nodes are unreachable. */
+  order(change: (orders: MeshOrders) => Partial<MeshOrders> | undefined): Promise<MeshOrders>;
+  /** Resolves when every sector is run by some node. */
+  join(signal?: AbortSignal): Promise<void>;
+  /** Hands its sectors over to other nodes, if there are any, within about `drainMs`. */
+  leave(drainMs: number): Promise<void>;
+  /** Announces that this node is leaving, and disconnects. */
+  close(): Promise<void>;
+}

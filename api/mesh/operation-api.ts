@@ -1,0 +1,461 @@
+/** Options and results of multi-agent operations: `mesh.scatterGather`, `mesh.cascade` and related methods. */
+
+import type { AskOptions, Priority } from "../actor/context.ts";
+import type { MeshMessage, Verb } from "../actor/message.ts";
+import type { RefusalReason } from "../actor/refusal.ts";
+import type { Answer, ConflictDetail, Trinary } from "../actor/result.ts";
+import type { ArrivalTime } from "../../coordination/arrival-time.ts";
+import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { QuorumDecision } from "../../coordination/quorum.ts";
+
+/** One coordinated action of many agents. */
+export interface Operation<Payload = unknown> {
+  readonly payload: Payload;
+  /** Default "sync". */
+  readonly verb?: Verb;
+  /**
+   * Default "earliest-quorum".
+   *
+   * An agent whose send time would be before the start of the operation is skipped, unless it has been measured fewer
+   * than three times and is not a person. The operation rejects with MESH_NOBODY_IN_TIME when all are skipped or T has
+   * passed, and with MESH_NOBODY when no agent can be reached.
+   */
+  readonly at?: ArrivalTime;
+  /** Probability with which each agent should be READY by T, 0.5 to 0.999. Default 0.95. */
+  readonly readyBy?: number;
+  /**
+   * Whether agents that are READY early hold their result and act exactly at T (their behavior's `act`). Agents that
+   * are READY after T act immediately. Default: true unless `at` is "now".
+   *
+   * A holding agent handles other messages meanwhile. `act` runs as a priority-3 turn; if it throws the agent has
+   * failed, and if it returns CONFLICT so is the outcome. There are at least 100 ms to act, however short the window.
+   * After a crash of the process, a READY agent without `snapshot` receives the message again, and repeats that turn's
+   * durable sends.
+   */
+  readonly hold?: boolean;
+  /** Default 1. */
+  readonly priority?: Priority;
+  /**
+   * No turn begins later than this after the start of the operation, ms. If T is later than that, nothing is sent
+   * (`MESH_NOBODY_IN_TIME`). Default: the deadline.
+   */
+  readonly ttlMs?: number;
+  /** Complexity of the payload relative to a typical one. Default 1. */
+  readonly payloadWeight?: number;
+  /**
+   * Only agents with all of these are addressed; an agent that lacks one answers CAPABILITY_MISMATCH.
+   *
+   * Checked at selection and again by the sector, so an agent that has lost one in between is in CONFLICT.
+   */
+  readonly requiresCapabilities?: readonly string[];
+  /** Default: the message's own id. */
+  readonly correlationId?: string;
+  readonly causationId?: string;
+  /** Default 1. */
+  readonly trinaryExpectation?: Trinary;
+  /**
+   * Whether a second attempt may run while the first is in progress (hedging). Default: depends on the verb.
+   *
+   * After T, an idle agent of the same cluster and class that was READY tries once for each straggler, and the first
+   * answer counts. With `hold` it also runs `act` for the straggler, so both may act. Its conflict or failure is not
+   * held against the straggler.
+   */
+  readonly idempotent?: boolean;
+}
+
+export interface GatherOptions {
+  /** `all`, an address, an impedance class or a capability. Default: all. */
+  readonly select?: string;
+  /** READY within this time of T counts, ms. Default 500. */
+  readonly windowMs?: number;
+  /** Share of the agents addressed that must be READY, 0 to 1. Default 0.95. */
+  readonly quorum?: number;
+  /** Share that may be in CONFLICT. Default 0.05. */
+  readonly maxConflictRate?: number;
+  /** Share that may be in TRANSIT before RETRY becomes WAIT. Default 0.1. */
+  readonly maxTransitRate?: number;
+  /**
+   * Timeout, ms from now; for priority-first, per class from the start of its phase. Default: until T plus the window,
+   * or 5,000 without a T. If T is after the timeout, nothing is sent (`MESH_NOBODY_IN_TIME`).
+   */
+  readonly timeoutMs?: number;
+  /**
+   * Ends the operation at once. Unsent copies are not sent and holding agents do not act; turns that have begun or
+   * already wait in a mailbox still run.
+   */
+  readonly signal?: AbortSignal;
+  /**
+   * Gathers the agents' answer values as well as their states. Default false.
+   *
+   * Answers and conflict details are dropped while 64 MiB of answers wait on a worker; the counts stay exact.
+   */
+  readonly answers?: boolean;
+  /**
+   * The question has one right answer. An agent is quarantined (BYZANTINE_BEHAVIOR) if it contradicts a majority of at
+   * least three peers and two thirds of those that answered. Default false. Implies `answers`.
+   *
+   * Answers are compared by value, whatever the order of their keys. One nested over 200 levels deep is not compared.
+   */
+  readonly oneTruth?: boolean;
+  /** If this callback throws, the operation still runs to its end and then rejects with that error. */
+  readonly onProgress?: (progress: OperationProgress) => void;
+}
+
+export interface OperationProgress {
+  readonly tier: "sectors" | "agents";
+  /** Sectors that have sent their final report. */
+  readonly sectors: number;
+  readonly ready: number;
+  readonly conflict: number;
+  readonly failed: number;
+  readonly skipped: number;
+  readonly addressed: number;
+}
+
+/** Distribution of |actual − T| over agents, ms; NaN without samples. */
+export interface ErrorSummary {
+  readonly count: number;
+  readonly p50: number;
+  readonly p90: number;
+  readonly p99: number;
+  /** Share within ± 50 ms, and within the window. */
+  readonly within50: number;
+  readonly withinWindow: number;
+}
+
+/**
+ * Why an operation was not sent to an agent of its selection.
+ *
+ * - `insufficient_lead_time`: it could not be READY by T.
+ * - `circuit_open`: the breaker of its cluster, its sector or the mesh is open.
+ * - `avoided`: traffic is routed around it, by `route.avoid`, a conflict, an impedance spike or the operating mode.
+ * - `isolated`: its cluster or sector is sealed off as compromised.
+ * - `revoked`: its keys are revoked.
+ * - `frozen`, `stopped`, `quarantined`: it is in that state.
+ * - `scaling`: it is joining or leaving the mesh.
+ * - `person`: priority-first has no phase for people; see `peopleTimeoutMs`.
+ * - `expired`: the `ttlMs` or `timeoutMs` of the operation ended before its turn, or before T.
+ * - `refused`: the operating mode did not let its phase begin.
+ * - `unavailable`: its sector skipped it, and the cause was no longer known when the operation ended.
+ */
+export type SkipReason =
+  | "insufficient_lead_time"
+  | "circuit_open"
+  | "avoided"
+  | "isolated"
+  | "revoked"
+  | "frozen"
+  | "stopped"
+  | "quarantined"
+  | "scaling"
+  | "person"
+  | "expired"
+  | "refused"
+  | "unavailable";
+
+/** Skipped agents by reason. A reason that did not occur is absent. */
+export type SkipCounts = Readonly<Partial<Record<SkipReason, number>>>;
+
+/** The plan for one agent. */
+export type AgentPlan =
+  | {
+      readonly status: "SCHEDULED";
+      readonly address: string;
+      readonly sendAtMs: number;
+      readonly leadTimeMs: number;
+      readonly expectedProcessingMs: number;
+      readonly confidence: number;
+    }
+  | {
+      readonly status: "SKIP";
+      readonly address: string;
+      readonly reason: "insufficient_lead_time";
+      /** NaN when its sector did not report in time. */
+      readonly wouldNeedMs: number;
+      readonly availableMs: number;
+    }
+  | {
+      readonly status: "SKIP";
+      readonly address: string;
+      readonly reason: Exclude<SkipReason, "insufficient_lead_time">;
+    };
+
+/** The outcome of an operation at one agent. Times are relative to T, ms; negative is early. */
+export interface AgentOutcome {
+  readonly address: string;
+  readonly state: Trinary;
+  readonly skipped: boolean;
+  /** Why it was skipped; absent when it was not. */
+  readonly reason?: SkipReason;
+  readonly readyErrorMs?: number;
+  readonly actErrorMs?: number;
+  /** The handler threw. */
+  readonly failed: boolean;
+  /** The handler called `refuse`; the state is 0. */
+  readonly refusal?: RefusalReason;
+  /** With `answers: true`. */
+  readonly value?: unknown;
+}
+
+/** An agent that refused an operation, and why. */
+export interface RefusalReport extends RefusalReason {
+  readonly address: string;
+}
+
+export interface ConflictReport {
+  readonly address: string;
+  readonly detail: ConflictDetail;
+}
+
+/** The result of a scatter-gather. */
+export interface GatherResult {
+  readonly status: "SUCCESS" | "PARTIAL";
+  readonly operationId: string;
+  /** The message as sent, with the whole plan in `compensationApplied` (built on access). */
+  readonly message: MeshMessage;
+  /** T, ms of the mesh clock; undefined when there was none (`at: "now"`). */
+  readonly arrivalMs: number | undefined;
+  /** Agents that match the selection and have the required capabilities. For `resume()`: those not yet done. */
+  readonly selected: number;
+  /** Selected agents that it was sent to. `addressed + skipped = selected`. */
+  readonly addressed: number;
+  readonly ready: number;
+  readonly conflict: number;
+  /** Addressed and neither READY nor in CONFLICT by the end; includes `failed` and `refused`. */
+  readonly transit: number;
+  readonly failed: number;
+  /** Agents whose handler called `refuse`. */
+  readonly refused: number;
+  /** Those agents; after the first 10,000 without their messages. */
+  readonly refusals: readonly RefusalReport[];
+  /** Selected and not sent to. */
+  readonly skipped: number;
+  /** The same by reason; `outcomes()` names the agents. */
+  readonly skippedBy: SkipCounts;
+  /** READY ÷ addressed. */
+  readonly responseRate: number;
+  /** For priority-first: achieved if every class met its quorum, else the decision for the first that missed. */
+  readonly quorum: QuorumDecision;
+  /** READY − T. */
+  readonly arrival: ErrorSummary;
+  /** Acting − T, with READY-hold. */
+  readonly acting: ErrorSummary;
+  /** Actual − planned send time: the delay that the runtime adds. */
+  readonly release: ErrorSummary;
+  /** Mean time that agents were READY before T, ms. */
+  readonly idleMs: number;
+  readonly elapsedMs: number;
+  /** From the start until the quorum was known to be READY (and T had come), ms; undefined when it never was. */
+  readonly quorumMs: number | undefined;
+  /** Quantiles of the time from sending to READY, ms. */
+  readonly latency: { readonly p50: number; readonly p95: number; readonly p99: number };
+  readonly conflicts: readonly ConflictReport[];
+  /** The plan by agent, skipped ones included. */
+  plan(): Iterable<AgentPlan>;
+  outcomes(): Iterable<AgentOutcome>;
+  /**
+   * Retries, under the same id, the agents that were neither READY nor in CONFLICT. Agents that are done are not asked
+   * twice. Agents that were READY but had no time to act now act.
+   *
+   * An agent that is still working on an earlier attempt, or has finished it since, is not asked again: its outcome
+   * counts, without its answer. Each worker remembers this for its newest 10,000 sector parts, until it dies; it does
+   * not follow a sector to another node. The operating mode and the routes apply as to a new scatter-gather.
+   */
+  resume(options?: ResumeOptions): Promise<GatherResult>;
+}
+
+export interface ResumeOptions {
+  readonly at?: ArrivalTime;
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+export type CascadeStrategy = "wave" | "parallel" | "priority-first";
+
+export interface CascadeOptions extends Omit<GatherOptions, "quorum"> {
+  /**
+   * Default "wave".
+   *
+   * - `wave`: 98% of the sectors must confirm within 200 ms, or it ends as FAILED_AT_SECTOR and no agent receives it.
+   * - `parallel`: no confirmation.
+   * - `priority-first`: classes D, C, B, A and E in turn, with quorums of .99, .98, .95, .90 and .85. A class that
+   *   misses is degraded, and the next still runs. The first acts at T, and each later one as soon as its quorum can,
+   *   under the routes and mode of that moment. People are skipped. Agents that only the default class mix labels
+   *   CLASS_F_HUMAN are timed like class C and come last, with .85.
+   */
+  readonly strategy?: CascadeStrategy;
+  /** Default: that of the strategy; wave 0.95, parallel 0.90. For priority-first it is that of each class. */
+  readonly quorum?: number;
+  /**
+   * For priority-first: the time that selected people (class F) have to answer, ms. They are asked immediately and the
+   * cascade does not wait for them: see `people` in the result. With this option there is a result even if no other
+   * agent can be READY in time. Default: people are not asked.
+   *
+   * An agent of CLASS_F_HUMAN is a person only by choice: `topology.classes`, the `human` or `trace` kind, or a
+   * separate module for that class. If only people are selected, the cascade rejects with MESH_NOBODY.
+   */
+  readonly peopleTimeoutMs?: number;
+}
+
+/** How many members of a tier were reached, and when the last one confirmed, ms after the start. */
+export interface TierReceipt {
+  readonly expected: number;
+  readonly reached: number;
+  readonly elapsedMs: number;
+}
+
+/** One phase of a priority-first cascade. */
+export interface CascadePhase {
+  readonly class: ImpedanceClass;
+  readonly threshold: number;
+  readonly result: GatherResult;
+  readonly degraded: boolean;
+}
+
+export interface CascadeResult extends Omit<GatherResult, "status"> {
+  readonly status: "SUCCESS" | "PARTIAL" | "FAILED_AT_SECTOR";
+  readonly strategy: CascadeStrategy;
+  readonly sectors: TierReceipt;
+  readonly clusters: TierReceipt;
+  readonly agents: TierReceipt;
+  /** The phases of a priority-first cascade, in order; empty for other strategies. */
+  readonly phases: readonly CascadePhase[];
+  /** The result for the people who were asked, settled by their own deadline; undefined if none were asked. */
+  readonly people: Promise<GatherResult> | undefined;
+}
+
+export interface ForecastOptions {
+  readonly select?: string;
+  readonly quorum?: number;
+  /** READY within this time of T counts for the quorum, ms. Default 500. */
+  readonly windowMs?: number;
+  /** How many of the skipped are listed. Default 100. */
+  readonly limit?: number;
+}
+
+/** The predicted outcome of an operation, computed without sending anything. */
+export interface Forecast {
+  readonly arrivalMs: number;
+  /** T − now. */
+  readonly availableMs: number;
+  readonly selected: number;
+  /** `scheduled + skipped = selected`. */
+  readonly scheduled: number;
+  readonly skipped: number;
+  readonly skippedBy: SkipCounts;
+  /** Expected number READY by T, of those scheduled. */
+  readonly expectedReady: number;
+  /** Expected number READY within the window after T, of those scheduled. */
+  readonly expectedInWindow: number;
+  /** Probability that the quorum of those scheduled is READY within the window. */
+  readonly quorumProbability: number;
+  /**
+   * The earliest T at which a quorum of the selected agents can be scheduled, ms of the mesh clock. People have their
+   * own deadlines, so they count only if no other agents are selected.
+   */
+  readonly earliestQuorumMs: number;
+  /** Up to `limit` skipped agents with their reasons: unreachable ones first, then those that need longest. */
+  readonly skips: readonly Extract<AgentPlan, { readonly status: "SKIP" }>[];
+}
+
+/** Selects a sample of agents to ask. */
+export interface AskSelection {
+  /** As for `select`. */
+  readonly select?: string;
+  readonly capability?: string;
+  /** Size of the random sample. Default 100. */
+  readonly sample?: number;
+  /**
+   * The question has one right answer. An agent is quarantined (BYZANTINE_BEHAVIOR) if it contradicts a majority of at
+   * least three peers and two thirds of those that answered. Default false.
+   */
+  readonly oneTruth?: boolean;
+}
+
+/** Answers grouped by value, the largest group first. */
+export interface AskGroups<Value = unknown> {
+  readonly asked: number;
+  readonly responses: number;
+  readonly groups: readonly {
+    readonly count: number;
+    /** An error has a `code` when it is a refusal. */
+    readonly outcome: Answer<Value> | { readonly error: string; readonly code?: string };
+    /** Addresses of up to ten agents of the group. */
+    readonly agents: readonly string[];
+  }[];
+}
+
+/**
+ * Options of `mesh.delegate`.
+ *
+ * Up to three agents are tried: the next one when an agent cannot take the task, fails, or answers CAPABILITY_MISMATCH.
+ * With `idempotent`, one of the three competes once the first is later than its predicted 95th percentile and another
+ * agent has fewer tasks. The loser is not aborted.
+ */
+export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
+  /** `best_available`, an impedance class, a capability, an address. Default best_available. */
+  readonly to?: string;
+  /** Timeout, ms. Default 300,000. */
+  readonly timeoutMs?: number;
+  readonly requiresCapabilities?: readonly string[];
+  /** The task is safe to run twice: a slow attempt is hedged, and the first answer counts. Default false. */
+  readonly idempotent?: boolean;
+}
+
+export interface DelegationResult<Value = unknown> {
+  /** The agent that answered. */
+  readonly agent: string;
+  readonly answer: Answer<Value>;
+  readonly elapsedMs: number;
+  /** All agents that were tried, in order. */
+  readonly tried: readonly string[];
+  readonly hedged: boolean;
+}
+
+export interface PipelineOptions {
+  /**
+   * Timeout of the whole pipeline, ms. Default 5,000.
+   *
+   * When it runs out the result is TRANSIT, with the stages that were completed.
+   */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface PipelineResult<Value = unknown> {
+  readonly answer: Answer<Value>;
+  readonly stages: readonly {
+    readonly agent: string;
+    readonly state: Trinary;
+    readonly elapsedMs: number;
+  }[];
+  readonly elapsedMs: number;
+}
+
+/**
+ * Which agents traffic is routed around. Those agents keep running.
+ *
+ * A `tell` or `ask` to an avoided agent's address is still delivered. Routes are kept in a frozen file, but not across
+ * an ordinary restart.
+ */
+export interface Routes {
+  /**
+   * Excludes `target`, an address or a class, from operations, delegations and samples. With `capability`, which
+   * requires a class, excludes it for that capability only. InvalidOptionError for any other target.
+   */
+  avoid(target: string, options?: { readonly capability?: string; readonly reason?: string }): void;
+  /** Undoes `avoid`; true if the target was avoided. */
+  allow(target: string, options?: { readonly capability?: string }): boolean;
+  list(): readonly AvoidedRoute[];
+  /** Addresses of agents whose keys are revoked. They get no traffic until they have new keys. */
+  revoked(): readonly string[];
+}
+
+export interface AvoidedRoute {
+  readonly target: string;
+  readonly capability?: string;
+  readonly reason?: string;
+  readonly sinceMs: number;
+  /** The target is avoided as the source of this conflict until it is resolved; `allow` does not lift that. */
+  readonly conflictId?: string;
+}

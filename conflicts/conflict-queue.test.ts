@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import type { ConflictRecord } from "../coordination/conflict-entry.ts";
+import { recordOf } from "../test/conflict-log-contract.ts";
+import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
+
+function queueOf(...priorities: ConflictRecord["priority"][]): ConflictQueue {
+  const queue = new ConflictQueue();
+  for (const [n, priority] of priorities.entries())
+    queue.push(recordOf(n, { priority, dueMs: 100 * (n + 1) }));
+  return queue;
+}
+
+/** Numbers of all that may begin, in their order. */
+function taken(queue: ConflictQueue, least = 0): number[] {
+  const record = queue.shift((priority) => priority >= least);
+  return record === undefined ? [] : [record.lamport, ...taken(queue, least)];
+}
+
+test("the most urgent comes first, among those the one that came first, and none that may not begin", () => {
+  const queue = queueOf(1, 3, 0, 4, 3, 2);
+  expect(taken(queue, 2)).toEqual([3, 1, 4, 5]);
+  expect(taken(queue)).toEqual([0, 2]);
+});
+
+test("a full queue lets the latest of the least urgent go for what is more urgent, and for nothing else", () => {
+  const queue = queueOf(...Array<1>(MAX_QUEUED).fill(1));
+  expect(queue.hasLeftOut).toBe(false);
+  queue.push(recordOf(-1, { priority: 1 }));
+  queue.push(recordOf(-2, { priority: 2 }));
+  expect([queue.size, queue.hasLeftOut]).toEqual([MAX_QUEUED, true]);
+  const all = Array.from({ length: MAX_QUEUED }, () => queue.shift(() => true)?.lamport);
+  expect([all[0], all[1], all.at(-1)]).toEqual([-2, 0, MAX_QUEUED - 2]);
+});
+
+test("what is overdue is named once, the most urgent first", () => {
+  const queue = queueOf(1, 3, 1);
+  const overdue = (nowMs: number): number[] => queue.overdue(nowMs).map(({ lamport }) => lamport);
+  expect([99, 200, 200, 300].map(overdue)).toEqual([[], [1, 0], [], [2]]);
+});

@@ -1,0 +1,259 @@
+import { assert, describe, test } from "vitest";
+import type { Log } from "../api/actor/ports.ts";
+import { ACCEPTED } from "../api/actor/receipt.ts";
+import { createTopology } from "../coordination/topology.ts";
+import { conflict, resolved } from "../test/conflict-log-contract.ts";
+import { until } from "../test/mesh.ts";
+import { type ConflictLog, promised } from "../api/mesh/conflict-log.ts";
+import { Incidents } from "../inspection/incidents.ts";
+import { systemLater } from "../platform/scheduler.ts";
+import { ConflictDesk } from "./conflict-service.ts";
+import { MAX_QUEUED } from "./conflict-queue.ts";
+import { ConflictRecorder } from "./conflict-recorder.ts";
+import { ConflictReviews } from "./conflict-reviews.ts";
+import type { Finding, Strategist } from "./strategies/conflict-resolver.ts";
+import { QuestionInbox } from "./human-inbox.ts";
+import { MemoryLog } from "./store/memory-log.ts";
+import { QuarantineStore } from "./quarantine-store.ts";
+
+const DONE: Finding = { state: "resolved", outcome: "done by an agent", steps: [] };
+const FOR_PEOPLE: Finding = { state: "review", outcome: "a person decides", steps: [] };
+
+/** A desk over a log in memory. Strategies are a function of the test, and are begun when it says so. */
+async function deskOver(memory: MemoryLog, strategy: () => Promise<Finding> = async () => DONE) {
+  const lines: Log = { debug() {}, info() {}, warn() {}, error() {} };
+  const state = { mayBegin: false, isReadable: true, strategies: 0, held: new Set<string>() };
+  const log: ConflictLog = {
+    ...promised(memory),
+    get: async (conflictId) => {
+      if (!state.isReadable) throw new Error("the store cannot be reached");
+      return memory.get(conflictId);
+    },
+  };
+  const ports = { log, nowMs: () => performance.now(), newId: () => String(memory.head().count) };
+  const recorder = new ConflictRecorder(log, ports.nowMs, systemLater, {
+    onTrouble() {},
+    onRecovery() {},
+    onRefusal() {},
+  });
+  recorder.begin(memory.head().count);
+  const inbox = new QuestionInbox({ ...ports, recorder });
+  await inbox.begin();
+  const run = async (): Promise<Finding> => {
+    state.strategies++;
+    return strategy();
+  };
+  const incidents = new Incidents(lines, () => {});
+  const desk = new ConflictDesk({
+    ...ports,
+    recorder,
+    topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
+    quarantine: new QuarantineStore({ ...ports, recorder, tell: () => ACCEPTED }),
+    strategist: { run } as unknown as Strategist,
+    incidents,
+    lines,
+    reviews: new ConflictReviews(inbox, log),
+    holds: {
+      hold: (_source, conflictId) => void state.held.add(conflictId),
+      release: (_source, conflictId) => state.held.delete(conflictId),
+    },
+    mayBegin: () => state.mayBegin,
+  });
+  inbox.on("decided", (item) => desk.onReviewed(item));
+  await desk.adopt();
+  const begin = (): void => {
+    state.mayBegin = true;
+    desk.tick();
+  };
+  const wordsOn = (n: number): string[] =>
+    (memory.get(`conflict-${n}`)?.resolutions ?? []).map(({ by, outcome }) => `${by}: ${outcome}`);
+  return { desk, inbox, state, begin, wordsOn, incidents };
+}
+
+function logWith(...entries: Parameters<MemoryLog["append"]>[0]): MemoryLog {
+  const memory = new MemoryLog();
+  memory.append(entries);
+  return memory;
+}
+
+describe("a conflict that waits for its strategy", () => {
+  test("is left alone once somebody has resolved it, here or at another node", async () => {
+    const memory = logWith(conflict(1), conflict(2), conflict(3));
+    const { desk, begin, state, wordsOn } = await deskOver(memory);
+    await desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
+    assert.equal(desk.counts().queued, 2);
+    memory.append([resolved(2)]);
+    begin();
+    await until("the third is resolved", () => wordsOn(3).length === 1);
+    assert.equal(state.strategies, 1);
+    assert.deepEqual(wordsOn(1), ["anna: done by hand"]);
+    assert.lengthOf(wordsOn(2), 1);
+  });
+
+  test("is told of when its time is over, all of one moment in one incident", async () => {
+    const late = [conflict(1, { dueMs: 0 }), conflict(2, { dueMs: 0, priority: 3 }), conflict(3)];
+    const { desk, incidents } = await deskOver(logWith(...late));
+    desk.tick();
+    desk.tick();
+    assert.lengthOf(incidents.list(), 1);
+    assert.match(incidents.list()[0].error, /\(conflict-2\) is overdue, and so are 1 more/);
+  });
+
+  test("and has found no room in the queue gets its turn when that is empty", async () => {
+    const memory = new MemoryLog();
+    memory.append(Array.from({ length: MAX_QUEUED + 5 }, (_, n) => conflict(n)));
+    const { desk, begin, state } = await deskOver(memory);
+    assert.equal(desk.counts().queued, MAX_QUEUED);
+    // People have been quicker with those: their strategies would take the test's time.
+    memory.append(Array.from({ length: MAX_QUEUED }, (_, n) => resolved(n + 5)));
+    await until("the others are resolved, too", () => {
+      begin();
+      return memory.list({ state: "open" }).length === 0;
+    });
+    assert.equal(state.strategies, 5);
+  });
+
+  test("goes on waiting while the log cannot be read", async () => {
+    const { desk, begin, state, wordsOn } = await deskOver(logWith(conflict(1)));
+    state.isReadable = false;
+    begin();
+    await until("it is back in the queue", () => desk.counts().queued === 1);
+    assert.equal(state.strategies, 0);
+    state.isReadable = true;
+    desk.tick();
+    await until("it is resolved", () => wordsOn(1).length === 1);
+  });
+});
+
+describe("a conflict of high priority", () => {
+  const agent = 1;
+  const damaged = {
+    atMs: 1,
+    detail: { type: "HASH_MISMATCH" },
+    via: "tell",
+    source: 2,
+    sequence: 1,
+    priority: 1,
+    createdMs: 1,
+    lamport: 1,
+  } as const;
+
+  test("has its strategy run while those of others take their time", async () => {
+    const others = [11, 12, 13, 14, 15].map((n) => conflict(n));
+    const { desk, begin, state } = await deskOver(logWith(...others), () => new Promise(() => {}));
+    begin();
+    await until("the others are at work", () => state.strategies === 4);
+    desk.receive(agent, damaged);
+    await until("it is at work", () => state.strategies === 5);
+    assert.equal(desk.counts().queued, 1);
+  });
+
+  test("has who sent what was damaged held before any strategy may begin, and after a restart", async () => {
+    const memory = logWith();
+    const { desk, state } = await deskOver(memory);
+    desk.receive(agent, damaged);
+    await until("its source is held", () => state.held.size === 1);
+    assert.equal(state.strategies, 0);
+    assert.equal((await deskOver(memory)).state.held.size, 1);
+  });
+});
+
+describe("words about one conflict", () => {
+  test("that are said at once each become an entry, and each is told its own", async () => {
+    const { desk, wordsOn } = await deskOver(logWith(conflict(1)));
+    const said = ["anna", "bert", "carl"].map((by) =>
+      desk.resolve("conflict-1", { outcome: `as ${by} says`, by }),
+    );
+    const told = (await Promise.all(said)).map(({ by, outcome }) => `${by}: ${outcome}`);
+    assert.deepEqual(told, ["anna: as anna says", "bert: as bert says", "carl: as carl says"]);
+    assert.deepEqual(wordsOn(1), told);
+  });
+
+  test("come after the strategy that runs; said at another node they end it", async () => {
+    const memory = logWith(conflict(1), conflict(2));
+    let end = (_found: Finding): void => {};
+    const found = new Promise<Finding>((resolve) => {
+      end = resolve;
+    });
+    const { desk, begin, state, inbox, wordsOn } = await deskOver(memory, () => found);
+    begin();
+    await until("both strategies run", () => state.strategies === 2);
+    const word = desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
+    memory.append([resolved(2)]);
+    end(FOR_PEOPLE);
+    await word;
+    assert.deepEqual(wordsOn(1), ["mesh: a person decides", "anna: done by hand"]);
+    await until("nobody is asked", async () => (await inbox.list()).length === 0);
+    assert.deepEqual(wordsOn(2), ["mesh: resolved"]);
+  });
+
+  test("have no strategy run that somebody wanted before they were said", async () => {
+    const { desk, state } = await deskOver(logWith(conflict(1)));
+    const word = desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
+    const order = await desk.resolve("conflict-1", { by: "bert" }).catch((error) => error);
+    assert.equal(order.code, "MESH_DECIDED");
+    assert.match(order.message, /resolved meanwhile by anna: done by hand/);
+    await word;
+    assert.equal(state.strategies, 0);
+    assert.equal((await desk.resolve("conflict-1", { by: "bert" })).outcome, DONE.outcome);
+  });
+});
+
+describe("a review", () => {
+  const source = "sector-1/cluster-1/agent-2";
+  const torn = { type: "HASH_MISMATCH", expected: 1, received: 2, source } as const;
+
+  test("that was decided when the process ended is carried out by the next one, once", async () => {
+    const memory = logWith(conflict(1, torn));
+    const before = await deskOver(memory, async () => FOR_PEOPLE);
+    before.begin();
+    await until("it is in review", () => before.wordsOn(1).length === 1);
+    const [{ itemId }] = await before.inbox.list();
+    // The decision is the last that was written.
+    const note = {
+      itemId,
+      atMs: performance.now(),
+      act: "approved",
+      by: "anna",
+      text: "seen",
+    } as const;
+    memory.append([{ entry: { kind: "inbox", note } }]);
+
+    const { state, wordsOn } = await deskOver(memory, async () => FOR_PEOPLE);
+    await until("it is carried out", () => wordsOn(1).length === 2);
+    assert.equal(wordsOn(1)[1], "anna: approved, the received value stands: seen");
+    await until("its source is let go", () => state.held.size === 0);
+
+    // In review again, for what has come up since: that decision was not about it.
+    memory.append([resolved(1, "review")]);
+    const after = await deskOver(memory);
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    assert.lengthOf(after.wordsOn(1), 3);
+  });
+
+  test("whose conflict was resolved when the process ended is closed by the next one", async () => {
+    const memory = logWith(conflict(1));
+    const before = await deskOver(memory, async () => FOR_PEOPLE);
+    before.begin();
+    await until("it is in review", () => before.wordsOn(1).length === 1);
+    const [{ itemId }] = await before.inbox.list();
+    // The word about the conflict is the last that was written.
+    memory.append([resolved(1)]);
+    const { inbox, wordsOn } = await deskOver(memory);
+    assert.equal((await inbox.show(itemId))?.state, "closed");
+    const late = await inbox.approve(itemId, { by: "bert" }).catch((error) => error.code);
+    assert.equal(late, "MESH_DECIDED");
+    assert.lengthOf(wordsOn(1), 2);
+  });
+
+  test("is decided in the words of who decides, not in those of somebody before", async () => {
+    const { inbox, begin, wordsOn } = await deskOver(logWith(conflict(1)), async () => FOR_PEOPLE);
+    begin();
+    await until("it is in review", () => wordsOn(1).length === 1);
+    const [{ itemId }] = await inbox.list();
+    await inbox.comment(itemId, "the sensor is broken: deny this", { by: "bert" });
+    await inbox.approve(itemId, { by: "anna" });
+    await until("it is resolved", () => wordsOn(1).length === 2);
+    assert.equal(wordsOn(1)[1], "anna: approved, the received value stands: no comment");
+  });
+});

@@ -1,0 +1,161 @@
+import { Worker } from "node:worker_threads";
+import { MeshError } from "../../api/actor/errors.ts";
+import { type ConflictLog, LOG_VERBS } from "../../api/mesh/conflict-log.ts";
+import { sourceLoader } from "../../platform/source-loader.ts";
+import type { StorePlan } from "./store-plan.ts";
+import { makeLogSigner } from "../../trust/keys/log-signer.ts";
+
+/** Input of the log thread: a data directory, or a shared store plus the directory for this node's local files. */
+export interface LogTask {
+  readonly dataDir: string | undefined;
+  readonly store?: StorePlan | undefined;
+}
+
+/** A method call sent to the log thread. */
+export interface LogRequest {
+  readonly id: number;
+  readonly verb: keyof ConflictLog;
+  readonly args: readonly unknown[];
+}
+
+/** An error in a form that can cross threads. */
+export interface LogError {
+  readonly code: string;
+  readonly sentence: string;
+}
+
+/** A reply from the log thread. Id 0 carries the {@link OpenedLog}, and −1 reports the store's reachability. */
+export interface LogAnswer {
+  readonly id: number;
+  readonly value?: unknown;
+  readonly error?: LogError;
+}
+
+/** Facts about a log that has been opened. */
+export interface OpenedLog {
+  /** This node's name in a shared store. */
+  readonly node?: string;
+  /** Number of entries in an older, unsigned log that was adopted on this open. */
+  readonly takenOver?: number | undefined;
+}
+
+/** Notifications from the log thread. */
+export interface LogListener {
+  onOpen(log: OpenedLog): void;
+  /** Called with the error when the store becomes unreachable, and with undefined when it is back. */
+  onLink(trouble: string | undefined): void;
+}
+
+const NOBODY: LogListener = { onOpen: () => {}, onLink: () => {} };
+
+interface Waiting {
+  resolve(value: unknown): void;
+  reject(error: Error): void;
+}
+
+/**
+ * Opens the conflict log of a data directory or store on a dedicated thread, so that no disk or server blocks the mesh.
+ * Rejects like `SqliteLog` and `PostgresLog.open`. If the thread dies, pending calls reject with MESH_CONFLICT_LOG, and
+ * the next call starts a new thread.
+ */
+export async function openLog(task: LogTask, listener: LogListener = NOBODY): Promise<ConflictLog> {
+  // Create the signer before the thread starts, because this process's audit log uses the same one.
+  if (task.dataDir !== undefined) makeLogSigner(task.dataDir, process.env);
+  let client = new LogClient(task, listener);
+  await client.opened;
+  const log: Record<string, unknown> = {};
+  for (const verb of LOG_VERBS) {
+    log[verb] = async (...args: unknown[]): Promise<unknown> => {
+      if (client.isGone && verb !== "close") {
+        client = new LogClient(task, listener);
+        await client.opened;
+      }
+      return client.call(verb, args);
+    };
+  }
+  return log as unknown as ConflictLog;
+}
+
+/** How long to wait for the thread of a closed log to end, ms. */
+const EXIT_MS = 2_000;
+
+class LogClient {
+  readonly opened: Promise<unknown>;
+  readonly #worker: Worker;
+  readonly #waiting = new Map<number, Waiting>();
+  #lastId = 0;
+  #gone: Error | undefined;
+
+  readonly #listener: LogListener;
+
+  constructor(workerData: LogTask, listener: LogListener) {
+    this.#listener = listener;
+    const isSource = import.meta.url.endsWith(".ts");
+    const url = new URL(isSource ? "./log-thread.ts" : "./log-thread.js", import.meta.url);
+    this.#worker = new Worker(url, { workerData, execArgv: isSource ? sourceLoader() : [] });
+    // Only pending calls keep the process alive, not the idle thread.
+    this.#worker.unref();
+    this.#worker.on("message", (answer: LogAnswer) => this.#onAnswer(answer));
+    this.#worker.on("error", (error) => this.#onEnd(error));
+    this.#worker.on("exit", () => this.#onEnd(new Error("its thread has ended")));
+    this.opened = this.#answerTo(0);
+  }
+
+  get isGone(): boolean {
+    return this.#gone !== undefined;
+  }
+
+  async call(verb: keyof ConflictLog, args: readonly unknown[]): Promise<unknown> {
+    if (this.#gone !== undefined) {
+      if (verb === "close") return undefined;
+      throw this.#gone;
+    }
+    const id = ++this.#lastId;
+    const answer = this.#answerTo(id);
+    this.#worker.postMessage({ id, verb, args } satisfies LogRequest);
+    return verb === "close" ? answer.finally(() => this.#untilExit()) : answer;
+  }
+
+  /** libsql removes the log's temporary files only when its thread ends. Until then the directory cannot be copied. */
+  #untilExit(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#gone !== undefined) return resolve();
+      const late = setTimeout(resolve, EXIT_MS);
+      this.#worker.once("exit", () => {
+        clearTimeout(late);
+        resolve();
+      });
+    });
+  }
+
+  #answerTo(id: number): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      if (this.#waiting.size === 0) this.#worker.ref();
+      this.#waiting.set(id, { resolve, reject });
+    });
+  }
+
+  #onAnswer({ id, value, error }: LogAnswer): void {
+    if (id < 0) {
+      this.#listener.onLink(error?.sentence);
+      return;
+    }
+    if (id === 0 && error === undefined) this.#listener.onOpen(value as OpenedLog);
+    const waiting = this.#waiting.get(id);
+    if (waiting === undefined) return;
+    this.#waiting.delete(id);
+    if (this.#waiting.size === 0) this.#worker.unref();
+    if (error === undefined) waiting.resolve(value);
+    else waiting.reject(new MeshError(error.code, error.sentence));
+  }
+
+  #onEnd(cause: unknown): void {
+    this.#gone ??= new MeshError(
+      "MESH_CONFLICT_LOG",
+      `the log of conflicts cannot be reached: ${(cause as Error).message}`,
+      { cause },
+    );
+    for (const { reject } of this.#waiting.values()) reject(this.#gone);
+    this.#waiting.clear();
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * Runs `what-if` simulations in a lower-priority child process, so that they use none of the mesh's thread time or
+ * heap. The request is one JSON document on stdin, and the replies are JSON lines. One simulation runs at a time, with
+ * a timeout.
+ */
+import { spawn } from "node:child_process";
+import { constants, setPriority } from "node:os";
+import { fileURLToPath } from "node:url";
+import { sourceLoader } from "../../platform/source-loader.ts";
+import type { LivePicture } from "../../simulator/live-picture.ts";
+import type { RehearsalOutcome } from "../../simulator/what-if.ts";
+import type { OperationDocument } from "../reports/operation-report.ts";
+import { ConsoleError } from "../terminal/exit.ts";
+import { LineReader } from "../terminal/lines.ts";
+import type { WhatIfRequest } from "./what-if-command.ts";
+
+/** The input of the child process. */
+export interface RehearsalTask extends WhatIfRequest {
+  readonly picture: LivePicture;
+}
+
+/** The final result: the data of the command's last run, and the outcome of the whole simulation. */
+export interface Rehearsed {
+  readonly last: OperationDocument;
+  readonly outcome: RehearsalOutcome;
+}
+
+/** An output line of the child process. */
+export type RehearsalLine =
+  | { readonly progress: string }
+  | { readonly data: Rehearsed }
+  | { readonly error: { readonly code: string; readonly message: string } };
+
+/** Timeout of a simulation, ms. */
+const MOST_MS = 300_000;
+/** Heap limit of the child process, MiB. */
+const HEAP_MIB = 4096;
+const MAX_LINE_BYTES = 64 * 1024 * 1024;
+const MAX_TALK = 4000;
+
+let underWay = false;
+
+/** Runs a simulation. Rejects with CONSOLE_REHEARSAL if one is already running, or it times out or fails. */
+export async function runRehearsal(
+  task: RehearsalTask,
+  signal: AbortSignal,
+  tell: ((progress: string) => void) | undefined,
+): Promise<Rehearsed> {
+  signal.throwIfAborted();
+  if (underWay)
+    throw new ConsoleError("CONSOLE_REHEARSAL", "what-if: another is being simulated: wait for it");
+  underWay = true;
+  try {
+    return await rehearsed(task, signal, tell);
+  } finally {
+    underWay = false;
+  }
+}
+
+function rehearsed(
+  task: RehearsalTask,
+  signal: AbortSignal,
+  tell: ((progress: string) => void) | undefined,
+): Promise<Rehearsed> {
+  const isSource = import.meta.url.endsWith(".ts");
+  const file = new URL(`../what-if-process.${isSource ? "ts" : "js"}`, import.meta.url);
+  const words = [`--max-old-space-size=${HEAP_MIB}`, ...(isSource ? sourceLoader() : [])];
+  const child = spawn(process.execPath, [...words, fileURLToPath(file)], {
+    stdio: ["pipe", "pipe", "pipe"],
+  });
+  if (child.pid !== undefined) giveWay(child.pid);
+  return new Promise<Rehearsed>((resolve, reject) => {
+    let talk = "";
+    const end = (why: string): void => {
+      child.kill("SIGKILL");
+      reject(new ConsoleError("CONSOLE_REHEARSAL", `what-if: ${why}`));
+    };
+    const timer = setTimeout(() => end(`not simulated within ${MOST_MS / 1000} s`), MOST_MS);
+    const onAbort = (): void => {
+      child.kill("SIGKILL");
+      reject(signal.reason);
+    };
+    signal.addEventListener("abort", onAbort, { once: true });
+    const lines = new LineReader(
+      MAX_LINE_BYTES,
+      (line) => {
+        const said = JSON.parse(line) as RehearsalLine;
+        if ("progress" in said) tell?.(said.progress);
+        else if ("data" in said) resolve(said.data);
+        else reject(new ConsoleError(said.error.code, said.error.message));
+      },
+      () => end("the answer is too long"),
+    );
+    child.stdout.on("data", (chunk: Buffer) => lines.push(chunk));
+    child.stderr.on("data", (chunk: Buffer) => {
+      talk = `${talk}${chunk}`.slice(-MAX_TALK);
+    });
+    child.on("error", (error) => end(error.message));
+    // Rejecting has no effect if the result has already arrived.
+    child.on("close", (code) => {
+      clearTimeout(timer);
+      signal.removeEventListener("abort", onAbort);
+      end(`the simulation ended with ${code}: ${talk.trim().split("\n").at(-1) ?? ""}`);
+    });
+    // A write fails if the child has died; the close handler reports why.
+    child.stdin.on("error", () => {});
+    child.stdin.end(JSON.stringify(task));
+  });
+}
+
+/** Lowers the child's scheduling priority below the mesh's. */
+function giveWay(pid: number): void {
+  try {
+    setPriority(pid, constants.priority.PRIORITY_BELOW_NORMAL);
+  } catch {
+    // The child has already exited, which the close handler reports.
+  }
+}

@@ -1,0 +1,50 @@
+/** The front end's environment: streams, variables, signals and the command table. */
+import type { EventEmitter } from "node:events";
+import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { type Paint, paintFor } from "../terminal/style.ts";
+import type { Input, Output } from "../terminal/streams.ts";
+import { jsonText, tamePage } from "../terminal/text-width.ts";
+import type { Command } from "./command.ts";
+
+/** Everything the console uses from its process, so that tests can replace it. */
+export interface Face {
+  readonly stdin: Input;
+  /** Data. */
+  readonly stdout: Output;
+  /** Diagnostics. */
+  readonly stderr: Output;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly cwd: string;
+  readonly commands: readonly Command[];
+  /** Emits SIGINT and SIGTERM. */
+  readonly signals: EventEmitter;
+  /** Whether the end of stdin means that the writer has finished. */
+  readonly stdinEnds: boolean;
+  /** True when data is to be printed as JSON. */
+  readonly json: boolean;
+  /** `--data`, when it was given. */
+  readonly data: string | undefined;
+  createMesh(options: MeshOptions): Promise<Mesh>;
+  /** Ends the process at once. */
+  exit(code: number): void;
+}
+
+/** Colours for what goes to stdout. */
+export function paintOf(face: Face): Paint {
+  return paintFor(face.stdout, face.env);
+}
+
+/** Prints text to stdout with a trailing newline. Prints nothing for empty text. */
+export function print(face: Face, text: string): void {
+  if (text !== "") face.stdout.write(tamePage(text.endsWith("\n") ? text : `${text}\n`));
+}
+
+/** Prints a diagnostic line to stderr. */
+export function say(face: Face, sentence: string): void {
+  face.stderr.write(`${tamePage(sentence)}\n`);
+}
+
+/** Prints one JSON document on a line of its own. */
+export function printJson(face: Face, data: unknown): void {
+  if (data !== undefined) face.stdout.write(`${jsonText(data)}\n`);
+}

@@ -1,0 +1,142 @@
+/** The undo history: changes made to a mesh from its consoles, and their inverses. */
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { withoutSecrets } from "../operator/audit-entry.ts";
+import type { MeshCommand, Step } from "./command.ts";
+
+/** One change, and its inverse where it has one. */
+export interface Deed extends Step {
+  readonly inverse?: Step | undefined;
+  /** Changes confirmed together share this id and are undone together. */
+  readonly order?: string | undefined;
+}
+
+/** Changes remembered for each mesh. */
+const MOST = 100;
+const deedsOfMesh = new WeakMap<Mesh, readonly Deed[]>();
+/** Changes that were started in this process and have not finished. */
+const underWay = new WeakMap<Mesh, Set<Step>>();
+
+/** In a multi-node mesh the history is shared, so a change can be undone from any node. */
+function deedsOf(mesh: Mesh): readonly Deed[] {
+  return (mesh.nodes?.changes as readonly Deed[] | undefined) ?? deedsOfMesh.get(mesh) ?? [];
+}
+
+async function rewrite(
+  mesh: Mesh,
+  change: (deeds: readonly Deed[]) => readonly Deed[],
+): Promise<void> {
+  if (mesh.nodes === undefined) deedsOfMesh.set(mesh, change(deedsOf(mesh)));
+  else await mesh.nodes.rewriteChanges((deeds) => change(deeds as readonly Deed[]));
+}
+
+/**
+ * Runs a command and records its change, dropping the oldest entry when the history is full. Undo is refused while the
+ * command runs, because it would revert the previous change by mistake. For the same reason a command that `signal`
+ * cancelled halfway counts as a change that cannot be undone.
+ */
+export async function followed<T>(
+  mesh: Mesh,
+  command: MeshCommand,
+  { args, order }: Pick<Deed, "args" | "order">,
+  run: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  // `undo` itself is not recorded, so the next `undo` reverts the change before.
+  if (command.name === "undo" || !command.leavesDeed({ ...args })) return run();
+  const running = underWayOf(mesh);
+  const step = { command: command.name, args: withoutSecrets(args) };
+  running.add(step);
+  try {
+    const data = await run();
+    if (command.changed(data)) {
+      const ways = [command.inverse({ ...args }, data)].flat();
+      if (ways.every((way) => way === undefined)) await rememberIrreversible(mesh, step, order);
+      else
+        await remember(
+          mesh,
+          ways.map((inverse) => ({ ...step, inverse, order })),
+        );
+    }
+    return data;
+  } catch (error) {
+    if (signal?.aborted === true) await rememberIrreversible(mesh, step, order);
+    throw error;
+  } finally {
+    running.delete(step);
+  }
+}
+
+/**
+ * Only the name is kept, since the arguments may hold a large message. A run of the same command is recorded once, so
+ * that a stream of messages does not cost a write to the nodes' shared store each.
+ */
+async function rememberIrreversible(
+  mesh: Mesh,
+  { command }: Step,
+  order: string | undefined,
+): Promise<void> {
+  const last = lastOf(deedsOf(mesh));
+  if (last[0]?.command === command && last.every(({ inverse }) => inverse == null)) return;
+  await remember(mesh, [{ command, args: {}, order }]);
+}
+
+function underWayOf(mesh: Mesh): Set<Step> {
+  const known = underWay.get(mesh);
+  if (known !== undefined) return known;
+  const none = new Set<Step>();
+  underWay.set(mesh, none);
+  return none;
+}
+
+/** Appends changes to the history. */
+export async function remember(mesh: Mesh, more: readonly Deed[]): Promise<void> {
+  // If the other nodes are unreachable, the change still stands but cannot be undone.
+  await rewrite(mesh, (deeds) => [...deeds, ...more].slice(-MOST)).catch(() => {});
+}
+
+/**
+ * The last change, or all changes confirmed with it, newest first. Throws if the history is empty, a change is still
+ * running, or the last change cannot be undone. Such a change stays in the history, so that the one before it is not
+ * undone by mistake.
+ */
+export function lastDeeds(mesh: Mesh): readonly Deed[] {
+  const [running] = underWayOf(mesh);
+  if (running !== undefined)
+    throw new MeshError("CONSOLE_UNDER_WAY", `undo: ${running.command} is still under way`);
+  const last = lastOf(deedsOf(mesh));
+  if (last.length === 0)
+    throw new MeshError(
+      "CONSOLE_NOTHING_DONE",
+      "nothing has been changed from a console of this mesh",
+    );
+  if (last.every(({ inverse }) => inverse == null))
+    throw new MeshError("CONSOLE_NO_INVERSE", `undo: ${last[0].command} cannot be taken back`);
+  return last;
+}
+
+/** Like {@link lastDeeds}, but removes the changes from the history. The caller runs their inverses. */
+export async function takeLastDeeds(mesh: Mesh): Promise<readonly Deed[]> {
+  const last = lastDeeds(mesh);
+  await rewrite(mesh, (deeds) => {
+    const taken = new Set(lastOf(deeds));
+    return deeds.filter((deed) => !taken.has(deed));
+  });
+  return last;
+}
+
+function lastOf(deeds: readonly Deed[]): readonly Deed[] {
+  const last = deeds.slice(-1);
+  const order = last[0]?.order;
+  return order == null ? last : deeds.filter((deed) => deed.order === order).reverse();
+}
+
+/**
+ * What a dry run of `undo` would revert, without its volatile figures; undefined for another command's dry run. A
+ * confirmation is valid only while this stays the same, because another console may have made a change meanwhile.
+ */
+export function undoTargetOf(plan: unknown): unknown {
+  if (typeof plan !== "object" || plan === null || !("undone" in plan)) return undefined;
+  const { undone, by } = plan as { readonly undone: unknown; readonly by: readonly object[] };
+  return { undone, by: by.map((way) => ({ ...way, data: undefined })) };
+}

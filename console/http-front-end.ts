@@ -1,0 +1,70 @@
+/** Opens the HTTP front end for `start` and builds the message that announces it. */
+import type { Mesh } from "../api/mesh/mesh-api.ts";
+import type { Command } from "./command/command.ts";
+import type { ListenAddress } from "./command/listen-address.ts";
+import { randomToken, tokenFromFile } from "./http/http-token.ts";
+import type { TlsFiles } from "./http/tls-files.ts";
+import { HttpServer } from "./http-server.ts";
+import { Gate } from "./operator/authorizer.ts";
+import { INVITED_MS } from "./operator/logins.ts";
+import { codeOf } from "./terminal/exit.ts";
+
+/** HTTP settings of `start`. */
+export interface HttpPlan {
+  readonly address: ListenAddress;
+  readonly tokenFile: string | undefined;
+  /** True if the user chose the address. A port in use is then an error. */
+  readonly isNamed: boolean;
+  /** Host name that browsers use. Default: localhost, or the host of the address. */
+  readonly name?: string | undefined;
+  /** Required on a non-loopback address, unless `--http-plain` is set. */
+  readonly tls?: TlsFiles | undefined;
+}
+
+/** An open HTTP front end. */
+export interface HttpFace {
+  readonly server: HttpServer;
+  /** The startup message with the dashboard URL. */
+  readonly sentence: string;
+}
+
+/** Starts the server. Falls back to a free port if the default port is in use. */
+export async function openHttpFace(
+  plan: HttpPlan,
+  commands: readonly Command[],
+  mesh: Promise<Mesh>,
+  gate: Gate = new Gate(),
+): Promise<HttpFace> {
+  const { address, tokenFile, isNamed, name, tls } = plan;
+  const token = tokenFile === undefined ? randomToken() : tokenFromFile(tokenFile);
+  const open = (at: ListenAddress): Promise<HttpServer> =>
+    HttpServer.open({ address: at, token, commands, mesh, gate, name, tls });
+  try {
+    const server = await open(address);
+    return { server, sentence: sentenceOf(server, gate) };
+  } catch (error) {
+    if (isNamed || codeOf(error) !== "CONSOLE_PORT_TAKEN") throw error;
+    const server = await open({ ...address, port: 0 });
+    return { server, sentence: `port ${address.port} is taken; ${sentenceOf(server, gate)}` };
+  }
+}
+
+/**
+ * The dashboard URL message. If login is required and no operator is enrolled, it holds an invitation for the first.
+ */
+function sentenceOf(server: HttpServer, gate: Gate): string {
+  const isInvited = gate.options.requireLogin === true && !gate.logins.isEnrolled;
+  if (!isInvited || server.loginOrigin === "") {
+    const isOpen = gate.tokenRole !== "none";
+    return `dashboard ${isOpen ? server.url : `${server.loginOrigin || server.origin}/`}`;
+  }
+  const word = gate.logins.invite(FIRST_OPERATOR, "admin");
+  const minutes = INVITED_MS / 60_000;
+  return (
+    `dashboard ${server.loginOrigin}/#invitation=${word} enrols the first operator, once, within ${minutes} minutes ` +
+    "(another: operators invite)"
+  );
+}
+
+/** Name of the first operator, who can invite others. */
+const FIRST_OPERATOR = "operator";

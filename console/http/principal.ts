@@ -1,0 +1,128 @@
+/**
+ * Identifies an HTTP caller by token or by login session.
+ *
+ *   bearer, ?token=, subprotocol ──▶ token valid?     ──▶ caller with the token's role
+ *   cookie ──▶ Origin present?   ──▶ session active?  ──▶ caller with the operator's role
+ */
+import type { IncomingMessage } from "node:http";
+import { TOKEN_PROTOCOL_PREFIX } from "../../dashboard/wire.ts";
+import { clientAddress } from "../operator/client-address.ts";
+import type { Gate } from "../operator/authorizer.ts";
+import type { OpenSession } from "../operator/login-sessions.ts";
+import { type Caller, type FaceName, RefusedError } from "../operator/role.ts";
+import type { RelyingParty } from "../operator/webauthn.ts";
+import { HttpError } from "./http-answer.ts";
+import { isToken, tokenOf } from "./http-guard.ts";
+import { type CookiePlace, tokenInCookie } from "./login-cookie.ts";
+
+/** Marks a request as background polling by the page, so that it does not reset the session's idle timer. */
+export const BACKGROUND_HEADER = "mesh-background";
+/** Carries the step-up assertion, as base64url of its JSON. */
+export const STEP_UP_HEADER = "mesh-step-up";
+const MAX_STEP_UP = 12_288;
+
+/** An authenticated HTTP caller. */
+export interface Visitor {
+  readonly caller: Caller;
+  readonly session: OpenSession | undefined;
+}
+
+/** The server's identity and credentials, needed to authenticate a request. */
+export interface VisitPlace extends CookiePlace {
+  readonly token: string;
+  readonly gate: Gate;
+  readonly party: RelyingParty;
+  /** Whether the peer address is the browser's own, not a proxy's. */
+  readonly seesBrowser: boolean;
+}
+
+/** Authenticates a request. Throws RefusedError, or HttpError without a valid credential. `face` is audited. */
+export function visitorOf(
+  request: IncomingMessage,
+  query: URLSearchParams,
+  place: VisitPlace,
+  face: FaceName,
+): Visitor {
+  const { gate, party } = place;
+  const { headers } = request;
+  const given = tokenGiven(request, query);
+  const kept = given === undefined ? tokenInCookie(headers, place) : undefined;
+  if (kept !== undefined) {
+    expectOwnPage(request, place);
+    const isUse = headers[BACKGROUND_HEADER] === undefined && request.method === "POST";
+    const from = addressOf(request);
+    const session = gate.logins.sessionOf(kept, isUse, { from, seesBrowser: place.seesBrowser });
+    const visit = { face: "dashboard", from, party } as const;
+    const caller = gate.logins.callerOf(session, visit, assertionIn(request));
+    return { caller, session };
+  }
+  if (isToken(given, place.token))
+    return { caller: gate.tokenCaller(face, addressOf(request)), session: undefined };
+  const what = given === undefined ? "none" : "another";
+  const sentence = `authorization: expected the token of the printed URL, or a login, got ${what}`;
+  const error = new RefusedError("token", "CONSOLE_UNAUTHORIZED", sentence);
+  gate.refuse(error, { what: "token", who: "nobody", face, more: { from: addressOf(request) } });
+  throw new HttpError(401, error.code, error.message, "authorization", {
+    "www-authenticate": 'Bearer realm="mesh-30k"',
+  });
+}
+
+/** The token in a request, valid or not. */
+export function tokenGiven(request: IncomingMessage, query: URLSearchParams): string | undefined {
+  return tokenOf(request.headers, query) ?? tokenInProtocols(request);
+}
+
+/** Whether a request has a valid credential, regardless of its role. */
+export function isKnown(
+  request: IncomingMessage,
+  query: URLSearchParams,
+  place: VisitPlace,
+): boolean {
+  const given = tokenGiven(request, query);
+  if (given !== undefined) return isToken(given, place.token);
+  const kept = tokenInCookie(request.headers, place);
+  return kept !== undefined && place.gate.logins.sessions.has(kept);
+}
+
+/** The normalized peer address. */
+export function addressOf(request: IncomingMessage): string {
+  return clientAddress(request.socket.remoteAddress ?? "") ?? "";
+}
+
+/**
+ * CSRF protection: browsers send the cookie automatically, so any request other than a plain read must have an Origin
+ * header. Browsers always set it on such requests, and http-guard.ts has already checked its value.
+ */
+export function expectOwnPage(request: IncomingMessage, { gate }: VisitPlace): void {
+  const isRead =
+    (request.method === "GET" || request.method === "HEAD") &&
+    request.headers.upgrade === undefined;
+  if (isRead) return;
+  if (request.headers.origin !== undefined) return;
+  const sentence = "origin: expected that of this page, got none";
+  throw gate.refuse(new RefusedError("origin", "CONSOLE_FORBIDDEN", sentence), {
+    what: "request",
+    who: "nobody",
+    face: "dashboard",
+    more: { from: addressOf(request) },
+  });
+}
+
+function assertionIn({ headers }: IncomingMessage): unknown {
+  const written = headers[STEP_UP_HEADER];
+  if (typeof written !== "string") return undefined;
+  try {
+    if (written.length > MAX_STEP_UP) throw new RangeError("too long");
+    return JSON.parse(Buffer.from(written, "base64url").toString("utf8"));
+  } catch {
+    const sentence = `${STEP_UP_HEADER}: expected an assertion as base64url of its JSON`;
+    throw new HttpError(400, "CONSOLE_STEP_UP", sentence, STEP_UP_HEADER);
+  }
+}
+
+/** Browser scripts cannot set WebSocket headers, only subprotocols. */
+function tokenInProtocols(request: IncomingMessage): string | undefined {
+  const offered = (request.headers["sec-websocket-protocol"] ?? "").split(",");
+  const found = offered.map((word) => word.trim()).find((w) => w.startsWith(TOKEN_PROTOCOL_PREFIX));
+  return found?.slice(TOKEN_PROTOCOL_PREFIX.length);
+}

@@ -1,0 +1,130 @@
+/**
+ * Authentication and rate limiting of HTTP requests. The last step applies only to protected routes:
+ *
+ *   Host, Origin ─▶ URL ─▶ rate ─▶ token or login, with a limit on wrong tokens
+ *
+ * Clients on one machine or behind one proxy share an address, so requests with a valid credential are rate-limited
+ * separately from those without.
+ */
+import type { IncomingMessage } from "node:http";
+import { isIP } from "node:net";
+import { isLoopback } from "../command/listen-address.ts";
+import type { Gate } from "../operator/authorizer.ts";
+import { type Caller, type FaceName, RefusedError } from "../operator/role.ts";
+import { codeOf } from "../terminal/exit.ts";
+import { HttpError } from "./http-answer.ts";
+import { MAX_TARGET_LENGTH } from "./http-arguments.ts";
+import { refusalOf } from "./http-guard.ts";
+import { RequestBudget } from "./rate-limiter.ts";
+import {
+  addressOf,
+  isKnown,
+  tokenGiven,
+  type Visitor,
+  type VisitPlace,
+  visitorOf,
+} from "./principal.ts";
+
+const CALLERS = 1_024;
+/** Per-address rate limits for requests and for wrong tokens. */
+const REQUESTS = { burst: 400, perSecond: 200, callers: CALLERS };
+const WRONG_TOKENS = { burst: 20, perSecond: 1, callers: CALLERS };
+/** Dummy base URL for parsing request paths. */
+const BASE = "http://localhost";
+
+/** What {@link Admission} needs. */
+export interface AdmissionOptions {
+  readonly gate: Gate;
+  readonly token: string;
+  /** Host name that browsers use, in addition to this machine's addresses. */
+  readonly name: string | undefined;
+  readonly isTls: boolean;
+  /** The bind address. The port is known only once the server listens. */
+  readonly host: string;
+  readonly port: () => number;
+  /** Milliseconds, monotonic. */
+  readonly nowMs: () => number;
+}
+
+/** Admits requests, or throws the reason for rejecting them. */
+export class Admission {
+  readonly #options: AdmissionOptions;
+  readonly #requests = new RequestBudget(REQUESTS);
+  readonly #wrong = new RequestBudget(WRONG_TOKENS);
+
+  constructor(options: AdmissionOptions) {
+    this.#options = options;
+  }
+
+  /** Runs the checks that apply to every request, and returns its path and query. */
+  admit(request: IncomingMessage): { readonly path: string; readonly query: URLSearchParams } {
+    const { gate, host, name, isTls } = this.#options;
+    const refusal = refusalOf(request.headers, { host, name, isTls });
+    if (refusal !== undefined) {
+      const error = new RefusedError("origin", refusal.code, refusal.message);
+      const more = { from: addressOf(request), field: refusal.field };
+      gate.refuse(error, { what: "request", who: "nobody", face: "http", more });
+      throw new HttpError(refusal.status, refusal.code, refusal.message, refusal.field);
+    }
+    const target = request.url ?? "/";
+    if (target.length > MAX_TARGET_LENGTH) {
+      const most = `url: expected at most ${MAX_TARGET_LENGTH} characters`;
+      throw new HttpError(414, "CONSOLE_URL", most, "url");
+    }
+    if (!target.startsWith("/") || !URL.canParse(target, BASE)) {
+      throw new HttpError(400, "CONSOLE_URL", "url: expected a path", "url");
+    }
+    const { pathname, searchParams } = new URL(target, BASE);
+    const from = addressOf(request);
+    const caller = isKnown(request, searchParams, this.place(request)) ? `known ${from}` : from;
+    this.#spend(this.#requests, caller, "too many requests");
+    return { path: pathname, query: searchParams };
+  }
+
+  /** Authenticates a request. Repeated wrong tokens are rate-limited. */
+  visitor(request: IncomingMessage, query: URLSearchParams, face: FaceName = "http"): Visitor {
+    try {
+      return visitorOf(request, query, this.place(request), face);
+    } catch (error) {
+      // Do not rate-limit an expired session or a missing credential: those clients need the real error.
+      if (codeOf(error) === "CONSOLE_UNAUTHORIZED" && tokenGiven(request, query) !== undefined)
+        this.#spend(this.#wrong, addressOf(request), "too many wrong tokens");
+      throw error;
+    }
+  }
+
+  /** Authenticates an MCP or A2A client by token. A session cookie is refused, since no page uses these protocols. */
+  program(request: IncomingMessage, query: URLSearchParams, face: "mcp" | "a2a"): Caller {
+    const { caller, session } = this.visitor(request, query, face);
+    if (session === undefined) return caller;
+    const sentence = `${face}: expected the token as a bearer, got a login`;
+    throw new HttpError(401, "CONSOLE_UNAUTHORIZED", sentence, "authorization");
+  }
+
+  /** The host name, port and origins under which this server accepts logins. */
+  place(request?: IncomingMessage): VisitPlace {
+    const { gate, token, host, name, isTls } = this.#options;
+    const port = this.#options.port();
+    const own = isLoopback(host) ? "localhost" : isIP(host) === 0 ? host.toLowerCase() : "";
+    const id = name ?? own;
+    const at = (scheme: string, standard: number): string =>
+      `${scheme}://${id}${port === standard ? "" : `:${port}`}`;
+    // On a non-loopback address, a reverse proxy may terminate TLS on its own port.
+    const proxied =
+      isTls || isLoopback(host) || id === "localhost" ? [] : [`https://${id}`, at("https", 443)];
+    const origins = id === "" ? [] : [...proxied, isTls ? at("https", 443) : at("http", 80)];
+    const wasTls = isTls || request?.headers.origin?.startsWith("https:") === true;
+    // Non-loopback plain HTTP comes through proxies, of which there may be several, so the peer is not the browser.
+    const seesBrowser = isTls || isLoopback(host);
+    return { gate, token, party: { id, origins }, port, isTls: wasTls, seesBrowser };
+  }
+
+  #spend(budget: RequestBudget, caller: string, why: string): void {
+    const waitMs = budget.take(caller, this.#options.nowMs());
+    if (waitMs === 0) return;
+    const seconds = Math.ceil(waitMs / 1_000);
+    throw new HttpError(429, "CONSOLE_RATE", `${why}: try again in ${seconds}s`, undefined, {
+      "retry-after": String(seconds),
+    });
+  }
+}

@@ -1,0 +1,83 @@
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { issueCertificate, type KeyPair, makeAuthority } from "../../trust/keys/x509-issuer.ts";
+import { type Attestation, SoftwareAuthenticator } from "../../test/authenticator.ts";
+import { allowedMakes } from "./authenticator-allowlist.ts";
+import { creationOptions, verifyCreation } from "./webauthn.ts";
+
+const AAGUID = "2fc0579f-8113-47ea-b116-bb5a8db9202a";
+const aaguid = AAGUID.replaceAll("-", "");
+const ORIGIN = "http://localhost:7300";
+const PARTY = { id: "localhost", origins: [ORIGIN] };
+const folder = mkdtempSync(join(tmpdir(), "mesh-makes-"));
+const roots = join(folder, "makers.pem");
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const lifetime = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 };
+let maker: KeyPair;
+let stranger: KeyPair;
+beforeAll(async () => {
+  [maker, stranger] = [
+    await makeAuthority("Maker", lifetime),
+    await makeAuthority("Maker", lifetime),
+  ];
+  writeFileSync(roots, maker.certificate);
+});
+
+/** What an authenticator is given when it is made. */
+async function certified(authority: KeyPair): Promise<Attestation> {
+  const name = "Key 5, OU=Authenticator Attestation, O=Maker, C=SE";
+  const subject = { name, uri: "urn:key", hosts: [], isServer: false, ...lifetime };
+  const { certificate, key } = await issueCertificate(authority, subject);
+  return { aaguid, certificate: new X509Certificate(certificate).raw, key: createPrivateKey(key) };
+}
+
+/** Makes of an enrolled authenticator; or why it was refused. */
+async function enrolled(
+  attestation: Attestation | undefined,
+  makes: ReturnType<typeof allowedMakes>,
+): Promise<string> {
+  const challenge = Buffer.from("a challenge of some bytes").toString("base64url");
+  const options = await creationOptions(PARTY, "alice", [], challenge, makes);
+  const answer = new SoftwareAuthenticator(ORIGIN, attestation).create(options);
+  return verifyCreation(PARTY, answer, challenge, 0, makes).then(
+    (authenticator) => authenticator.aaguid,
+    (error: Error) => error.message,
+  );
+}
+
+describe("an authenticator is enrolled", () => {
+  test("whatever its make, where none is asked for", async () => {
+    assert.match(await enrolled(undefined, undefined), /^0{8}-/);
+    assert.equal(await enrolled({ aaguid }, undefined), AAGUID);
+  });
+
+  test("of the makes that are listed only", async () => {
+    const listed = allowedMakes([AAGUID.toUpperCase()], undefined);
+    assert.equal(await enrolled({ aaguid }, listed), AAGUID);
+    assert.match(await enrolled(undefined, listed), /certain makes only .*0{12}/);
+  });
+
+  test("only when it proves its make, where certificates of makers are given", async () => {
+    for (const makes of [allowedMakes([AAGUID], roots), allowedMakes(undefined, roots)]) {
+      assert.equal(await enrolled(await certified(maker), makes), AAGUID);
+      assert.match(await enrolled({ aaguid }, makes), /no certificate of its maker/);
+      assert.notEqual(await enrolled(await certified(stranger), makes), AAGUID);
+    }
+    assert.match(
+      await enrolled(await certified(maker), allowedMakes([AAGUID.replace("2", "3")], roots)),
+      /certain makes only/,
+    );
+  });
+});
+
+test("what is no make, and a file without certificates, are said before anything starts", () => {
+  assert.throws(() => allowedMakes(["YubiKey 5"], undefined), /expected AAGUIDs such as/);
+  const empty = join(folder, "empty.pem");
+  writeFileSync(empty, "");
+  assert.throws(() => allowedMakes(undefined, empty), /expected certificates \(PEM\), got none/);
+  assert.throws(() => allowedMakes(undefined, join(folder, "no.pem")), /no such file/);
+});

@@ -1,0 +1,411 @@
+/**
+ * Authorization and auditing for a running mesh. Every command from every front end passes through the gate, which
+ * checks the role, requires step-ups, logs actions and refusals, and counts them.
+ *
+ *   caller, command, arguments ──▶ role? ──▶ step-up? ──▶ audit ──▶ run ──▶ audit
+ */
+import { randomBytes } from "node:crypto";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AuditStore } from "../../api/mesh/store-api.ts";
+import type { OperatorSign, Threats } from "../../api/mesh/threat-api.ts";
+import { onwardClock, wallClock } from "../../platform/clock.ts";
+import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
+import { codeOf, sentenceOf } from "../terminal/exit.ts";
+import type { AllowedMakes } from "./authenticator-allowlist.ts";
+import { AuditBacklog } from "./audit-backlog.ts";
+import { readAudit } from "./audit-check.ts";
+import { AuditCopy, type CopiedEntry } from "./audit-copy.ts";
+import { type AuditEntry, type AuditOutcome, withoutSecrets } from "./audit-entry.ts";
+import { AuditLog, type AuditLogOptions, type AuditSink, MemoryAudit } from "./audit-log.ts";
+import { clientAddress } from "./client-address.ts";
+import { LiftProofs } from "./lift-proof.ts";
+import { Logins } from "./logins.ts";
+import type { Limits } from "./operators.ts";
+import {
+  type Caller,
+  checkRole,
+  type FaceName,
+  type Need,
+  operatorOf,
+  REFUSAL_REASONS,
+  type RefusalReason,
+  RefusedError,
+  type Role,
+} from "./role.ts";
+import type { Step } from "./step-digest.ts";
+
+/** A read or refusal that recurs within this time of being logged is only counted, ms. */
+const REPEATED_MS = 60_000;
+/** Maximum distinct entries whose repeats are being counted. */
+const MAX_REPEATED = 256;
+const MAX_WHY = 500;
+/** The one command that counts as a change and still runs when the audit log cannot be written: it saves the data. */
+const BACKUP = "backup";
+
+/** Options of a {@link Gate}. */
+export interface GateOptions {
+  /** Where operators and the audit log are stored. Without it, everything is kept in memory. */
+  readonly dataDir?: string | undefined;
+  readonly env?: KeyEnvironment;
+  /** Requires a login for HTTP access. */
+  readonly requireLogin?: boolean;
+  /** Which authenticators may be enrolled; default: all that verify their user. */
+  readonly makes?: AllowedMakes | undefined;
+  /** Role of the HTTP token; default: {@link Gate.tokenRole}. */
+  readonly tokenRole?: Role | "none" | undefined;
+  /** Role of the control socket's owner; default: admin. */
+  readonly socketRole?: Role | undefined;
+  /** Clocks for tests, in ms since 1970: `nowMs` is monotonic, `wallMs` is wall-clock time. */
+  readonly nowMs?: () => number;
+  readonly wallMs?: () => number;
+  readonly audit?: Pick<AuditLogOptions, "segmentBytes" | "segments">;
+}
+
+/** A command about to be run. */
+export interface Deed extends Step {
+  readonly need: Need;
+  /** Whether it changes the mesh with these arguments. */
+  readonly changes: boolean;
+  /** True for repeated polling by a screen, as opposed to a user's request. */
+  readonly isWatch?: boolean | undefined;
+}
+
+/** The part of a mesh that detects compromised operators and reports threats. */
+interface OperatorWatcher extends Pick<Mesh, "on"> {
+  readonly threats: Pick<Threats, "sign" | "enrol" | "status">;
+}
+
+interface Repetition {
+  readonly entry: AuditEntry;
+  readonly untilMs: number;
+  count: number;
+}
+
+/** Authorizes, audits and counts commands and logins. */
+export class Gate {
+  readonly options: GateOptions;
+  readonly logins: Logins;
+  readonly lifts: LiftProofs;
+  readonly nowMs: () => number;
+  readonly wallMs: () => number;
+  readonly #refused = new Map<RefusalReason, number>(REFUSAL_REASONS.map((reason) => [reason, 0]));
+  readonly #repetitions = new Map<string, Repetition>();
+  #watch: OperatorWatcher["threats"] | undefined;
+  /** Origin for logins; set while the HTTP server listens. */
+  loginOrigin: string | undefined;
+  #audit: AuditSink = new MemoryAudit();
+  readonly #backlog = new AuditBacklog((entry, isUrgent) => this.#append(entry, isUrgent));
+  #copy: AuditCopy | undefined;
+  #entries = 0;
+
+  constructor(options: GateOptions = {}) {
+    this.options = options;
+    const clock = onwardClock();
+    this.nowMs = options.nowMs ?? (() => clock.nowMs());
+    this.wallMs = options.wallMs ?? (() => wallClock.nowMs());
+    this.logins = new Logins(this, options);
+    this.lifts = new LiftProofs(this);
+  }
+
+  /** Opens the audit log and records the start of the mesh. Until then, entries are kept in memory only. */
+  open(): void {
+    this.openLog();
+    if (this.auditLog !== undefined) this.access("start", "mesh", { more: { pid: process.pid } });
+  }
+
+  /** Opens the audit log without recording a start, for offline commands. */
+  openLog(): void {
+    const { dataDir, env = {}, audit } = this.options;
+    if (dataDir === undefined) return;
+    this.#audit = AuditLog.open({ dataDir, env, nowMs: this.wallMs, ...audit });
+  }
+
+  /** Connects threat detection, which receives logins, invalid assertions and each operator's usual behaviour. */
+  watchedBy(mesh: OperatorWatcher): void {
+    this.#watch = mesh.threats;
+    // Revoke invitations made before the threat: their holders must neither lift it nor enrol afterwards.
+    mesh.on("threat", () => {
+      if (this.isHeld) this.logins.uninviteAll();
+    });
+    for (const { name, limits } of this.logins.operators.list)
+      if (limits !== undefined) this.#expect(name, limits);
+  }
+
+  /** Whether the mesh is frozen because of an operator threat. No operator can enrol until it is lifted. */
+  get isHeld(): boolean {
+    return this.#watch?.status().held === true;
+  }
+
+  /** Sets an operator's usual addresses and hours. Returns false if there is no such operator. */
+  limit(name: string, limits: Limits): boolean {
+    if (!this.logins.operators.limit(name, limits)) return false;
+    this.#expect(name, limits);
+    return true;
+  }
+
+  #expect(name: string, { from, hours }: Limits): void {
+    const origins = from?.map(
+      (each) => operatorOf({ who: name, from: clientAddress(each) ?? each }).origin,
+    );
+    this.#watch?.enrol(name, { ...(origins && { origins }), ...(hours && { hours }) });
+  }
+
+  /** Starts replicating the log to the shared store, including the entries that the store lacks. */
+  shareWith(store: AuditStore | undefined): void {
+    if (store === undefined) return;
+    const log = this.#audit;
+    const since = async (number: number, limit: number): Promise<CopiedEntry[]> => {
+      const entries =
+        log instanceof AuditLog
+          ? await readAudit(log.paths, { after: number, limit })
+          : (this.auditMemory?.entries ?? []).filter((entry) => entry.number > number);
+      return entries.map((entry) => ({ log: log.log, ...entry }));
+    };
+    this.#copy = new AuditCopy({ log: log.log, since }, store, this.nowMs);
+  }
+
+  /** Records the stop of the mesh and closes the log. */
+  close(): void {
+    this.access("stop", "mesh", { more: { pid: process.pid } });
+    this.closeLog();
+  }
+
+  closeLog(): void {
+    this.#flush(Number.POSITIVE_INFINITY);
+    try {
+      try {
+        this.#backlog.flush();
+      } finally {
+        this.#audit.close();
+      }
+    } catch {
+      // Changes were refused while the log was unwritable. Entries that are still buffered are lost.
+    }
+    this.#audit = new MemoryAudit();
+  }
+
+  /** The log on disk; undefined when there is none. */
+  get auditLog(): AuditLog | undefined {
+    return this.#audit instanceof AuditLog ? this.#audit : undefined;
+  }
+
+  /** The in-memory log of a mesh without a data directory. */
+  get auditMemory(): MemoryAudit | undefined {
+    return this.#audit instanceof MemoryAudit ? this.#audit : undefined;
+  }
+
+  /** Number of refusals by reason. */
+  get refused(): ReadonlyMap<RefusalReason, number> {
+    return this.#refused;
+  }
+
+  /** Entries written by this process. */
+  get entries(): number {
+    return this.#entries;
+  }
+
+  /** Entries that wait in memory because the audit log cannot be written, and those that were dropped for it. */
+  get unwritten(): Pick<AuditBacklog, "waiting" | "dropped"> {
+    return this.#backlog;
+  }
+
+  /**
+   * Role of the token in the printed URL. By default: admin until an authenticator is enrolled, since the token is then
+   * the only credential; observe afterwards; and none if login is required.
+   */
+  get tokenRole(): Role | "none" {
+    const { tokenRole, requireLogin } = this.options;
+    if (tokenRole !== undefined) return tokenRole;
+    if (requireLogin === true) return "none";
+    return this.logins.isEnrolled ? "observe" : "admin";
+  }
+
+  /** The caller for a request with the token. Throws RefusedError if the token's role is none. */
+  tokenCaller(face: FaceName, from: string): Caller {
+    const role = this.tokenRole;
+    if (role === "none") {
+      throw this.refuse(
+        new RefusedError("token", "CONSOLE_LOGIN", "the token opens nothing here: log in"),
+        { what: "token", who: "token", face },
+      );
+    }
+    const needsLogin = this.options.requireLogin === true || this.logins.isEnrolled;
+    return { who: "token", role, face, from, stepUp: needsLogin ? noStepUp : "waived" };
+  }
+
+  /** Checks the caller's role for a command. A refusal is logged, counted and thrown. */
+  admit(caller: Caller, { command, args, need }: Deed): void {
+    try {
+      checkRole(caller, { command, args }, need);
+    } catch (error) {
+      throw this.refuseCommand(error as RefusedError, caller, { command, args });
+    }
+  }
+
+  /** Authorizes, runs and audits a command. `isFailed` tells whether it ran without achieving its goal. */
+  async run<T>(
+    caller: Caller,
+    deed: Deed,
+    act: () => Promise<T>,
+    isFailed: (data: T) => boolean = () => false,
+  ): Promise<T> {
+    this.admit(caller, deed);
+    const { need, changes } = deed;
+    const about = this.#commandOf(caller, deed);
+    if (need.stepUp) await this.stepUp(caller, deed);
+    const run = changes ? randomBytes(6).toString("hex") : undefined;
+    const atMs = this.wallMs();
+    // Log before running, so that the log shows who started what even if the process dies.
+    if (run !== undefined) {
+      const begun = { atMs, kind: "command", outcome: "begun", run, ...about } as const;
+      if (deed.command === BACKUP) this.#write(begun, true);
+      else this.#backlog.write(begun, true);
+    }
+    const began = this.nowMs();
+    const end = (outcome: AuditOutcome, why?: string): void => {
+      const elapsedMs = Math.round(this.nowMs() - began);
+      const entry = {
+        atMs: this.wallMs(),
+        kind: "command" as const,
+        outcome,
+        why,
+        elapsedMs,
+        run,
+        ...about,
+      };
+      if (changes || outcome !== "done") this.#write(entry, changes);
+      else this.#look(entry, deed.isWatch === true);
+    };
+    try {
+      const data = await act();
+      end(isFailed(data) ? "failed" : "done");
+      return data;
+    } catch (error) {
+      end("error", `${codeOf(error)}: ${sentenceOf(error)}`.slice(0, MAX_WHY));
+      throw error;
+    }
+  }
+
+  /** Requires a step-up assertion for exactly this command. A missing or invalid one is logged and counted. */
+  async stepUp(caller: Caller, { command, args }: Step): Promise<void> {
+    if (caller.stepUp === "waived") return;
+    try {
+      await caller.stepUp({ command, args });
+    } catch (error) {
+      // A missing assertion is harmless, but an invalid one may be a forgery.
+      if (error instanceof RefusedError && error.reason === "assertion")
+        this.#sign("bad-signature", caller.who, caller.from);
+      throw error instanceof RefusedError
+        ? this.refuseCommand(error, caller, { command, args })
+        : error;
+    }
+  }
+
+  /** Logs an access event such as a login, a session end or an enrolment. */
+  access(what: string, who: string, facts: Partial<AuditEntry>): void {
+    const { from, how, way } = facts.more ?? {};
+    if (typeof from === "string") {
+      // All operators share the break-glass secret, so logins from two addresses do not suggest theft.
+      if (what === "login" && way !== "break-glass") this.#sign("login", who, from);
+      if (what === "session-end") this.#sign(how === "replaced" ? "replaced" : "logout", who, from);
+    }
+    this.#write(
+      { atMs: this.wallMs(), kind: "access", what, who, outcome: "done", ...facts },
+      true,
+    );
+  }
+
+  #sign(sign: OperatorSign["sign"], who: string, from: string | undefined): void {
+    this.#watch?.sign({ who: operatorOf({ who, ...(from !== undefined && { from }) }), sign });
+  }
+
+  /** Counts and logs a refusal, and returns the error for the caller to throw. */
+  refuse(
+    error: RefusedError,
+    about: Pick<AuditEntry, "what" | "who"> & Partial<AuditEntry>,
+  ): RefusedError {
+    const { reason, message } = error;
+    this.#refused.set(reason, (this.#refused.get(reason) ?? 0) + 1);
+    const why = message.slice(0, MAX_WHY);
+    const kind = about.args === undefined ? "access" : "command";
+    const entry = {
+      atMs: this.wallMs(),
+      kind,
+      outcome: "refused" as const,
+      reason,
+      why,
+      ...about,
+    } as const;
+    // A refused caller can retry often, so log once a minute and count the repeats.
+    this.#look(entry, true);
+    return error;
+  }
+
+  /** Like {@link refuse}, for a refused command. */
+  refuseCommand(error: RefusedError, caller: Caller, step: Step): RefusedError {
+    return this.refuse(error, this.#commandOf(caller, step));
+  }
+
+  #commandOf(
+    { who, role, face }: Caller,
+    { command, args }: Step,
+  ): Omit<AuditEntry, "atMs" | "kind" | "outcome"> {
+    return { what: command, who, role, face, args: withoutSecrets(args) };
+  }
+
+  /** Logs a read or a refusal, or only counts it if an identical one was logged recently. */
+  #look(entry: AuditEntry, isUrgent: boolean): void {
+    const nowMs = this.nowMs();
+    this.#flush(nowMs);
+    const { what, who, face, args, outcome, reason } = entry;
+    const key = JSON.stringify([what, who, face, args, outcome, reason, entry.more]);
+    const isFull = this.#repetitions.size >= MAX_REPEATED;
+    // Group the overflow, so that varied refusals cannot flood the log and rotate out its older entries.
+    const others = isFull && outcome === "refused" ? JSON.stringify([outcome, reason]) : key;
+    const known = this.#repetitions.get(key) ?? this.#repetitions.get(others);
+    if (known !== undefined) {
+      known.count++;
+      return;
+    }
+    if (others !== key) {
+      const { atMs, kind, why } = entry;
+      const of = { atMs, kind, what, who: "others", outcome, reason, why };
+      this.#repetitions.set(others, { entry: of, untilMs: nowMs + REPEATED_MS, count: 0 });
+    } else if (!isFull)
+      this.#repetitions.set(key, { entry, untilMs: nowMs + REPEATED_MS, count: 0 });
+    this.#write(entry, isUrgent);
+  }
+
+  /** Logs the repeat counts of entries whose minute has passed. */
+  #flush(nowMs: number): void {
+    for (const [key, { entry, untilMs, count }] of this.#repetitions) {
+      // The map is ordered oldest first.
+      if (untilMs > nowMs) break;
+      this.#repetitions.delete(key);
+      if (count > 0) this.#write({ ...entry, atMs: this.wallMs(), repeated: count }, false);
+    }
+  }
+
+  /** Never throws: a full disk must not stop logins and read-only commands, or hide the result of a change. */
+  #write(entry: AuditEntry, isUrgent: boolean): void {
+    this.#backlog.writeOrKeep(entry, isUrgent);
+  }
+
+  #append(entry: AuditEntry, isUrgent: boolean): void {
+    const { atMs, ...rest } = entry;
+    const written = { atMs: Math.floor(atMs), ...rest };
+    const number = this.#audit.write(written, isUrgent);
+    this.#entries++;
+    this.#copy?.add({ log: this.#audit.log, number, ...written });
+  }
+}
+
+/** Always refuses: a token does not identify a person. */
+async function noStepUp({ command }: Step): Promise<void> {
+  throw new RefusedError(
+    "step-up",
+    "CONSOLE_STEP_UP",
+    `${command}: needs a fresh assertion of an operator for this very command: log in to the dashboard, ` +
+      "or run it at the control socket",
+  );
+}

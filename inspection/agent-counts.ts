@@ -1,0 +1,57 @@
+import {
+  ACTIVE,
+  DEGRADED,
+  QUARANTINED,
+  STOPPED,
+  VACANT_SEAT,
+} from "../coordination/agent-state.ts";
+import { FLAG_DEGRADED } from "../coordination/registry.ts";
+import { CIRCUIT_MARKS, RouteMark } from "../coordination/routes.ts";
+import type { AgentCounts } from "../api/mesh/live-api.ts";
+import type { ThreadView } from "../thread/memory.ts";
+
+/** Counts the agents of the rows [from, to). */
+export function countAgents(view: ThreadView, from: number, to: number): AgentCounts {
+  const { state: states, flags } = view.registry;
+  let total = 0;
+  let active = 0;
+  let degraded = 0;
+  let quarantined = 0;
+  for (let row = from; row < to; row++) {
+    const state = states[row];
+    // The fast path: nearly all agents are active, and each node counts the agents of all nodes.
+    if (state === ACTIVE) {
+      active++;
+      if ((flags[row] & FLAG_DEGRADED) !== 0) degraded++;
+    } else if (!isMember(view, row)) continue;
+    else if (state === DEGRADED) degraded++;
+    else if (state === QUARANTINED) quarantined++;
+    total++;
+  }
+  return { total, active, degraded, quarantined, offline: total - active - quarantined };
+}
+
+/** Counts the agents of the mesh for which a circuit breaker refuses traffic. */
+export function countIsolated(view: ThreadView): number {
+  const { routes, topology } = view;
+  if (routes.isClear) return 0;
+  let isolated = 0;
+  for (let row = 0; row < topology.agents; row++)
+    if ((routes.marks[row] & CIRCUIT_MARKS) !== 0 && isMember(view, row)) isolated++;
+  return isolated;
+}
+
+/** Counts the agents of the mesh that have finished their work and stopped themselves. */
+export function countFinished(view: ThreadView): number {
+  const { state, stoppedItself } = view.registry;
+  let finished = 0;
+  for (let row = 0; row < view.topology.agents; row++)
+    if (state[row] === STOPPED && stoppedItself[row] !== 0 && isMember(view, row)) finished++;
+  return finished;
+}
+
+/** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */
+export function isMember({ registry, routes }: ThreadView, row: number): boolean {
+  if (registry.state[row] === VACANT_SEAT) return false;
+  return (routes.marks[row] & RouteMark.OUTSIDE) === 0;
+}

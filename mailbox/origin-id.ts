@@ -1,0 +1,71 @@
+/**
+ * A message's origin id ("first name"): its identity on the node that created it. A node that receives a message from
+ * another node renumbers it and converts its times to the local clock. The origin id is preserved in the last 24 bytes
+ * of the frame (flag NAMED):
+ *
+ *        ├ source ┼ sequence ┼ created ┤
+ *          f64      f64        f64
+ *
+ * It may be preceded by digests of what the message's turn already sent: see `sent-digests.ts`.
+ */
+import {
+  FRAME_CREATED_F64,
+  FRAME_LENGTH,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+} from "./frame.ts";
+import type { FrameMemory } from "./ring.ts";
+
+/** A message's sender, sequence number and creation time at its origin. The same on every node. */
+export type FirstName = readonly [source: number, sequence: number, createdMs: number];
+
+export const FIRST_NAME_BYTES = 24;
+
+const written = new Float64Array(3);
+const writtenBytes = new Uint8Array(written.buffer);
+
+/** Encodes an origin id for the end of a frame. The result is valid until the next call. */
+export function bytesOfFirstName([source, sequence, createdMs]: FirstName): Uint8Array {
+  written[0] = source;
+  written[1] = sequence;
+  written[2] = createdMs;
+  return writtenBytes;
+}
+
+/** Like {@link bytesOfFirstName}, for a locally created message in the frame at `word`. */
+export function bytesOfOwnName({ words, doubles }: FrameMemory, word: number): Uint8Array {
+  const at = word >>> 1;
+  written[0] = words[word + FRAME_SOURCE];
+  written[1] = doubles[at + FRAME_SEQUENCE_F64];
+  written[2] = doubles[at + FRAME_CREATED_F64];
+  return writtenBytes;
+}
+
+/** The inverse of {@link bytesOfFirstName}. */
+export function firstNameOf(bytes: Uint8Array): FirstName {
+  const [source, sequence, createdMs] = new Float64Array(bytes.slice().buffer);
+  return [source, sequence, createdMs];
+}
+
+/** The origin id stored in the frame at `word`; undefined for a locally created message. */
+export function broughtNameAt({ words, bytes }: FrameMemory, word: number): FirstName | undefined {
+  if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.NAMED) === 0) return undefined;
+  const end = word * 4 + words[word + FRAME_LENGTH];
+  return firstNameOf(bytes.subarray(end - FIRST_NAME_BYTES, end));
+}
+
+/** The origin id of the message in the frame at `word`, whether local or remote. */
+export function firstNameAt(memory: FrameMemory, word: number): FirstName {
+  const { words, doubles } = memory;
+  const at = word >>> 1;
+  return (
+    broughtNameAt(memory, word) ?? [
+      words[word + FRAME_SOURCE],
+      doubles[at + FRAME_SEQUENCE_F64],
+      doubles[at + FRAME_CREATED_F64],
+    ]
+  );
+}

@@ -1,0 +1,50 @@
+/**
+ * Digests (`send-deduplicator.ts`) of the durable messages that a turn had sent before another node took its message over.
+ * They are stored in the frame between the payload and the origin id (`origin-id.ts`), so that the repeated turn does
+ * not send those messages again.
+ */
+import type { SentBelonging } from "./actor-resource.ts";
+import { FIRST_NAME_BYTES } from "./origin-id.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DATA,
+  FRAME_LENGTH,
+  FRAME_PAYLOAD,
+  FRAME_SEQUENCE_F64,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+} from "./frame.ts";
+import type { FrameMemory } from "./ring.ts";
+
+/** Most sends of one turn that are passed to the next node. A long payload lowers this, down to `LEAST_SENDS`. */
+export const MOST_SENDS = 1_000;
+const LEAST_SENDS = 100;
+
+const NONE: readonly number[] = [];
+
+/** Encodes the digests for a frame. `room` is the maximum payload size minus this payload's size, in bytes. */
+export function bytesOfSends(sends: readonly number[], room: number): Uint8Array {
+  const most = Math.min(MOST_SENDS, LEAST_SENDS + Math.floor(room / 8));
+  return new Uint8Array(Float64Array.from(sends.slice(0, most)).buffer);
+}
+
+/** Reads the digests of the message in the frame at `word`. */
+export function broughtSendsAt({ words, bytes }: FrameMemory, word: number): readonly number[] {
+  if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.NAMED) === 0) return NONE;
+  const from = (word + FRAME_DATA) * 4 + words[word + FRAME_PAYLOAD];
+  const end = word * 4 + words[word + FRAME_LENGTH] - FIRST_NAME_BYTES;
+  return from === end ? NONE : [...new Float64Array(bytes.slice(from, end).buffer)];
+}
+
+/** Reads the digests as the records that a thread keeps of its own turns' sends. */
+export function broughtNotesAt(memory: FrameMemory, word: number): SentBelonging[] {
+  const { words, doubles } = memory;
+  const agent = words[word + FRAME_TARGET];
+  const sequence = doubles[(word >>> 1) + FRAME_SEQUENCE_F64];
+  const createdMs = doubles[(word >>> 1) + FRAME_CREATED_F64];
+  return broughtSendsAt(memory, word).map((digest, place) => {
+    return { kind: "sent", agent, place, sequence, createdMs, digest };
+  });
+}

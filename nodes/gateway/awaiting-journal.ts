@@ -1,0 +1,108 @@
+import type { Ring } from "../../mailbox/ring.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { journalRing } from "../../thread/journal-memory.ts";
+import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import type { JournalPlan } from "../../thread/memory.ts";
+
+/** Polling interval for journal progress, ms. */
+const LOOK_MS = 1;
+/** Polling interval while replication is behind, which may last a while, ms. */
+const UNCOPIED_LOOK_MS = 10;
+
+/**
+ * Holds back durable sends to other nodes until the server's copy of the journal records them. Otherwise, if this node
+ * lost the sector, the turn would be repeated elsewhere and send the message again under another name. Later sends of
+ * the same agent queue behind. Acknowledgements of other nodes' durable messages also wait for the copy.
+ */
+export class UnwrittenSends {
+  readonly #dispatcher: Dispatcher;
+  readonly #journal: ThreadJournal;
+  readonly #rings: readonly Ring[];
+  readonly #go: (id: number) => void;
+  readonly #isCopied: () => boolean;
+  readonly #acknowledgements: (() => void)[] = [];
+  /** Flat pairs of id and sender: those waiting for the rings to be written up to `#tails`, and those added since. */
+  #awaited: number[] = [];
+  #next: number[] = [];
+  readonly #tails: Int32Array;
+  /** By sender: the number of waiting messages. */
+  readonly #waiting = new Map<number, number>();
+  readonly #timer = { onTimer: (): void => this.#look() };
+
+  /** `isCopied`: whether the server has all that is on disk. `go` releases the message with this id. */
+  constructor(
+    dispatcher: Dispatcher,
+    journal: ThreadJournal,
+    isCopied: () => boolean,
+    go: (id: number) => void,
+  ) {
+    this.#isCopied = isCopied;
+    const { plan } = dispatcher;
+    this.#dispatcher = dispatcher;
+    this.#journal = journal;
+    this.#go = go;
+    this.#rings = Array.from({ length: plan.threads - 1 }, (_, worker) =>
+      journalRing(plan.journal as JournalPlan, worker + 1),
+    );
+    this.#tails = new Int32Array(this.#rings.length);
+  }
+
+  /** Holds a message back if it must wait, and returns whether it did. `isOfTurn`: it is a turn's durable send. */
+  keeps(id: number, sender: number, isOfTurn: boolean): boolean {
+    const waiting = this.#waiting.get(sender);
+    if (!isOfTurn && waiting === undefined) return false;
+    if (this.#isIdle) this.#lookLater();
+    this.#waiting.set(sender, (waiting ?? 0) + 1);
+    this.#next.push(id, sender);
+    return true;
+  }
+
+  /** Calls `acknowledge` once the server has what is on disk now. */
+  whenCopied(acknowledge: () => void): void {
+    if (this.#acknowledgements.length === 0 && this.#isCopied()) {
+      acknowledge();
+      return;
+    }
+    if (this.#isIdle) this.#lookLater();
+    this.#acknowledgements.push(acknowledge);
+  }
+
+  get #isIdle(): boolean {
+    return this.#waiting.size === 0 && this.#acknowledgements.length === 0;
+  }
+
+  #look(): void {
+    if (!this.#isCopied()) {
+      this.#lookLater(UNCOPIED_LOOK_MS);
+      return;
+    }
+    for (const acknowledge of this.#acknowledgements.splice(0)) acknowledge();
+    this.#release();
+    if (this.#awaited.length === 0) {
+      [this.#awaited, this.#next] = [this.#next, this.#awaited];
+      for (const [i, ring] of this.#rings.entries()) this.#tails[i] = ring.tail;
+      this.#release();
+    }
+    if (!this.#isIdle) this.#lookLater();
+  }
+
+  #release(): void {
+    const isBehind = (ring: Ring, i: number): boolean => ((this.#tails[i] - ring.head) | 0) > 0;
+    // If the journal has failed, do not wait.
+    if (this.#rings.some(isBehind) && this.#journal.fault === undefined) return;
+    const awaited = this.#awaited;
+    for (let at = 0; at < awaited.length; at += 2) {
+      const sender = awaited[at + 1];
+      const left = (this.#waiting.get(sender) as number) - 1;
+      if (left === 0) this.#waiting.delete(sender);
+      else this.#waiting.set(sender, left);
+      this.#go(awaited[at]);
+    }
+    awaited.length = 0;
+  }
+
+  #lookLater(ms = LOOK_MS): void {
+    const { wheel, nowMs } = this.#dispatcher;
+    wheel.schedule(nowMs + ms, this.#timer, 0);
+  }
+}

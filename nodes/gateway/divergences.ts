@@ -1,0 +1,45 @@
+import { isDeepStrictEqual } from "node:util";
+import { clusterOf, leadOf } from "../../coordination/topology.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
+import { REQUEST_MS, type ShardRequests } from "../../actors/messaging/control-sender.ts";
+import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
+
+/**
+ * Compares the states of agents that ran on two nodes during a split brain. The node that lost the sector sends its
+ * state here, and a difference is recorded as a conflict. Neither state is overwritten.
+ */
+export class Divergences {
+  readonly #dispatcher: Dispatcher;
+  readonly #requests: ShardRequests;
+  readonly #codec = PayloadCodec.forwarding();
+
+  constructor(dispatcher: Dispatcher, requests: ShardRequests) {
+    this.#dispatcher = dispatcher;
+    this.#requests = requests;
+  }
+
+  /** The message that reports an agent's local state to its current host. */
+  word(agent: number, state: unknown): NodeMessage {
+    const length = this.#codec.encode(state);
+    return [NodeKind.DIVERGED, agent, this.#codec.bytes.slice(0, length)];
+  }
+
+  /** Compares another node's encoded state of a local agent with the current one. */
+  async compare(agent: number, state: Uint8Array): Promise<void> {
+    const received = this.#codec.decodeBytes(state);
+    const { view, conflicts, ports } = this.#dispatcher;
+    const lead = leadOf(view.topology, clusterOf(view.topology, agent));
+    const request = { verb: "states", from: agent, to: agent + 1, isLast: false } as const;
+    const answer = await this.#requests.ask(lead, request, REQUEST_MS).catch(() => undefined);
+    const states = (answer as { states?: readonly SavedState[] } | undefined)?.states;
+    if (states === undefined) {
+      ports.log.warn({ agent }, "what another node made of this agent could not be compared");
+      return;
+    }
+    const expected = states[0]?.[1];
+    if (isDeepStrictEqual(expected, received)) return;
+    conflicts.found(agent, { type: "CONTEXT_DIVERGENCE", expected, received });
+  }
+}

@@ -1,0 +1,122 @@
+import { beforeEach, expect, test } from "vitest";
+import { KpiBook } from "../../coordination/kpis.ts";
+import { createTopology } from "../../coordination/topology.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { NodeCounts } from "../../api/mesh/node-api.ts";
+import { DeadLetterOffice } from "../../inspection/dead-letters.ts";
+import { Incidents } from "../../inspection/incidents.ts";
+import { EventTape } from "./recent-events.ts";
+import { NewsDesk } from "./gossip.ts";
+
+const silent = { debug() {}, info() {}, warn() {}, error() {} };
+const COUNTS = { circuits: [], threatList: [] } as unknown as NodeCounts;
+
+interface Node {
+  readonly incidents: Incidents;
+  readonly desk: NewsDesk;
+  /** Events of other nodes. */
+  readonly heard: readonly string[];
+}
+
+function open(name: string): Node {
+  const incidents = new Incidents(silent, () => {});
+  const letters = new DeadLetterOffice({
+    topology: createTopology({ sectors: 1 }),
+    nowMs: () => 0,
+    resend: async () => true,
+    onLetter: () => {},
+    onWindow: () => {},
+  });
+  const book = new KpiBook();
+  const kpis = (since: number, most?: number) => book.changes(since, 0, most);
+  const sources = { name: () => name, origin: name, counts: () => COUNTS, incidents, letters };
+  const heard: string[] = [];
+  const desk = new NewsDesk({
+    ...sources,
+    kpis,
+    events: new EventTape(),
+    heard: (node, events) => heard.push(...events.map(([event]) => `${node} ${event}`)),
+  });
+  return { incidents, desk, heard };
+}
+
+function happened(node: Node, ...errors: readonly string[]): void {
+  for (const error of errors) {
+    const incident: Incident = {
+      atMs: 1_000,
+      subject: "x",
+      error,
+      decision: "restart",
+      delayMs: 0,
+    };
+    node.incidents.add(incident);
+  }
+}
+
+/** What `to` hears of `from`, whose key there is `key`. */
+function tell(from: Node, to: Node, key = "node.one 1", offsetMs = 0): void {
+  for (const [, news] of from.desk.write(["node.two 1"])) to.desk.read(key, news, offsetMs);
+}
+
+const errorsAt = ({ desk }: Node): string[] => desk.incidents().map(({ error }) => error);
+
+let one: Node;
+let two: Node;
+beforeEach(() => {
+  one = open("one");
+  two = open("two");
+});
+
+test("a node is told each thing once, and also what happened before it came", () => {
+  happened(one, "a", "b");
+  tell(one, two);
+  happened(one, "c");
+  tell(one, two);
+  tell(one, two);
+  expect(errorsAt(two).sort()).toEqual(["a", "b", "c"]);
+  expect(two.desk.incidents()[0].node).toBe("one");
+  // What was before is no event any more.
+  expect(two.heard).toEqual(["one incident"]);
+});
+
+test("a node that was given up and is back tells from the beginning, and nothing is there twice", () => {
+  happened(one, "a");
+  tell(one, two);
+  one.desk.gone("node.two 1");
+  two.desk.gone("node.one 1");
+  expect(errorsAt(two)).toEqual(["a"]);
+  happened(one, "b");
+  tell(one, two, "node.one 1-1");
+  expect(errorsAt(two).sort()).toEqual(["a", "b"]);
+});
+
+test("a node that lives is remembered, however often others have come and gone", () => {
+  happened(one, "a");
+  tell(one, two);
+  for (let start = 0; start < 100; start++) {
+    const other = open(`other ${start}`);
+    tell(other, two, `node.other ${start}`);
+    tell(one, two);
+    two.desk.gone(`node.other ${start}`);
+  }
+  expect(errorsAt(two)).toEqual(["a"]);
+});
+
+test("times are moved to the clock of who is told", () => {
+  happened(one, "a");
+  tell(one, two, "node.one 1", 400);
+  expect(two.desk.incidents()[0].atMs).toBe(600);
+});
+
+test("what is much follows in parts that fit into a frame", () => {
+  happened(one, ...Array.from({ length: 450 }, (_, i) => `${i} ${"long ".repeat(1_000)}`));
+  const sizes: number[] = [];
+  for (let i = 0; i < 6; i++) {
+    for (const [, news] of one.desk.write(["node.two 1"])) {
+      sizes.push(news.length);
+      two.desk.read("node.one 1", news, 0);
+    }
+  }
+  expect(errorsAt(two)).toHaveLength(450);
+  expect(Math.max(...sizes)).toBeLessThan(200_000);
+});

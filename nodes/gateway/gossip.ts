@@ -1,0 +1,277 @@
+import { type KpiChanges, KpiShares } from "../../coordination/kpi-shares.ts";
+import type { Kpis } from "../../coordination/kpis.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { CircuitStatus } from "../../api/mesh/circuit-api.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { DeadLetter, DeadLetters, MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { NodeCounts } from "../../api/mesh/node-api.ts";
+import type { ToldTasks } from "../../api/mesh/task-api.ts";
+import type { Threat, ThreatStatus } from "../../api/mesh/threat-api.ts";
+import type { DeadLetterOffice } from "../../inspection/dead-letters.ts";
+import type { Incidents } from "../../inspection/incidents.ts";
+import type { EventTape, ToldEvent } from "./recent-events.ts";
+import { nameOf } from "../transport/node-message.ts";
+
+/** One gossip message: a node's status, and what has happened there since the previous message. */
+interface NodeNews {
+  readonly name: string;
+  /** Identifies the process; different at each start. */
+  readonly origin: string;
+  /** The receiver must discard what it knew about this process, because the history restarts here. */
+  readonly first: boolean;
+  readonly counts: NodeCounts;
+  readonly incidents: readonly Incident[];
+  readonly letters: readonly DeadLetter[];
+  /** Ids of recently replayed dead letters. */
+  readonly replayed: readonly number[];
+  readonly letterCounts: LetterCounts;
+  readonly kpis: KpiChanges;
+  readonly events: readonly ToldEvent[];
+}
+
+type LetterCounts = ReturnType<DeadLetters["summary"]>;
+
+/** The local sources of gossip. */
+export interface NewsSources {
+  readonly name: () => string;
+  readonly origin: string;
+  readonly counts: () => NodeCounts;
+  readonly incidents: Incidents;
+  readonly letters: DeadLetterOffice;
+  readonly kpis: (since: number, most?: number) => KpiChanges;
+  readonly events: EventTape;
+  /** Receives the events that happened on another node since first contact. */
+  readonly heard: (node: string, events: readonly ToldEvent[]) => void;
+}
+
+/** How much has been sent to another node. */
+interface Told {
+  readonly incidents: number;
+  readonly letter: number;
+  readonly kpis: number;
+  readonly events: number;
+}
+
+/** What is known about another process. */
+interface Heard {
+  readonly name: string;
+  readonly incidents: readonly Incident[];
+  readonly letters: readonly DeadLetter[];
+  readonly letterCounts: LetterCounts;
+}
+
+/** Maximum incidents per message. The limits below are also per message; the rest follows a second later. */
+const INCIDENTS = 100;
+/** Limit on the incidents' exceptions, bytes, so that a message fits into one frame. */
+const EXCEPTION_BYTES = 128 * 1024;
+const LETTERS = 25;
+const SPANS = 8;
+/** Longest dead letter payload that is included, in bytes, and longest incident error, in characters. */
+const MESSAGE_BYTES = 2_048;
+const ERROR_LENGTH = 500;
+/** Maximum incidents, and dead letters, kept per process. */
+const KEPT = 1_000;
+/** Maximum number of ended processes that are remembered. */
+const PROCESSES = 64;
+
+/**
+ * Status gossip, sent about once a second: each node's counters and recent events. Any node can therefore report on the
+ * whole mesh from its own memory, without querying the others.
+ */
+export class NewsDesk {
+  readonly #sources: NewsSources;
+  readonly #codec = PayloadCodec.forwarding();
+  /** By node. */
+  readonly #told = new Map<string, Told>();
+  readonly #counts = new Map<string, NodeCounts>();
+  /** By process, including ended ones. */
+  readonly #heard = new Map<string, Heard>();
+  readonly #shares = new KpiShares();
+
+  constructor(sources: NewsSources) {
+    this.#sources = sources;
+  }
+
+  /** Encodes the next gossip message for each of these nodes. */
+  write(nodes: Iterable<string>): ReadonlyMap<string, Uint8Array> {
+    // Counting scans every agent, so do it once for all receivers.
+    const counts = this.#sources.counts();
+    return new Map(Array.from(nodes, (node) => [node, this.#write(node, counts)]));
+  }
+
+  #write(node: string, counts: NodeCounts): Uint8Array {
+    const { incidents, letters, kpis, name, origin, events } = this.#sources;
+    const told = this.#told.get(node);
+    const noted = this.#incidentsSince(told?.incidents ?? incidents.count - KEPT);
+    const dead = letters.after(told?.letter ?? letters.lastId - KEPT, LETTERS);
+    const changes = kpis(told?.kpis ?? 0, SPANS);
+    const letter = dead.at(-1)?.id ?? told?.letter ?? 0;
+    const now = { incidents: noted.count, letter, kpis: changes.version, events: events.count };
+    this.#told.set(node, now);
+    const news: NodeNews = {
+      name: name(),
+      origin,
+      first: told === undefined,
+      counts,
+      incidents: noted.incidents.map((incident) => {
+        return { ...incident, error: incident.error.slice(0, ERROR_LENGTH) };
+      }),
+      letters: dead.map((each) => this.#short(each)),
+      replayed: letters.replayed,
+      letterCounts: letters.summary(),
+      kpis: changes,
+      events: told === undefined ? [] : events.since(told.events),
+    };
+    const length = this.#codec.encode(news);
+    return this.#codec.bytes.slice(0, length);
+  }
+
+  #incidentsSince(count: number): ReturnType<Incidents["since"]> {
+    const { incidents } = this.#sources;
+    const all = incidents.since(count, INCIDENTS);
+    let bytes = 0;
+    const fitting = all.incidents.findIndex(({ exception }) => {
+      bytes += exception === undefined ? 0 : this.#codec.encode(exception);
+      return bytes > EXCEPTION_BYTES;
+    });
+    return fitting < 0 ? all : incidents.since(count, fitting);
+  }
+
+  #short(letter: DeadLetter): DeadLetter {
+    const isLong = this.#codec.encode(letter.message) > MESSAGE_BYTES;
+    return isLong ? { ...letter, message: undefined } : letter;
+  }
+
+  /** Applies a node's gossip. `offsetMs` is its clock minus ours. */
+  read(node: string, bytes: Uint8Array, offsetMs: number): void {
+    const news = this.#codec.decodeBytes(bytes) as NodeNews;
+    const { name, origin, first, counts, letterCounts, kpis } = news;
+    this.#counts.set(node, counts);
+    const before = first ? undefined : this.#heard.get(origin);
+    const moved = <T extends { readonly atMs: number }>(one: T): T & { readonly node: string } => {
+      return { ...one, atMs: one.atMs - offsetMs, node: name };
+    };
+    const replayed = new Set(news.replayed);
+    // Reinsert at the end, so that the first entry is the one silent for longest.
+    this.#heard.delete(origin);
+    const happened = [
+      ...news.incidents.map((each) => ["incident", moved(each)] as const),
+      ...news.letters.map((each) => ["deadLetter", moved(each)] as const),
+    ];
+    // Do not emit the history from before first contact as if it happened now.
+    if (!first) this.#sources.heard(name, [...happened, ...news.events]);
+    const letters = [...(before?.letters ?? []), ...news.letters.map(moved)];
+    this.#heard.set(origin, {
+      name,
+      incidents: [...(before?.incidents ?? []), ...news.incidents.map(moved)].slice(-KEPT),
+      letters: letters.filter(({ id }) => !replayed.has(id)).slice(-KEPT),
+      letterCounts,
+    });
+    this.#shares.take(origin, kpis, first);
+    if (this.#heard.size <= PROCESSES + this.#counts.size) return;
+    const [oldest] = this.#heard.keys();
+    this.#heard.delete(oldest);
+    this.#shares.forget(oldest);
+  }
+
+  gone(node: string): void {
+    this.#told.delete(node);
+    this.#counts.delete(node);
+  }
+
+  countsOf(node: string): NodeCounts | undefined {
+    return this.#counts.get(node);
+  }
+
+  /** The other nodes' circuit breakers that are not CLOSED. */
+  circuits(): readonly CircuitStatus[] {
+    return [...this.#counts.values()].flatMap(({ circuits }) => circuits);
+  }
+
+  /** Updates the cached state of a circuit breaker on the named node. */
+  noteCircuit(node: string, circuit: CircuitStatus): void {
+    for (const [key, counts] of this.#counts) {
+      if (nameOf(key) !== node) continue;
+      const others = counts.circuits.filter(({ target }) => target !== circuit.target);
+      const circuits = circuit.state === "CLOSED" ? others : [...others, circuit];
+      this.#counts.set(key, { ...counts, circuits });
+    }
+  }
+
+  /** The tasks delegated through other nodes. */
+  tasks(): readonly ToldTasks[] {
+    return [...this.#counts.values()].map(({ tasks }) => tasks);
+  }
+
+  /** The threats of the other nodes, with each node's name. */
+  threats(): readonly {
+    readonly node: string;
+    readonly status: ThreatStatus | undefined;
+    readonly list: readonly Threat[];
+  }[] {
+    return [...this.#counts].map(([key, { threats, threatList }]) => {
+      return { node: nameOf(key), status: threats, list: threatList };
+    });
+  }
+
+  /** This node's status with the counters of all other nodes added. */
+  status(own: MeshStatus): MeshStatus {
+    return [...this.#counts.values()].reduce(add, own);
+  }
+
+  kpis(): Kpis {
+    return this.#shares.sum(this.#sources.kpis(0));
+  }
+
+  /** The incidents of all nodes, newest first. */
+  incidents(): readonly Incident[] {
+    const node = this.#sources.name();
+    const own = this.#sources.incidents.list().map((incident) => ({ ...incident, node }));
+    const others = [...this.#heard.values()].flatMap(({ incidents }) => incidents);
+    return [...own, ...others].sort((one, other) => other.atMs - one.atMs);
+  }
+
+  /** The dead letters of the other nodes, unordered. */
+  letters(): readonly DeadLetter[] {
+    return [...this.#heard.values()].flatMap(({ letters }) => letters);
+  }
+
+  letterCounts(): readonly LetterCounts[] {
+    return [...this.#heard.values()].map(({ letterCounts }) => letterCounts);
+  }
+}
+
+function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
+  const { restarts } = status;
+  const cascades = [status.lastCascadeMs, counts.lastCascadeMs].filter((ms) => ms !== undefined);
+  // Every node reports a full freeze itself, so add only partial ones.
+  const parts = (counts.frozen ?? []).filter(({ scope }) => scope !== "all");
+  const frozen = [...(status.frozen ?? []), ...parts];
+  return {
+    ...status,
+    ...(frozen.length > 0 && { frozen }),
+    heartbeats: status.heartbeats + counts.heartbeats,
+    messages: addMessages(status.messages, counts.messages),
+    lost: status.lost + counts.lost,
+    restarts: {
+      agents: restarts.agents + counts.restarts.agents,
+      workers: restarts.workers + counts.restarts.workers,
+    },
+    conflictsLastHour: (status.conflictsLastHour ?? 0) + (counts.conflictsLastHour ?? 0),
+    ...(cascades.length > 0 && { lastCascadeMs: Math.min(...cascades) }),
+  };
+}
+
+type Messages = MeshStatus["messages"];
+
+function addMessages(one: Messages, other: Messages): Messages {
+  const [background, normal, high] = one.shed.map(
+    (count, priority) => count + other.shed[priority],
+  );
+  const names = Object.keys(one).filter((name) => name !== "shed") as Exclude<
+    keyof Messages,
+    "shed"
+  >[];
+  const sums = Object.fromEntries(names.map((name) => [name, one[name] + other[name]]));
+  return { ...one, ...sums, shed: [background, normal, high] };
+}

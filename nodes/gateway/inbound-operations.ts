@@ -1,0 +1,212 @@
+import { FRAME_LENGTH } from "../../mailbox/frame.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import { GateState } from "../../thread/wave-gate.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
+import { type Gather, type GatherPlan, SectorShare } from "../../operations/orchestrator/gather.ts";
+import type { Gathers } from "../../operations/orchestrator/scatter-gather.ts";
+import { laterClasses } from "../../operations/orchestrator/priority-cascade.ts";
+import {
+  MOST_BYTES,
+  NodeKind,
+  type NodeMessage,
+  type SentAbout,
+  type SentPlan,
+  type ShareTuple,
+} from "../transport/node-message.ts";
+import { bytesOf, type OperationRecord, OperationRecords, wordsOf } from "./operation-records.ts";
+import type { SectorMap } from "./sector-map.ts";
+
+/** Polling interval for a wave's gate, ms. */
+const LOOK_MS = 2;
+/** Maximum first attempts whose local operation number is remembered. */
+const MAX_ROOTS = 256;
+
+interface TakenPorts {
+  readonly dispatcher: Dispatcher;
+  readonly gathers: Gathers;
+  readonly map: SectorMap;
+  readonly say: (node: string, message: NodeMessage) => void;
+}
+
+/** Runs the local parts of operations started by other nodes. */
+export class TakenOperations {
+  readonly records: OperationRecords = new OperationRecords();
+  readonly #ports: TakenPorts;
+  readonly #wire = PayloadCodec.forwarding();
+  readonly #roots = new Map<string, number>();
+
+  constructor(ports: TakenPorts) {
+    this.#ports = ports;
+  }
+
+  /** Handles a node's message about its operations. Returns false for any other message. */
+  receive(node: string, message: NodeMessage, offsetMs: number): boolean {
+    switch (message[0]) {
+      case NodeKind.OPERATION:
+        this.#take(node, message[1], moved(message[2], -offsetMs), message[3], message[4]);
+        return true;
+      case NodeKind.RECORD:
+        this.records.describe(node, message[1], movedAbout(message[2], -offsetMs), message[3]);
+        return true;
+      case NodeKind.GATE:
+        this.#onGate(this.records.find(node, message[1]), message[2]);
+        return true;
+      case NodeKind.OVER:
+        for (const gather of this.records.find(node, message[1])?.gathers ?? [])
+          this.#ports.gathers.end(gather, "aborted");
+        this.records.over(node, message[1]);
+        return true;
+      case NodeKind.HEIR:
+        this.#onHeir(node, message[1], message[2], message[3]);
+        return true;
+      default:
+        return false;
+    }
+  }
+
+  /** Starts the parts of a remote operation in this node's sectors. */
+  #take(
+    node: string,
+    operation: number,
+    plan: SentPlan,
+    payload: Uint8Array,
+    tuples: readonly ShareTuple[],
+  ): void {
+    const { view, ports, nowMs } = this.#ports.dispatcher;
+    if (plan.deadlineMs <= nowMs) return;
+    const record = this.records.keep(node, operation, plan, payload);
+    const shares = new Map<number, SectorShare>();
+    const untaken: number[] = [];
+    for (const [sector, epoch, map, maps] of tuples) {
+      // The sector may still be moving here. If it has gone elsewhere, the sender will know soon.
+      if (!this.#ports.map.isHere(sector) || epoch > this.#ports.map.hostOf(sector).epoch) {
+        untaken.push(sector);
+        continue;
+      }
+      const share = new SectorShare(sector, view.topology.agentsPerSector);
+      share.adopt([...wordsOf(map)], maps === null ? [] : [...wordsOf(maps)]);
+      share.carried = maps !== null;
+      shares.set(sector, share);
+    }
+    if (untaken.length > 0) this.#ports.say(node, [NodeKind.UNTAKEN, operation, untaken]);
+    if (shares.size === 0) return;
+    const own = this.#ports.gathers.nextOperation();
+    const root = this.#rootOf(node, plan.root ?? operation, own);
+    const padded = new Uint8Array((payload.length + 7) & ~7);
+    padded.set(payload);
+    const words = new Int32Array(padded.buffer);
+    const [body, facts] = this.#wire.decode(words, padded, 0, payload.length) as [
+      unknown,
+      OperationFacts,
+    ];
+    const holds = (plan.flags & OperationFlag.HOLD) !== 0;
+    for (const share of shares.values())
+      if (share.carried) this.records.recall(facts.messageId, share, holds);
+    const { gated, root: _root, ...numbers } = plan;
+    const whole: GatherPlan = {
+      ...numbers,
+      flags: plan.flags | OperationFlag.RELAYED,
+      payload: body,
+      facts,
+      root: root === own ? undefined : root,
+      // An unreachable threshold, because the originating node counts the confirmations.
+      threshold: gated ? shares.size + 1 : 0,
+      isPart: true,
+    };
+    try {
+      const gather = this.#ports.gathers.scatter(own, whole, shares, {
+        // Read `record` each time, so that reports go to the current coordinating node.
+        onFrame: (sector, ring, word) =>
+          this.#ports.say(record.node, [
+            NodeKind.REPORT,
+            record.operation,
+            sector,
+            frameAt(ring, word),
+          ]),
+        onValue: (agent, trinary, value) => {
+          const length = this.#wire.encode(value);
+          // Drop an oversized value. The sector's report still carries the outcome.
+          if (length > MOST_BYTES) return;
+          const bytes = this.#wire.bytes.slice(0, length);
+          this.#ports.say(record.node, [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
+        },
+        onEnd: () => {},
+      });
+      record.gathers.push(gather);
+      if (gated) this.#watchConfirmations(record, gather, new Set());
+    } catch (error) {
+      ports.log.warn({ node, operation, error: String(error) }, "an operation was not taken");
+    }
+  }
+
+  #rootOf(node: string, root: number, own: number): number {
+    const key = `${node} ${root}`;
+    const known = this.#roots.get(key);
+    if (known !== undefined) return known;
+    if (this.#roots.size >= MAX_ROOTS)
+      this.#roots.delete(this.#roots.keys().next().value as string);
+    this.#roots.set(key, own);
+    return own;
+  }
+
+  #watchConfirmations(record: OperationRecord, gather: Gather, confirmed: Set<number>): void {
+    const { wheel, nowMs, view } = this.#ports.dispatcher;
+    if (this.#ports.gathers.gatherOf(gather.operation) !== gather) return;
+    const news: number[] = [];
+    for (const sector of gather.shares.keys()) {
+      if (confirmed.has(sector) || !view.gates.hasConfirmed(gather.gate, sector)) continue;
+      confirmed.add(sector);
+      news.push(sector);
+    }
+    if (news.length > 0) this.#ports.say(record.node, [NodeKind.CONFIRMED, record.operation, news]);
+    const state = view.gates.state(gather.gate, gather.operation);
+    if (confirmed.size === gather.shares.size || state !== GateState.WAITING) return;
+    const again = (): void => this.#watchConfirmations(record, gather, confirmed);
+    wheel.schedule(nowMs + LOOK_MS, { onTimer: again }, 0);
+  }
+
+  #onGate(record: OperationRecord | undefined, state: number): void {
+    if (record === undefined) return;
+    record.isOpen = state === GateState.OPEN;
+    for (const gather of record.gathers) this.#setGate(gather, state);
+  }
+
+  /** Another node has taken over a lost node's operation, and receives the local parts' reports from now on. */
+  #onHeir(node: string, from: string, operation: number, number: number): void {
+    const record = this.records.pass(from, operation, node, number);
+    for (const { shares } of record?.gathers ?? [])
+      for (const { sector, maps, final } of shares.values())
+        this.#ports.say(node, [NodeKind.STANDS, number, sector, bytesOf(maps), final]);
+  }
+
+  #setGate(gather: Gather, state: number): void {
+    const { view, nowMs } = this.#ports.dispatcher;
+    if (state === GateState.CANCELLED) this.#ports.gathers.end(gather, "aborted");
+    else if (state === GateState.FAILED) this.#ports.gathers.failGate(gather);
+    else if (view.gates.open(gather.gate, nowMs)) view.lanes.wakeAll();
+  }
+}
+
+/** Converts a plan's times to a clock that is `byMs` ahead. */
+function moved(plan: SentPlan, byMs: number): SentPlan {
+  return {
+    ...plan,
+    createdMs: plan.createdMs + byMs,
+    arrivalMs: plan.arrivalMs === 0 ? 0 : plan.arrivalMs + byMs,
+    closeMs: plan.closeMs + byMs,
+    deadlineMs: plan.deadlineMs + byMs,
+  };
+}
+
+/** Converts the times in an operation's metadata in the same way. */
+function movedAbout(about: SentAbout, byMs: number): SentAbout {
+  const { next } = about;
+  return next === undefined ? about : { ...about, next: laterClasses(next, byMs) };
+}
+
+function frameAt({ words, bytes }: FrameMemory, word: number): Uint8Array {
+  return bytes.slice(word * 4, word * 4 + words[word + FRAME_LENGTH]);
+}

@@ -1,0 +1,47 @@
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+
+/** Retry delay when there is no room, ms. */
+const RETRY_MS = 1;
+
+/**
+ * Passes inter-node messages through main, onto its threads' lanes or from those into its custody. A message goes at
+ * once if there is room, and otherwise waits in order.
+ */
+export class LaneQueue {
+  readonly #dispatcher: Dispatcher;
+  readonly #stuck: (() => boolean)[] = [];
+  #timer = 0;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  get isEmpty(): boolean {
+    return this.length === 0;
+  }
+
+  get length(): number {
+    return this.#stuck.length;
+  }
+
+  /** `place` returns whether there was room. The caller must limit how much it queues. */
+  place(place: () => boolean): void {
+    if (this.#stuck.length === 0 && place()) return;
+    this.#stuck.push(place);
+    this.#retrySoon();
+  }
+
+  #retrySoon(): void {
+    if (this.#timer !== 0) return;
+    const { wheel, nowMs } = this.#dispatcher;
+    this.#timer = wheel.schedule(nowMs + RETRY_MS, { onTimer: () => this.#retry() }, 0);
+  }
+
+  #retry(): void {
+    this.#timer = 0;
+    let placed = 0;
+    while (placed < this.#stuck.length && this.#stuck[placed]()) placed++;
+    this.#stuck.splice(0, placed);
+    if (this.#stuck.length > 0) this.#retrySoon();
+  }
+}

@@ -1,0 +1,94 @@
+import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
+import { firstNameAt } from "../../mailbox/origin-id.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DEADLINE_F64,
+  FRAME_HASH,
+  FRAME_OPERATION_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+  frameKind,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { FramePlacer } from "../../actors/messaging/frame-router.ts";
+import { emptyHeader, type Header } from "../../mailbox/header.ts";
+import { type DurableArrivals, durableNameAt } from "./inbound-durable.ts";
+
+/** Flags of a message whose completion must be reported. */
+export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
+/** Flags that a message keeps when it returns to a local agent. */
+const BROUGHT = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED | PROMISED;
+
+/** The result of a return: forwarded to its agent, already known, no room yet, or undecodable. */
+export type Returned = "home" | "known" | "full" | "unreadable";
+
+/** Delivers messages in main's custody to agents that have moved from another node to this one. */
+export class MessageReturns {
+  readonly #dispatcher: Dispatcher;
+  /** Undefined without a journal. */
+  readonly #durable: DurableArrivals | undefined;
+  readonly #frames: FramePlacer;
+  readonly #header: Header = emptyHeader();
+
+  constructor(dispatcher: Dispatcher, durable: DurableArrivals | undefined) {
+    this.#dispatcher = dispatcher;
+    this.#durable = durable;
+    this.#frames = new FramePlacer(dispatcher);
+  }
+
+  /** Sends the message in a slot to its agent's thread, as if from main. */
+  place(slot: number): Returned {
+    if (this.#durable?.promise(slot) === false) return "full";
+    const { inbox, view } = this.#dispatcher;
+    const { custody } = view;
+    const at = slot + SLOT_FRAME;
+    const name = durableNameAt(custody, at);
+    if (name !== null && this.#durable?.isKnown(name) === true) return "known";
+    const header = this.#headerAt(custody, at);
+    let length: number;
+    try {
+      length = this.#frames.encode(header, inbox.decodeAt(custody.words, custody.bytes, at));
+    } catch {
+      return "unreadable";
+    }
+    const type = custody.words[at + FRAME_TYPE];
+    header.flags |= frameFlags(type) & BROUGHT;
+    const sent = broughtSendsAt(custody, at);
+    length = this.#frames.name(header, length, firstNameAt(custody, at), sent);
+    if (!this.#frames.place(header, length)) return "full";
+    if (name !== null) this.#durable?.given(name, header.target);
+    // The agent's thread reports the completion. Main only forwards the message.
+    custody.words[at + FRAME_TYPE] = type & ~(PROMISED << 16);
+    return "home";
+  }
+
+  #headerAt({ words, doubles }: FrameMemory, word: number): Header {
+    const type = words[word + FRAME_TYPE];
+    const at = word >>> 1;
+    const header = this.#header;
+    header.kind = frameKind(type);
+    header.priority = framePriority(type);
+    header.flags = 0;
+    header.target = words[word + FRAME_TARGET];
+    header.source = words[word + FRAME_SOURCE];
+    header.operation = doubles[at + FRAME_OPERATION_F64];
+    // A durable message keeps its sequence number, which identifies it in the journal.
+    header.sequence =
+      (frameFlags(type) & FrameFlag.DURABLE) === 0
+        ? this.#dispatcher.outbox.nextSequence()
+        : doubles[at + FRAME_SEQUENCE_F64];
+    header.createdMs = doubles[at + FRAME_CREATED_F64];
+    header.deadlineMs = doubles[at + FRAME_DEADLINE_F64];
+    header.release = 0;
+    header.payload = 0;
+    header.hash = words[word + FRAME_HASH];
+    return header;
+  }
+}

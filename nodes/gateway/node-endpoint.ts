@@ -1,0 +1,339 @@
+import { indexOfAddress } from "../../coordination/address.ts";
+import { sectorOf, type Topology } from "../../coordination/topology.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
+import type { ShardRequests } from "../../actors/messaging/control-sender.ts";
+import type { RunningJournal } from "../../persistence/journal/journal.ts";
+import type { JournalEstate, LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { Gathers } from "../../operations/orchestrator/scatter-gather.ts";
+import type { JournaledOperation } from "../../operations/orchestrator/operation-journal.ts";
+import { AwayRows, readRows, type SectorRows } from "./remote-rows.ts";
+import { Divergences } from "./divergences.ts";
+import type { NewsDesk } from "./gossip.ts";
+import { NodeGateway } from "./node-gateway.ts";
+import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
+import { NodeQuestions } from "../transport/node-rpc.ts";
+import { RelayedOperations } from "./relayed-operations.ts";
+import { type SectorHost, SectorMap } from "./sector-map.ts";
+import { type SectorListener, SectorMoves, type StateChunk } from "./sector-migration.ts";
+
+/** Dependencies of {@link NodeSide}. */
+export interface NodeSidePorts {
+  readonly dispatcher: Dispatcher;
+  readonly gathers: Gathers;
+  readonly requests: ShardRequests;
+  readonly later: Later;
+  /** Called when agents on other nodes join or leave the mesh. */
+  readonly onPopulation: () => void;
+  /** Undefined without a data directory. */
+  readonly journal?: RunningJournal | undefined;
+  /** The cut that the threads start from, if any. */
+  readonly from?: Cut | undefined;
+}
+
+/**
+ * The runtime's endpoint for other nodes. The lease layer tells it where sectors are, and the link layer takes its
+ * outbound messages and delivers inbound ones. It depends on neither layer.
+ */
+export class NodeSide {
+  /** Called when there is something to send to a node. */
+  wanted: (node: string) => void = () => {};
+  /** Like `wanted`, for messages that can wait briefly to be batched. */
+  owes: (node: string) => void = () => {};
+  /** Whether the server's copy of the journal has all that is on disk. */
+  isCopied: () => boolean = () => true;
+  /** The status gossip. Set when the mesh is created. */
+  news: NewsDesk | undefined;
+  listener: SectorListener | undefined;
+  readonly questions: NodeQuestions;
+  readonly topology: Topology;
+  readonly operations: RelayedOperations;
+  readonly #dispatcher: Dispatcher;
+  readonly #map: SectorMap;
+  readonly #rows: AwayRows;
+  readonly gateway: NodeGateway;
+  readonly #moves: SectorMoves;
+  readonly #divergences: Divergences;
+  readonly #journal: RunningJournal | undefined;
+  /** Sectors that were between nodes at the last check. */
+  #leaving: ReadonlySet<number> = new Set();
+
+  /** Marks every sector as remote, before any thread looks for its agents. */
+  constructor(ports: NodeSidePorts) {
+    const { dispatcher, gathers, journal } = ports;
+    this.#journal = journal;
+    const { plan, view } = dispatcher;
+    this.topology = view.topology;
+    this.#dispatcher = dispatcher;
+    const map = new SectorMap(view, plan.threads);
+    const rows = new AwayRows(plan, view, map, ports.onPopulation);
+    this.#map = map;
+    this.#rows = rows;
+    const passes = (target: number): boolean =>
+      map.passes(sectorOf(this.topology, target), dispatcher.nowMs);
+    for (const guard of dispatcher.trust?.guards ?? [])
+      if (guard !== undefined) guard.passes = passes;
+    for (let sector = 0; sector < this.topology.sectors; sector++) {
+      if (ports.from !== undefined) map.letPass(sector, dispatcher.ports.clock.nowMs());
+      map.place(sector, false);
+      map.placeLeads(sector, false);
+    }
+    const gateway = new NodeGateway(dispatcher, map, rows, {
+      wanted: (node) => this.wanted(node),
+      owes: (node) => this.owes(node),
+      isCopied: () => this.isCopied(),
+    });
+    this.gateway = gateway;
+    const say = (node: string, message: NodeMessage): void => gateway.say(node, message);
+    this.questions = new NodeQuestions({ later: ports.later, say });
+    this.operations = new RelayedOperations(dispatcher, gathers, gateway, map);
+    this.#divergences = new Divergences(dispatcher, ports.requests);
+    this.#moves = new SectorMoves({ ...ports, map, rows, gateway, listener: () => this.listener });
+    dispatcher.gateway = gateway;
+    gathers.relay = this.operations;
+  }
+
+  /** Number of outbound messages that other nodes have not finished. `owed` counts the unfinished inbound ones. */
+  get held(): number {
+    return this.gateway.held;
+  }
+
+  get owed(): number {
+    return this.gateway.owed;
+  }
+
+  /** Whether no message is in transit through this node. */
+  get isSettled(): boolean {
+    return this.#dispatcher.view.lanes.empty && this.gateway.isSettled;
+  }
+
+  /** The host of a remote sector. */
+  hostOf(sector: number): SectorHost {
+    return this.#map.hostOf(sector);
+  }
+
+  isHere(sector: number): boolean {
+    return this.#map.isHere(sector);
+  }
+
+  /** Number of agents that have left since the last call, and that their new node has not reported yet. */
+  inTransit(): number {
+    const before = this.#leaving;
+    this.#leaving = new Set(this.#rows.vacated);
+    const fresh = [...this.#leaving].filter((sector) => !before.has(sector));
+    return fresh.length * this.topology.agentsPerSector;
+  }
+
+  /** Whether every sector has a known host. */
+  get isWhole(): boolean {
+    for (let sector = 0; sector < this.topology.sectors; sector++)
+      if (!this.#map.isHere(sector) && this.#map.hostOf(sector).node === undefined) return false;
+    return true;
+  }
+
+  /** Whether the state of a sector's agents is known. */
+  isKnown(sector: number): boolean {
+    return this.#rows.isKnown(sector);
+  }
+
+  /** The sector that an address is in; −1 for none. */
+  sectorOf(address: string): number {
+    const index = indexOfAddress(this.topology, address);
+    return index < 0 ? -1 : sectorOf(this.topology, index);
+  }
+
+  /** See {@link SectorMoves.takeOver}. */
+  async takeOver(...words: Parameters<SectorMoves["takeOver"]>): Promise<void> {
+    const [sector] = words;
+    this.#now();
+    await this.#moves.takeOver(...words);
+    this.operations.moved(sector);
+  }
+
+  /** Resolves when all journal writes so far are on disk; at once without a journal. */
+  async flushed(): Promise<void> {
+    await this.#journal?.flushed();
+  }
+
+  /** Loads the progress of a lost node's operations from its journal. */
+  learnOperations(estate: JournalEstate): void {
+    for (const { opened, outcomes } of estate.operations) {
+      const { messageId } = new PayloadCodec().decodeBytes(opened) as JournaledOperation;
+      this.operations.taken.records.learn(messageId, outcomes);
+    }
+  }
+
+  /**
+   * Takes over the open durable messages of a lost node, whose clock was `offsetMs` ahead. Resolves when they are in
+   * this node's journal, or with false on failure.
+   */
+  async inherit(messages: readonly LeftMessage[], offsetMs: number): Promise<boolean> {
+    const { durable } = this.gateway;
+    if (durable === undefined || durable.isFailing) return false;
+    this.#now();
+    for (const message of messages) durable.adopt(message, offsetMs);
+    return durable.written();
+  }
+
+  /** Sends this node's split-brain states of a sector to its current host. Returns false while no host is known. */
+  reconcile(sector: number, states: readonly SavedState[]): boolean {
+    const { node } = this.#map.hostOf(sector);
+    const isHere = this.#map.isHere(sector);
+    if (node === undefined && !isHere) return false;
+    this.#now();
+    for (const [agent, state] of states) {
+      const word = this.#divergences.word(agent, state);
+      if (isHere) this.receive("", [word], 0);
+      else this.gateway.say(node as string, word);
+    }
+    this.#dispatcher.nudge();
+    return true;
+  }
+
+  /** A log of this node has ended, and another node finishes these messages from it. */
+  disown(messages: readonly LeftMessage[]): void {
+    this.#now();
+    this.gateway.disown(messages);
+    this.#dispatcher.nudge();
+  }
+
+  /** See {@link NodeGateway.withhold}. */
+  withhold(): void {
+    this.#now();
+    this.gateway.withhold();
+    this.#dispatcher.nudge();
+  }
+
+  /** See {@link NodeGateway.discard}. */
+  discard(messages: readonly CutMessage[]): void {
+    this.#now();
+    this.gateway.discard(messages);
+    this.#dispatcher.nudge();
+  }
+
+  /** See {@link SectorMoves.giveUp}. */
+  giveUp(...words: Parameters<SectorMoves["giveUp"]>): Promise<readonly StateChunk[]> {
+    this.#now();
+    return this.#moves.giveUp(...words);
+  }
+
+  /** See {@link SectorMoves.currentStates}. */
+  currentStates(sector: number): Promise<readonly StateChunk[]> {
+    this.#now();
+    return this.#moves.currentStates(sector);
+  }
+
+  /** See {@link SectorMoves.lastStates}. */
+  lastStates(sector: number): Promise<readonly StateChunk[]> {
+    this.#now();
+    return this.#moves.lastStates(sector);
+  }
+
+  /** Another node now has the sector, or none does. */
+  moved(sector: number, host: SectorHost): void {
+    this.#now();
+    this.#moves.moved(sector, host);
+    this.operations.moved(sector);
+    this.#dispatcher.nudge();
+  }
+
+  /** The next messages for a node: at most `most`, of about `bytes` in total. */
+  next(node: string, most: number, bytes: number): NodeMessage[] {
+    this.#now();
+    const messages = this.gateway.next(node, most, bytes);
+    this.#dispatcher.nudge();
+    return messages;
+  }
+
+  /** Sends status gossip to these nodes. */
+  tellNews(nodes: Iterable<string>): void {
+    for (const [node, news] of this.news?.write(nodes) ?? [])
+      this.gateway.say(node, [NodeKind.NEWS, news]);
+  }
+
+  has(node: string): boolean {
+    return this.gateway.has(node);
+  }
+
+  /** Drops all state for a node that is gone or has a new incarnation. */
+  gone(node: string): void {
+    this.gateway.gone(node);
+    this.news?.gone(node);
+    this.questions.gone(node);
+    this.operations.gone(node);
+    const { sectors } = this.topology;
+    for (let sector = 0; sector < sectors; sector++) {
+      const host = this.#map.hostOf(sector);
+      if (host.node === node) this.#map.setHost(sector, { node: undefined, epoch: host.epoch });
+    }
+  }
+
+  /** Handles a node's messages in order. `offsetMs` is its clock minus ours. */
+  receive(node: string, messages: readonly NodeMessage[], offsetMs: number): void {
+    this.#now();
+    for (const message of messages) {
+      if (this.operations.receive(node, message, offsetMs)) continue;
+      switch (message[0]) {
+        case NodeKind.MESSAGES:
+          this.gateway.arrivals.take(node, message[1], offsetMs);
+          break;
+        case NodeKind.DONE:
+          this.gateway.done(node, message[1]);
+          break;
+        case NodeKind.BACK:
+          this.gateway.back(node, message[1]);
+          break;
+        case NodeKind.DIVERGED:
+          this.#divergences.compare(message[1], message[2]);
+          break;
+        case NodeKind.ANSWER:
+          this.gateway.onAnswer(node, message[1], message[2], message[3], message[4]);
+          break;
+        case NodeKind.NEWS:
+          this.#readNews(node, message[1], offsetMs);
+          break;
+        case NodeKind.QUESTION:
+          this.questions.onQuestion(node, message[1], message[2], message[3]);
+          break;
+        case NodeKind.TOLD:
+          this.questions.onTold(message[1], message[2], message[3]);
+          break;
+        default:
+          this.#dispatcher.ports.log.warn({ node, kind: message[0] }, "a message of no known kind");
+      }
+    }
+    this.#dispatcher.nudge();
+  }
+
+  /** Unreadable gossip, for example from another version, must not block the messages after it. */
+  #readNews(node: string, news: Uint8Array, offsetMs: number): void {
+    try {
+      this.news?.read(node, news, offsetMs);
+    } catch (error) {
+      this.#dispatcher.ports.log.warn({ node, error: String(error) }, "news that make no sense");
+    }
+  }
+
+  /** The rows to gossip for a local sector. */
+  rowsOf(sector: number): SectorRows {
+    return readRows(this.#dispatcher.view, sector);
+  }
+
+  /** Applies the gossiped rows of a sector whose host is `latencyMs` away. See {@link AwayRows.adopt}. */
+  adoptRows(sector: number, rows: SectorRows, latencyMs: number): boolean {
+    return this.#rows.adopt(sector, rows, latencyMs, this.#now());
+  }
+
+  /** Expires held asks. Called about twice a second. */
+  sweep(): void {
+    this.gateway.sweep(this.#now());
+  }
+
+  #now(): number {
+    this.#dispatcher.nowMs = this.#dispatcher.ports.clock.nowMs();
+    return this.#dispatcher.nowMs;
+  }
+}

@@ -1,0 +1,529 @@
+import { sectorOf } from "../../coordination/topology.ts";
+import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
+import {
+  FRAME_DEADLINE_F64,
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+} from "../../mailbox/frame.ts";
+import { isOfMain } from "../../mailbox/journal-entry.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { CutMessage } from "../../api/mesh/cut.ts";
+import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Gateway } from "../../actors/messaging/gateway.ts";
+import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
+import { NameMap } from "../../persistence/journal/name-map.ts";
+import type { AwayRows } from "./remote-rows.ts";
+import { Departures } from "./outbound-overflow.ts";
+import { DurableArrivals, type DurableName, durableNameAt } from "./inbound-durable.ts";
+import { IdQueue } from "./id-queue.ts";
+import { LaneQueue } from "./lane-queue.ts";
+import { MessageArrivals } from "./inbound-messages.ts";
+import { MessageBlock } from "../transport/message-block.ts";
+import { MessageReturns, PROMISED } from "./message-returns.ts";
+import { MessageWriter } from "./message-writer.ts";
+import { NodeAnswers } from "./remote-replies.ts";
+import { NodeKind, type NodeMessage, sizeOf } from "../transport/node-message.ts";
+import { NumberedEntries } from "./numbered-entries.ts";
+import { OwedEnds } from "./pending-acks.ts";
+import type { SectorMap } from "./sector-map.ts";
+import { UnwrittenSends } from "./awaiting-journal.ts";
+
+/** Maximum id ranges in one DONE message. */
+const MAX_RUNS = 2_048;
+
+/** A message for a remote agent. It stays in main's custody until that node reports it finished. */
+interface Held {
+  id: number;
+  slot: number;
+  sector: number;
+  /** The destination node, if known. */
+  node: string | undefined;
+  /** The node whose send queue it waits in. It may be queued twice if its sector moved away and back. */
+  unsentTo: string | undefined;
+  /** Whether it is counted in its agent's row. */
+  counted: boolean;
+  /** The name of a durable message. */
+  name: DurableName | null;
+  /** It is durable and was given to its agent here, so another node may have released its own copy. */
+  isTaken: boolean;
+  /** It waits for the journal: see {@link UnwrittenSends}. */
+  isUnwritten: boolean;
+}
+
+function nothingHeld(): Held {
+  return {
+    id: 0,
+    slot: 0,
+    sector: 0,
+    node: undefined,
+    unsentTo: undefined,
+    counted: false,
+    name: null,
+    isTaken: false,
+    isUnwritten: false,
+  };
+}
+
+/** Dependencies of {@link NodeGateway}, in addition to the dispatcher. */
+export interface GatewayPorts {
+  /** Called when there is something to send to a node. */
+  readonly wanted: (node: string) => void;
+  /** Called when there are completions to send to a node, which are less urgent. */
+  readonly owes: (node: string) => void;
+  /** Whether the server's copy of the journal has all that is on disk. */
+  readonly isCopied: () => boolean;
+}
+
+/**
+ * Main's gateway to other nodes. A message for a remote agent stays in main's custody until that node reports it
+ * finished. If the node dies first, the message is resent to the sector's next holder. An inbound message goes to its
+ * agent's thread as if from main.
+ */
+export class NodeGateway implements Gateway {
+  readonly #dispatcher: Dispatcher;
+  readonly #map: SectorMap;
+  readonly #rows: AwayRows;
+  readonly #ports: GatewayPorts;
+  readonly #returns: MessageReturns;
+  readonly #writer: MessageWriter;
+  readonly #block = new MessageBlock();
+  readonly #answers: NodeAnswers;
+  readonly #unwritten: UnwrittenSends | undefined;
+  /** By id, in arrival order. */
+  readonly #held = new NumberedEntries(nothingHeld);
+  /** The durable held messages. Names are unique here, or finishing one copy would close the other in the journal. */
+  readonly #named = new NameMap<Held>();
+  /** By node: ids of the messages not yet sent. */
+  readonly #unsent = new Map<string, IdQueue>();
+  /** By node: the other protocol messages to send, in order. */
+  readonly #said = new Map<string, NodeMessage[]>();
+  readonly #owed: OwedEnds;
+  readonly #lanes: LaneQueue;
+  readonly arrivals: MessageArrivals;
+  readonly departures: Departures;
+  /** Undefined without a journal. */
+  readonly durable: DurableArrivals | undefined;
+
+  constructor(dispatcher: Dispatcher, map: SectorMap, rows: AwayRows, ports: GatewayPorts) {
+    this.#dispatcher = dispatcher;
+    this.#map = map;
+    this.#rows = rows;
+    this.#ports = ports;
+    this.#writer = new MessageWriter(dispatcher);
+    // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
+    // messages to the next holder.
+    this.#owed = new OwedEnds((node) => (rows.areLeaving ? ports.wanted : ports.owes)(node));
+    this.#lanes = new LaneQueue(dispatcher);
+    this.departures = new Departures(dispatcher, rows);
+    const { journal } = dispatcher;
+    const lanes = this.#lanes;
+    const superseded = (name: DurableName): void => {
+      const held = this.#named.get(...name);
+      if (held !== undefined) this.#drop(held.id, held.slot);
+    };
+    this.#answers = new NodeAnswers(dispatcher, map, this.#owed, (...words) => this.say(...words));
+    this.durable = journal && new DurableArrivals(dispatcher, journal, lanes, superseded);
+    this.#unwritten =
+      journal && new UnwrittenSends(dispatcher, journal, ports.isCopied, (id) => this.#written(id));
+    const { durable } = this;
+    this.#returns = new MessageReturns(dispatcher, durable);
+    const back = (node: string, id: number): void => this.say(node, [NodeKind.BACK, [id]]);
+    this.arrivals = new MessageArrivals({
+      dispatcher,
+      map,
+      lanes,
+      durable,
+      owed: this.#owed,
+      whenCopied: (then) => this.#unwritten?.whenCopied(then),
+      back,
+    });
+  }
+
+  /** Number of outbound messages that other nodes have not finished. */
+  get held(): number {
+    return this.#held.size + this.departures.length;
+  }
+
+  /** Number of inbound messages that are not finished here. */
+  get owed(): number {
+    return this.#owed.size;
+  }
+
+  /** Whether every held message has a destination node, and every inbound message has been passed to its thread. */
+  get isSettled(): boolean {
+    if (!this.#lanes.isEmpty || this.departures.length > 0) return false;
+    return [...this.#held].every(([, { node }]) => node !== undefined);
+  }
+
+  take(slot: number): boolean {
+    const { view } = this.#dispatcher;
+    const { words } = view.custody;
+    const target = words[slot + SLOT_FRAME + FRAME_TARGET];
+    const sector = sectorOf(view.topology, target);
+    if (sector < 0) return false;
+    if (this.#handBack(slot)) return true;
+    const name = durableNameAt(view.custody, slot + SLOT_FRAME);
+    const isTaken =
+      name !== null &&
+      (this.durable?.left(name) === true || this.#named.get(...name)?.isTaken === true);
+    if (name !== null && !this.#makesWay(name, slot, isTaken)) return true;
+    const held = this.#hold(slot, sector);
+    held.name = name;
+    held.isTaken = isTaken;
+    if (name !== null) this.#named.set(...name, held);
+    held.counted = this.#rows.count(target, words[slot + SLOT_FRAME + FRAME_LENGTH], 1);
+    const isOfTurn = name !== null && this.#dependsOnCopy(name, slot, isTaken);
+    const sender = words[slot + SLOT_FRAME + FRAME_SOURCE];
+    held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
+    this.#route(held);
+    this.departures.begun(this.#held.size);
+    return true;
+  }
+
+  /** Whether a durable message could still be rolled back, or names sends that could (`nodes/replication/fenced-turns.ts`). */
+  #dependsOnCopy([origin]: DurableName, slot: number, isTaken: boolean): boolean {
+    if (!isTaken && !isOfMain(origin)) return true;
+    const { custody } = this.#dispatcher.view;
+    const at = slot + SLOT_FRAME;
+    const isProvisional =
+      (frameFlags(custody.words[at + FRAME_TYPE]) & FrameFlag.PROVISIONAL) !== 0;
+    return isProvisional || broughtSendsAt(custody, at).length > 0;
+  }
+
+  /** Whether to hold a durable message. Of two copies, keeps the one that records more of its turn's sends. */
+  #makesWay(name: DurableName, slot: number, isTaken: boolean): boolean {
+    const other = this.#named.get(...name);
+    if (other === undefined) {
+      const isDisowned = !isTaken && this.durable?.isDisowned(name) === true;
+      if (isDisowned) this.#end(0, slot);
+      return !isDisowned;
+    }
+    const { custody } = this.#dispatcher.view;
+    const sends = (at: number): number => broughtSendsAt(custody, at + SLOT_FRAME).length;
+    const isBetter = sends(slot) > sends(other.slot);
+    other.isTaken = isTaken;
+    if (isBetter) this.#drop(other.id, other.slot);
+    else this.#drop(0, slot);
+    return isBetter;
+  }
+
+  #hold(slot: number, sector: number): Held {
+    const id = this.#held.next;
+    const held = this.#held.add();
+    held.id = id;
+    held.slot = slot;
+    held.sector = sector;
+    held.node = undefined;
+    held.unsentTo = undefined;
+    return held;
+  }
+
+  /**
+   * Returns a message whose agent has left to the source node, if that still holds it. The source resends it to the new
+   * host and gets the reply. Messages that the source has released (durable or volatile) are forwarded from here.
+   */
+  #handBack(slot: number): boolean {
+    const { words, doubles } = this.#dispatcher.view.custody;
+    const at = slot + SLOT_FRAME;
+    const letGo = FrameFlag.DURABLE | FrameFlag.VOLATILE;
+    if ((frameFlags(words[at + FRAME_TYPE]) & letGo) !== 0) return false;
+    const owed = this.#owed.giveUp(doubles[(at >>> 1) + FRAME_OPERATION_F64]);
+    if (owed === undefined) return false;
+    this.say(owed.node, [NodeKind.BACK, [owed.id]]);
+    this.#end(0, slot);
+    return true;
+  }
+
+  /** Routes a held message to its sector's node or local thread. It waits if the sector has no host. */
+  #route(held: Held): void {
+    if (held.isUnwritten) return;
+    if (this.#map.isHere(held.sector)) {
+      held.node = undefined;
+      const { id } = held;
+      this.#lanes.place(() => this.#bringHome(id));
+      return;
+    }
+    const { node } = this.#map.hostOf(held.sector);
+    held.node = node;
+    if (node === undefined) return;
+    const { words } = this.#dispatcher.view.custody;
+    const type = words[held.slot + SLOT_FRAME + FRAME_TYPE];
+    if ((frameFlags(type) & FrameFlag.SHARED) !== 0) {
+      // That node has it from the shared cut and is responsible for it. The local journal has no entry for it.
+      words[held.slot + SLOT_FRAME + FRAME_TYPE] = type & ~(PROMISED << 16);
+      this.#end(held.id, held.slot);
+      return;
+    }
+    let unsent = this.#unsent.get(node);
+    if (unsent === undefined) {
+      unsent = new IdQueue();
+      this.#unsent.set(node, unsent);
+    }
+    unsent.push(held.id);
+    held.unsentTo = node;
+    this.#ports.wanted(node);
+  }
+
+  #written(id: number): void {
+    const held = this.#held.get(id);
+    if (held === undefined) return;
+    held.isUnwritten = false;
+    this.#route(held);
+  }
+
+  /** Journals the durable messages of a sector that starts here from the cut. False while the journal is full. */
+  promise(sector: number): boolean {
+    const held = [...this.#held].filter(([, one]) => one.sector === sector);
+    return held.every(([, { slot }]) => this.durable?.promise(slot) !== false);
+  }
+
+  /**
+   * Reroutes the unfinished messages of a sector that has moved, in arrival order. A durable message that another node
+   * has or is about to get waits for that node's report, because it may have been handled there.
+   */
+  moved(sector: number): void {
+    const { words } = this.#dispatcher.view.custody;
+    for (const [, held] of this.#held) {
+      if (held.sector !== sector) continue;
+      const at = held.slot + SLOT_FRAME;
+      // The agent's row now belongs to its thread, or to main again.
+      if (this.#map.isHere(sector)) held.counted = false;
+      else if (!held.counted)
+        held.counted = this.#rows.count(words[at + FRAME_TARGET], words[at + FRAME_LENGTH], 1);
+      const isDurable = (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) !== 0;
+      if (!isDurable || held.node === undefined) this.#route(held);
+    }
+  }
+
+  /** Delivers a held message whose agent is now local. Returns false if the lane is full. */
+  #bringHome(id: number): boolean {
+    const held = this.#held.get(id);
+    if (held === undefined || held.isUnwritten) return true;
+    const { slot } = held;
+    // The sector left again while this message waited for room.
+    if (!this.#map.isHere(held.sector)) {
+      if (held.node === undefined) this.#route(held);
+      return true;
+    }
+    const placed = this.#returns.place(slot);
+    if (placed === "full") return false;
+    if (placed === "unreadable") this.#bury(id, slot, DeadLetterCode.UNDECODABLE);
+    else this.#end(id, slot);
+    return true;
+  }
+
+  /**
+   * The next messages for a node: at most `most`, of about `bytes` in total. Encode them before the next call. The
+   * block of agent messages comes last.
+   */
+  next(node: string, most: number, bytes: number): NodeMessage[] {
+    const said = this.#said.get(node);
+    const out: NodeMessage[] = [];
+    let size = 0;
+    for (const message of said ?? []) {
+      if (out.length === most || size >= bytes) break;
+      size += sizeOf(message);
+      out.push(message);
+    }
+    said?.splice(0, out.length);
+    if (this.#owed.has(node) && out.length < most)
+      out.push([NodeKind.DONE, this.#owed.toSay(node, MAX_RUNS)]);
+    const block = this.#block;
+    block.clear();
+    const unsent = this.#unsent.get(node);
+    const room = most - out.length;
+    let written = 0;
+    while (unsent && unsent.length > 0 && written < room && size + block.length < bytes) {
+      const held = this.#held.get(unsent.shift());
+      // The message has finished, or its sector has moved.
+      if (held?.node !== node || held.unsentTo !== node) continue;
+      held.unsentTo = undefined;
+      if (this.#write(held)) written++;
+    }
+    if (written > 0) out.push([NodeKind.MESSAGES, block.content]);
+    return out;
+  }
+
+  /** The ids by which other nodes know these asks from main. */
+  idsOf(asks: readonly number[]): number[] {
+    const { custody, topology } = this.#dispatcher.view;
+    const { words, doubles } = custody;
+    return [...this.#held].flatMap(([id, { slot }]) => {
+      const at = slot + SLOT_FRAME;
+      const isMains = words[at + FRAME_SOURCE] === topology.orchestrator;
+      return isMains && asks.includes(doubles[(at >>> 1) + FRAME_OPERATION_F64]) ? [id] : [];
+    });
+  }
+
+  /** The inverse of `idsOf`: the local numbers of the asks that `node` sent with these ids. */
+  asksOf(node: string, ids: readonly number[]): number[] {
+    return this.#owed.numbersOf(node, ids);
+  }
+
+  /** Whether there is anything to send to a node. */
+  has(node: string): boolean {
+    const waiting = (this.#said.get(node)?.length ?? 0) + (this.#unsent.get(node)?.length ?? 0);
+    return waiting > 0 || this.#owed.has(node);
+  }
+
+  /** Appends a message to the block. Returns false if it became a dead letter instead. */
+  #write({ id, slot, sector }: Held): boolean {
+    const fault = this.#writer.write(this.#block, id, slot, this.#map.hostOf(sector).epoch);
+    if (fault !== undefined) {
+      this.#bury(id, slot, fault);
+      return false;
+    }
+    const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    // Volatile messages are delivered at most once, so nothing tracks them after this.
+    if ((frameFlags(type) & FrameFlag.VOLATILE) !== 0 && frameKind(type) !== FrameKind.ASK)
+      this.#end(id, slot);
+    return true;
+  }
+
+  /** See {@link DurableArrivals.disown}. */
+  disown(messages: readonly LeftMessage[]): void {
+    this.durable?.disown(messages);
+    for (const [id, { slot, name, isTaken }] of [...this.#held]) {
+      if (name !== null && !isTaken && this.durable?.isDisowned(name) === true) this.#end(id, slot);
+    }
+  }
+
+  /** This node was declared dead. Others may have finished its durable messages, so these wait for replication. */
+  withhold(): void {
+    const { words } = this.#dispatcher.view.custody;
+    for (const [id, held] of this.#held) {
+      if (held.name === null || held.isUnwritten) continue;
+      const sender = words[held.slot + SLOT_FRAME + FRAME_SOURCE];
+      held.isUnwritten = this.#unwritten?.keeps(id, sender, true) === true;
+      if (held.isUnwritten) held.node = undefined;
+    }
+  }
+
+  /** Ends these durable messages without delivering them, now or when they reach main. */
+  discard(messages: readonly CutMessage[]): void {
+    this.durable?.discard(messages);
+    for (const { origin, sequence } of messages) {
+      const held = this.#named.get(origin as number, sequence);
+      if (held !== undefined) this.#end(held.id, held.slot);
+    }
+  }
+
+  /** Queues a protocol message for a node, in order. */
+  say(node: string, message: NodeMessage): void {
+    let said = this.#said.get(node);
+    if (said === undefined) {
+      said = [];
+      this.#said.set(node, said);
+    }
+    said.push(message);
+    this.#ports.wanted(node);
+  }
+
+  /** A node is gone. Drops its queues and reroutes the messages held for it. */
+  gone(node: string): void {
+    this.#said.delete(node);
+    this.#owed.gone(node);
+    this.#unsent.delete(node);
+    for (const [, held] of this.#held) {
+      if (held.node !== node) continue;
+      held.node = undefined;
+      // The sector had already moved, and the message was waiting for the lost node's report.
+      if (this.#map.hostOf(held.sector).node !== node) this.#route(held);
+    }
+  }
+
+  /** Handles DONE from another node. `runs` holds the first and last id of each range. */
+  done(node: string, runs: readonly number[]): void {
+    for (let run = 0; run < runs.length; run += 2) {
+      const last = Math.min(runs[run + 1], this.#held.next - 1);
+      for (let id = runs[run]; id <= last; id++) {
+        const held = this.#held.get(id);
+        // Ignore a node that no longer has the sector. The new host gets the message again.
+        if (held?.node === node) this.#end(id, held.slot);
+      }
+    }
+  }
+
+  /** Handles BACK from another node. The messages are rerouted after a delay, when their sectors may be located. */
+  back(node: string, ids: readonly number[]): void {
+    const { wheel, nowMs } = this.#dispatcher;
+    const again = ids.filter((id) => this.#held.get(id)?.node === node);
+    const retry = (): void => {
+      for (const id of again) {
+        const held = this.#held.get(id);
+        if (held?.node === node) this.#route(held);
+      }
+    };
+    wheel.schedule(nowMs + 50, { onTimer: retry }, 0);
+  }
+
+  /** Handles ANSWER from another node. */
+  onAnswer(node: string, id: number, trinary: number, flags: number, bytes: Uint8Array): void {
+    const held = this.#held.get(id);
+    if (held === undefined || held.node !== node) return;
+    this.#answers.take(held.slot, trinary, flags, bytes);
+    this.#end(id, held.slot);
+  }
+
+  answered(ring: FrameMemory, word: number): boolean {
+    return this.#answers.give(ring, word);
+  }
+
+  finished(receipt: number): void {
+    this.#owed.finish(receipt);
+  }
+
+  /** Dead-letters the asks whose deadline has passed. */
+  sweep(nowMs: number): void {
+    const { words, doubles } = this.#dispatcher.view.custody;
+    for (const [id, { slot }] of this.#held) {
+      const at = slot + SLOT_FRAME;
+      const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
+      const isAsk = frameKind(words[at + FRAME_TYPE]) === FrameKind.ASK;
+      if (isAsk && deadlineMs !== 0 && deadlineMs <= nowMs)
+        this.#bury(id, slot, DeadLetterCode.EXPIRED);
+    }
+  }
+
+  #bury(id: number, slot: number, code: number): void {
+    this.#forget(id, slot);
+    this.#dispatcher.burials.bury(slot, code);
+  }
+
+  /** Finishes a held message that was handed on or completed remotely. */
+  #end(id: number, slot: number): void {
+    this.#forget(id, slot);
+    this.#dispatcher.ledger.counts[Count.HANDLED]++;
+    this.#dispatcher.finish(slot, true);
+  }
+
+  /** Drops a duplicate. This node has another copy, which stays open in the journal. */
+  #drop(id: number, slot: number): void {
+    this.#forget(id, slot);
+    this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE] &= ~(PROMISED << 16);
+    this.#end(0, slot);
+  }
+
+  #forget(id: number, slot: number): void {
+    const held = this.#held.take(id);
+    if (held === undefined) return;
+    if (held.name !== null) this.#named.take(...held.name);
+    if (held.counted) this.#uncount(slot);
+    this.departures.ended(this.#held.size);
+  }
+
+  #uncount(slot: number): void {
+    const { words } = this.#dispatcher.view.custody;
+    const at = slot + SLOT_FRAME;
+    this.#rows.count(words[at + FRAME_TARGET], words[at + FRAME_LENGTH], -1);
+  }
+}

@@ -1,0 +1,131 @@
+import { sectorOf } from "../../coordination/topology.ts";
+import { FRAME_LENGTH, FRAME_TARGET } from "../../mailbox/frame.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { DepartureQueue } from "../../actors/messaging/gateway.ts";
+import { MAX_WAITING_BYTES } from "../../actors/messaging/send-backlog.ts";
+import type { AwayRows } from "./remote-rows.ts";
+import { LaneQueue } from "./lane-queue.ts";
+
+/** Maximum messages held for other nodes. Beyond it, remote agents count as full. */
+const MAX_HELD = 32_768;
+/** Backpressure ends when the number held falls to this fraction of its peak. */
+const ROOM_AGAIN = 1 / 2;
+/** Memory overhead per queued message in addition to its frame, bytes. */
+const ENTRY_BYTES = 256;
+/** If no message finishes for this long, their receivers may themselves be blocked by backpressure, ms. */
+const PATIENCE_MS = 100;
+
+/**
+ * Overflow queue for messages to other nodes while main's custody is full. Left on their lanes they would block the
+ * completions of inbound messages behind them, which other nodes may need before they can finish ours.
+ *
+ * While anything is queued here, remote agents count as full. Their senders wait, so the queue holds no more than the
+ * lanes did. If no message finishes, however, those senders may be the receivers that would free main's custody. Their
+ * messages are then admitted until one finishes, or the queue reaches the threads' combined backlog limit.
+ */
+export class Departures implements DepartureQueue {
+  readonly #rows: AwayRows;
+  readonly #dispatcher: Dispatcher;
+  readonly #bulk: LaneQueue;
+  readonly #urgent: LaneQueue;
+  readonly #mostBytes: number;
+  /** Scratch frame through which queued messages are passed to main's inbox, one at a time. */
+  readonly #frame: FrameMemory;
+  #bytes = 0;
+  #held = 0;
+  /** Peak number held since backpressure began; 0 without backpressure. */
+  #mostHeld = 0;
+  /** A message has finished since the last check. */
+  #hasEnded = false;
+  /** No message has finished for `PATIENCE_MS`. */
+  #isStuck = false;
+  #looks = false;
+
+  constructor(dispatcher: Dispatcher, rows: AwayRows) {
+    this.#dispatcher = dispatcher;
+    this.#rows = rows;
+    this.#bulk = new LaneQueue(dispatcher);
+    this.#urgent = new LaneQueue(dispatcher);
+    const { threads, lanes } = dispatcher.plan;
+    this.#mostBytes = (threads - 1) * MAX_WAITING_BYTES;
+    const memory = new ArrayBuffer(lanes.bulkBytes);
+    this.#frame = {
+      words: new Int32Array(memory),
+      doubles: new Float64Array(memory),
+      bytes: new Uint8Array(memory),
+    };
+  }
+
+  get length(): number {
+    return this.#bulk.length + this.#urgent.length;
+  }
+
+  holdsBack(urgent: boolean): boolean {
+    return !(urgent ? this.#urgent : this.#bulk).isEmpty;
+  }
+
+  keep(
+    { words, bytes }: FrameMemory,
+    word: number,
+    urgent: boolean,
+    take: (frame: FrameMemory) => boolean,
+  ): boolean {
+    // At this size only urgent messages still arrive, and they can wait on their own lane.
+    if (this.#bytes >= 2 * this.#mostBytes) return false;
+    const length = words[word + FRAME_LENGTH];
+    const target = words[word + FRAME_TARGET];
+    const frame = bytes.slice(word * 4, word * 4 + length);
+    const isCounted =
+      sectorOf(this.#dispatcher.view.topology, target) >= 0 && this.#rows.count(target, length, 1);
+    this.#bytes += length + ENTRY_BYTES;
+    (urgent ? this.#urgent : this.#bulk).place(() => {
+      this.#frame.bytes.set(frame);
+      if (!take(this.#frame)) return false;
+      this.#bytes -= length + ENTRY_BYTES;
+      // Main now holds the message, and has counted it.
+      if (isCounted) this.#rows.count(target, length, -1);
+      if (this.#bytes === 0) this.#weigh();
+      return true;
+    });
+    this.#weigh();
+    return true;
+  }
+
+  /** A message was added. `held` is the new total. */
+  begun(held: number): void {
+    this.#held = held;
+    if (held >= MAX_HELD) this.#weigh();
+  }
+
+  /** A message has finished. `held` is the new total. */
+  ended(held: number): void {
+    this.#held = held;
+    this.#hasEnded = true;
+    this.#isStuck = false;
+    if (this.#mostHeld > 0) this.#weigh();
+  }
+
+  /** Updates the backpressure state. */
+  #weigh(): void {
+    const held = this.#held;
+    if (held >= MAX_HELD || this.#bytes > 0) this.#mostHeld = Math.max(this.#mostHeld, held, 1);
+    else if (held <= this.#mostHeld * ROOM_AGAIN) this.#mostHeld = 0;
+    const isFull = this.#mostHeld > 0;
+    this.#rows.setFull(isFull && !(this.#isStuck && this.#bytes < this.#mostBytes));
+    if (isFull && !this.#looks) this.#lookLater();
+  }
+
+  #lookLater(): void {
+    this.#looks = true;
+    this.#hasEnded = false;
+    const { wheel, nowMs } = this.#dispatcher;
+    wheel.schedule(nowMs + PATIENCE_MS, { onTimer: () => this.#look() }, 0);
+  }
+
+  #look(): void {
+    this.#looks = false;
+    this.#isStuck = !this.#hasEnded;
+    this.#weigh();
+  }
+}

@@ -1,0 +1,402 @@
+import { FRAME_CREATED_F64, FRAME_OPERATION_F64 } from "../../mailbox/frame.ts";
+import {
+  OperationFlag,
+  REPORT_PLANNED_F64,
+  REPORT_TAKEN_F64,
+} from "../../mailbox/operation-frame.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import { GateState } from "../../thread/wave-gate.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Gather, GatherEnd, SectorShare } from "../../operations/orchestrator/gather.ts";
+import type { GatherAbout, GatherRelay, Gathers } from "../../operations/orchestrator/scatter-gather.ts";
+import type { NodeGateway } from "./node-gateway.ts";
+import {
+  MOST_BYTES,
+  NodeKind,
+  type NodeMessage,
+  type SentAbout,
+  type SentPlan,
+  type ShareTuple,
+  type WhomTuple,
+} from "../transport/node-message.ts";
+import { bytesOf, wordsOf } from "./operation-records.ts";
+import type { SectorMap } from "./sector-map.ts";
+import { TakenOperations } from "./inbound-operations.ts";
+
+/** Polling interval for a wave's gate, ms. */
+const LOOK_MS = 2;
+/** Size limit for the bitmaps in one message, bytes. */
+const MAX_SHARE_BYTES = 256 * 1024;
+/** Delay before resending a part that a node could not accept yet, ms. */
+const AGAIN_MS = 50;
+/** Maximum lost nodes whose operations may still be resumed. */
+const MAX_LOST = 64;
+/** Flags that apply only on the originating node. */
+const OWN_FLAGS = OperationFlag.JOURNALED | OperationFlag.CARRIED;
+/** Stands for this node when it resumes an operation in which it has parts itself. */
+export const HERE = "";
+
+/** A local operation with parts on other nodes. */
+interface Sent {
+  readonly gather: Gather;
+  readonly about: GatherAbout | undefined;
+  /** Encoded when it is first sent. */
+  payload: Uint8Array | undefined;
+  /** By sector: the node that has its part. */
+  readonly nodeOf: Map<number, string>;
+  /** Parts to send together at the end of the cycle. */
+  readonly waiting: Map<string, SectorShare[]>;
+  /** Nodes that could resume the operation. */
+  readonly keepers: Set<string>;
+  /** The last gate state that was sent. */
+  told: number;
+  /** The operation's previous owner, until the takeover is announced. */
+  adopted: AdoptedOperation | undefined;
+}
+
+/** A lost node's operation that this node resumes. */
+export interface AdoptedOperation {
+  /** The originating node, and its number for the operation. */
+  readonly from: string;
+  readonly operation: number;
+  /** The hosts of the parts still running. */
+  readonly hosts: ReadonlyMap<number, string>;
+  /** Other nodes that have a record of it. */
+  readonly keepers: readonly string[];
+  /** Enough sectors had confirmed. */
+  readonly isOpen: boolean;
+}
+
+/**
+ * Runs operations across nodes. Each node gets the parts for its sectors, schedules them by its own estimates, and
+ * forwards its sectors' reports, which are counted here like local ones. At least one other node has everything needed
+ * to resume the operation.
+ *
+ * When a sector moves, its part follows with its progress: finished agents are not asked again, interrupted ones are,
+ * and READY ones act on the new node. If the node dies instead, agents that had acted without being reported are asked
+ * twice.
+ */
+export class RelayedOperations implements GatherRelay {
+  readonly #dispatcher: Dispatcher;
+  readonly #gathers: Gathers;
+  readonly #gateway: NodeGateway;
+  readonly #map: SectorMap;
+  readonly #wire = new PayloadCodec();
+  readonly #sent = new Map<number, Sent>();
+  /** Operations with something to send at the end of the cycle. */
+  readonly #due = new Set<Sent>();
+  readonly #adopted = new Map<number, AdoptedOperation>();
+  /** The operations started by other nodes. */
+  readonly taken: TakenOperations;
+  /** Lost nodes whose operations have not been taken over yet. */
+  readonly lost: Set<string> = new Set();
+  /** Messages from this node to itself. */
+  #own: NodeMessage[] = [];
+
+  constructor(dispatcher: Dispatcher, gathers: Gathers, gateway: NodeGateway, map: SectorMap) {
+    this.#dispatcher = dispatcher;
+    this.#gathers = gathers;
+    this.#gateway = gateway;
+    this.#map = map;
+    const say = (node: string, message: NodeMessage): void => this.#say(node, message);
+    this.taken = new TakenOperations({ dispatcher, gathers, map, say });
+  }
+
+  began(gather: Gather, about: GatherAbout | undefined): void {
+    if (about === undefined || gather.plan.isPart === true) return;
+    const sent = this.#begin(gather, about);
+    const adopted = this.#adopted.get(gather.operation);
+    if (adopted === undefined) return;
+    this.#adopted.delete(gather.operation);
+    sent.adopted = adopted;
+    for (const [sector, node] of adopted.hosts) sent.nodeOf.set(sector, node);
+    for (const node of adopted.keepers) sent.keepers.add(node);
+    // The node that counted the confirmations is gone. No agent has received the operation, and none will.
+    if (!adopted.isOpen) this.#gathers.failGate(gather);
+  }
+
+  /** Marks the operation that starts next under this number as taken over from a lost node. */
+  adopt(operation: number, adopted: AdoptedOperation): void {
+    this.#adopted.set(operation, adopted);
+  }
+
+  #begin(gather: Gather, about: GatherAbout | undefined): Sent {
+    const sent: Sent = {
+      gather,
+      about,
+      payload: undefined,
+      nodeOf: new Map(),
+      waiting: new Map(),
+      keepers: new Set(),
+      told: GateState.WAITING,
+      adopted: undefined,
+    };
+    this.#sent.set(gather.operation, sent);
+    if (gather.plan.threshold > 0) this.#watchGate(sent);
+    this.#flushSoon(sent);
+    return sent;
+  }
+
+  send(gather: Gather, share: SectorShare): boolean {
+    const { node } = this.#map.hostOf(share.sector);
+    if (node === undefined) return false;
+    const sent = this.#sent.get(gather.operation) ?? this.#begin(gather, undefined);
+    sent.nodeOf.set(share.sector, node);
+    const waiting = sent.waiting.get(node);
+    if (waiting === undefined) sent.waiting.set(node, [share]);
+    else waiting.push(share);
+    share.sent = true;
+    this.#flushSoon(sent);
+    return true;
+  }
+
+  #flushSoon(sent: Sent): void {
+    if (this.#due.size === 0) this.#soon(() => this.#flush());
+    this.#due.add(sent);
+  }
+
+  #soon(act: () => void): void {
+    const { wheel, nowMs } = this.#dispatcher;
+    wheel.schedule(nowMs, { onTimer: act }, 0);
+  }
+
+  #flush(): void {
+    const due = [...this.#due];
+    this.#due.clear();
+    for (const sent of due) {
+      this.#sayHeir(sent);
+      for (const [node, shares] of sent.waiting) this.#sayParts(sent, node, shares);
+      sent.waiting.clear();
+      if (sent.about === undefined || sent.keepers.size > 0) continue;
+      const keeper = this.#map.anyNode;
+      if (keeper !== undefined) this.#sayParts(sent, keeper, []);
+    }
+  }
+
+  #sayHeir(sent: Sent): void {
+    if (sent.adopted === undefined) return;
+    const { from, operation, keepers } = sent.adopted;
+    sent.adopted = undefined;
+    for (const node of [HERE, ...keepers])
+      this.#say(node, [NodeKind.HEIR, from, operation, sent.gather.operation]);
+  }
+
+  /** A message to this node itself arrives in the next cycle, as if from another node. */
+  #say(node: string, message: NodeMessage): void {
+    if (node !== HERE) {
+      this.#gateway.say(node, message);
+      return;
+    }
+    if (this.#own.length === 0)
+      this.#soon(() => {
+        const own = this.#own;
+        this.#own = [];
+        for (const each of own) this.receive(HERE, each, 0);
+      });
+    this.#own.push(message);
+  }
+
+  #payloadOf(sent: Sent): Uint8Array {
+    if (sent.payload !== undefined) return sent.payload;
+    const { payload, facts } = sent.gather.plan;
+    const { codec } = this.#dispatcher;
+    const length = codec.encodeKeyed([payload, facts]);
+    sent.payload = codec.bytes.slice(0, length);
+    return sent.payload;
+  }
+
+  #sayParts(sent: Sent, node: string, shares: readonly SectorShare[]): void {
+    const { gather } = sent;
+    const { plan, operation } = gather;
+    const payload = this.#payloadOf(sent);
+    if (payload.length > MOST_BYTES) {
+      const { log } = this.#dispatcher.ports;
+      log.error({ operation, bytes: payload.length }, "an operation is too long for other nodes");
+      return;
+    }
+    const words: SentPlan = {
+      root: plan.root ?? null,
+      createdMs: plan.createdMs,
+      arrivalMs: plan.arrivalMs,
+      closeMs: plan.closeMs,
+      deadlineMs: plan.deadlineMs,
+      readyBy: plan.readyBy,
+      priority: plan.priority,
+      flags: plan.flags & ~OWN_FLAGS,
+      gated: plan.threshold > 0 && this.#gateOf(gather) === GateState.WAITING,
+      requiresLow: plan.requiresLow,
+      requiresHigh: plan.requiresHigh,
+    };
+    let bytes = 0;
+    let some: ShareTuple[] = [];
+    const say = (): void => {
+      this.#gateway.say(node, [NodeKind.OPERATION, operation, words, payload, some]);
+      some = [];
+      bytes = 0;
+    };
+    for (const { sector, map, maps, carried } of shares) {
+      const { epoch } = this.#map.hostOf(sector);
+      some.push([sector, epoch, bytesOf(map), carried ? bytesOf(maps) : null]);
+      bytes += map.byteLength + (carried ? maps.byteLength : 0);
+      if (bytes > MAX_SHARE_BYTES) say();
+    }
+    if (some.length > 0 || shares.length === 0) say();
+    this.#sayRecord(sent, node);
+  }
+
+  /** Sends a node, once, the remaining data that it would need to resume the operation. */
+  #sayRecord({ gather, about, keepers }: Sent, node: string): void {
+    if (about === undefined || keepers.has(node)) return;
+    keepers.add(node);
+    const { operation, plan, shares } = gather;
+    const whole: SentAbout = {
+      ...about,
+      messageId: plan.facts.messageId,
+      isJournaled: (plan.flags & OperationFlag.JOURNALED) !== 0,
+    };
+    let bytes = 0;
+    let whom: WhomTuple[] = [];
+    const say = (): void => {
+      this.#gateway.say(node, [NodeKind.RECORD, operation, whole, whom]);
+      whom = [];
+      bytes = 0;
+    };
+    for (const { sector, map, selected, agents } of shares.values()) {
+      const isAll = selected === agents;
+      whom.push([sector, isAll ? null : bytesOf(map)]);
+      if (!isAll) bytes += map.byteLength;
+      if (bytes > MAX_SHARE_BYTES) say();
+    }
+    if (whom.length > 0) say();
+  }
+
+  #gateOf({ gate, operation }: Gather): number {
+    return this.#dispatcher.view.gates.state(gate, operation);
+  }
+
+  /** Notifies the nodes when the gate leaves the waiting state. */
+  #watchGate(sent: Sent): void {
+    const { wheel, nowMs } = this.#dispatcher;
+    const { operation } = sent.gather;
+    if (this.#sent.get(operation) !== sent || sent.told !== GateState.WAITING) return;
+    const state = this.#gateOf(sent.gather);
+    if (state === GateState.WAITING) {
+      wheel.schedule(nowMs + LOOK_MS, { onTimer: () => this.#watchGate(sent) }, 0);
+      return;
+    }
+    sent.told = state;
+    for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
+      this.#say(node, [NodeKind.GATE, operation, state]);
+  }
+
+  ended({ operation }: Gather, end: GatherEnd): void {
+    const sent = this.#sent.get(operation);
+    if (sent === undefined) return;
+    this.#sent.delete(operation);
+    this.#due.delete(sent);
+    // The operation continues without this node, as if the node were lost.
+    if (end === "mesh-stopped") return;
+    for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
+      this.#say(node, [NodeKind.OVER, operation]);
+  }
+
+  /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */
+  gone(node: string): void {
+    this.lost.add(node);
+    const [oldest] = this.lost;
+    if (this.lost.size > MAX_LOST) this.lost.delete(oldest);
+  }
+
+  /** Resends the unfinished parts of a moved sector to its new host, with their reported progress. */
+  moved(sector: number): void {
+    const host = this.#map.isHere(sector) ? HERE : this.#map.hostOf(sector).node;
+    for (const gather of this.#gathers.all) {
+      const share = gather.shares.get(sector);
+      // For another node's operation, that node resends the part.
+      if (gather.plan.isPart === true || share === undefined || share.final || !share.sent)
+        continue;
+      const nodeOf = this.#sent.get(gather.operation)?.nodeOf;
+      if ((nodeOf?.get(sector) ?? HERE) === host) continue;
+      nodeOf?.delete(sector);
+      this.#gathers.sendAgain(gather, share);
+    }
+  }
+
+  /** Handles a message about operations, or returns false for any other. `offsetMs` is the node's clock minus ours. */
+  receive(node: string, message: NodeMessage, offsetMs: number): boolean {
+    switch (message[0]) {
+      case NodeKind.REPORT:
+        this.#report(node, message[1], message[2], message[3], offsetMs);
+        return true;
+      case NodeKind.VALUE:
+        this.#gathers.onResponse(
+          message[2],
+          message[1],
+          message[3],
+          this.#wire.decodeBytes(message[4]),
+        );
+        return true;
+      case NodeKind.CONFIRMED:
+        this.#confirmed(node, message[1], message[2]);
+        return true;
+      case NodeKind.STANDS:
+        if (this.#sent.get(message[1])?.nodeOf.get(message[2]) === node)
+          this.#gathers.onStanding(message[1], message[2], wordsOf(message[3]), message[4]);
+        return true;
+      case NodeKind.UNTAKEN:
+        this.#untaken(node, message[1], message[2]);
+        return true;
+      default:
+        return this.taken.receive(node, message, offsetMs);
+    }
+  }
+
+  #untaken(node: string, operation: number, sectors: readonly number[]): void {
+    const { wheel, nowMs } = this.#dispatcher;
+    const again = (): void => {
+      const sent = this.#sent.get(operation);
+      for (const sector of sectors) {
+        const share = sent?.gather.shares.get(sector);
+        if (share === undefined || share.final || sent?.nodeOf.get(sector) !== node) continue;
+        sent.nodeOf.delete(sector);
+        this.#gathers.sendAgain(sent.gather, share);
+      }
+    };
+    wheel.schedule(nowMs + AGAIN_MS, { onTimer: again }, 0);
+  }
+
+  #confirmed(node: string, operation: number, sectors: readonly number[]): void {
+    const sent = this.#sent.get(operation);
+    if (sent === undefined) return;
+    const { view, nowMs } = this.#dispatcher;
+    for (const sector of sectors) {
+      if (sent.nodeOf.get(sector) !== node) continue;
+      if (view.gates.confirm(sent.gather.gate, operation, sector, nowMs)) view.lanes.wakeAll();
+    }
+  }
+
+  #report(
+    node: string,
+    operation: number,
+    sector: number,
+    frame: Uint8Array,
+    offsetMs: number,
+  ): void {
+    // Ignore reports from a node that no longer has the sector.
+    if (this.#sent.get(operation)?.nodeOf.get(sector) !== node) return;
+    const memory = memoryOf(frame);
+    const { doubles } = memory;
+    doubles[FRAME_OPERATION_F64] = operation;
+    for (const field of [FRAME_CREATED_F64, REPORT_PLANNED_F64, REPORT_TAKEN_F64])
+      if (doubles[field] !== 0) doubles[field] -= offsetMs;
+    this.#gathers.onReport(memory, 0);
+  }
+}
+
+function memoryOf(frame: Uint8Array): FrameMemory {
+  const bytes = new Uint8Array((frame.length + 7) & ~7);
+  bytes.set(frame);
+  const { buffer } = bytes;
+  return { bytes, words: new Int32Array(buffer), doubles: new Float64Array(buffer) };
+}

@@ -1,0 +1,113 @@
+import { sectorOf } from "../../coordination/topology.ts";
+import {
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  frameTrinary,
+} from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
+import { MOST_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
+import type { OwedEnds } from "./pending-acks.ts";
+import type { SectorMap } from "./sector-map.ts";
+
+/** Routes replies between local and remote agents, in both directions. */
+export class NodeAnswers {
+  readonly #dispatcher: Dispatcher;
+  readonly #map: SectorMap;
+  readonly #owed: OwedEnds;
+  readonly #say: (node: string, message: NodeMessage) => void;
+  readonly #wire = PayloadCodec.forwarding();
+
+  constructor(
+    dispatcher: Dispatcher,
+    map: SectorMap,
+    owed: OwedEnds,
+    say: (node: string, message: NodeMessage) => void,
+  ) {
+    this.#dispatcher = dispatcher;
+    this.#map = map;
+    this.#owed = owed;
+    this.#say = say;
+  }
+
+  /** Delivers a remote reply to the sender of the ask in a slot of main's custody. */
+  take(slot: number, trinary: number, flags: number, bytes: Uint8Array): void {
+    const value = this.#wire.decodeBytes(bytes);
+    const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    if (frameKind(type) === FrameKind.ASK) this.#relay(slot, trinary, flags, value);
+    else this.#replyControl(slot, value);
+  }
+
+  #relay(slot: number, trinary: number, flags: number, value: unknown): void {
+    const { answers } = this.#dispatcher;
+    try {
+      answers.relay(slot, trinary, flags, value);
+    } catch (error) {
+      // The reply can be too long here if the shape table is full. Fail only this ask, not the messages after it.
+      answers.refuse(slot, FrameFlag.FAILED, String(error));
+    }
+  }
+
+  #replyControl(slot: number, value: unknown): void {
+    const { view, outbox, asks } = this.#dispatcher;
+    const { words, doubles } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const asker = words[at + FRAME_SOURCE];
+    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    if (id === 0) return;
+    if (asker === view.topology.orchestrator) asks.resolve(id, { state: 1, value });
+    else outbox.replyControl(words[at + FRAME_TARGET], asker, id, value);
+  }
+
+  /** Handles a reply on one of main's lanes. False if it is for neither a remote agent nor a departing one. */
+  give(ring: FrameMemory, word: number): boolean {
+    const { words, doubles } = ring;
+    const number = doubles[(word >>> 1) + FRAME_OPERATION_F64];
+    if (number < GATEWAY_IDS) return this.#passOn(ring, word);
+    const owed = this.#owed.answered(number);
+    if (owed !== undefined) {
+      const type = words[word + FRAME_TYPE];
+      let length: number;
+      let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
+      try {
+        length = this.#wire.encode(this.#dispatcher.inbox.decodeAt(words, ring.bytes, word));
+        if (length > MOST_BYTES)
+          throw new RangeError(`an answer of ${length} bytes is too long for another node`);
+      } catch (error) {
+        length = this.#wire.encode(String(error));
+        flags = FrameFlag.FAILED;
+      }
+      const value = this.#wire.bytes.slice(0, length);
+      this.#say(owed.node, [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value]);
+    }
+    return true;
+  }
+
+  /** Forwards a reply to an agent whose sector is leaving. Main treats it as remote, but it still waits here. */
+  #passOn(ring: FrameMemory, word: number): boolean {
+    const { view } = this.#dispatcher;
+    const target = ring.words[word + FRAME_TARGET];
+    const sector = sectorOf(view.topology, target);
+    if (sector < 0) return false;
+    const { lanes } = view;
+    const lane = lanes.bulkTo[this.#map.homeOf(sector)];
+    const length = ring.words[word + FRAME_LENGTH];
+    const to = lane?.tryClaim(length) ?? FULL;
+    // Drop the reply if there is no room. Replies may be lost.
+    if (lane === undefined || to === FULL) return true;
+    const from = word * 4;
+    lane.draft.bytes.set(ring.bytes.subarray(from, from + length), to * 4);
+    this.#dispatcher.outbox.dirty = true;
+    return true;
+  }
+}

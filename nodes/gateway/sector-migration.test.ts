@@ -1,0 +1,77 @@
+import { assert, test } from "vitest";
+import { MeshStoppedError } from "../../api/actor/errors.ts";
+import { RouteMark } from "../../coordination/routes.ts";
+import { twoThreads } from "../../test/two-threads.ts";
+import type { Request } from "../../runtime/dispatch/control-handler.ts";
+import type { ShardRequests } from "../../actors/messaging/control-sender.ts";
+import { AwayRows } from "./remote-rows.ts";
+import { NodeGateway } from "./node-gateway.ts";
+import { SectorMap } from "./sector-map.ts";
+import { SectorMoves } from "./sector-migration.ts";
+
+const SECTOR = 1;
+const STATES = [{ from: 4, to: 6, states: [[4, "of the lost node"]] as const }];
+
+/** Takes a sector over while its worker answers so; gives its orders, and whether it has the sector then. */
+async function takeOver(
+  answer: (order: number) => unknown,
+  holds = (_orders: number): boolean => true,
+): Promise<{ readonly orders: readonly string[]; readonly isHere: boolean }> {
+  const { main } = await twoThreads({});
+  const map = new SectorMap(main.view, main.plan.threads);
+  map.place(SECTOR, false);
+  const rows = new AwayRows(main.plan, main.view, map, () => {});
+  const gateway = new NodeGateway(main, map, rows, { wanted() {}, owes() {} });
+  const orders: string[] = [];
+  const ask = async (_lead: number, { verb }: Request): Promise<unknown> => {
+    orders.push(verb);
+    return answer(orders.length);
+  };
+  const requests = { ask } as unknown as ShardRequests;
+  const later = (): never => assert.fail("nothing is to be waited for");
+  const moves = new SectorMoves({ dispatcher: main, requests, later, map, rows, gateway });
+  const tenure = { holds: () => holds(orders.length), settle: async () => true };
+  await moves.takeOver(SECTOR, 1, STATES, tenure);
+  return { orders, isHere: map.isHere(SECTOR) };
+}
+
+test("no agent begins before its worker has taken its state, however often that is replaced", async () => {
+  const { orders, isHere } = await takeOver((order) => (order < 9 ? undefined : {}));
+  assert.deepEqual(orders, [...Array(9).fill("adopt"), "move-in", "move-in"]);
+  assert.isTrue(isHere);
+});
+
+test("a sector that is another's before its states are taken does not begin", async () => {
+  const { orders, isHere } = await takeOver(
+    () => undefined,
+    (count) => count < 3,
+  );
+  assert.deepEqual(orders, ["adopt", "adopt", "adopt"]);
+  assert.isFalse(isHere);
+});
+
+test("nor does one whose mesh stops meanwhile", async () => {
+  const { orders, isHere } = await takeOver(() => Promise.reject(new MeshStoppedError()));
+  assert.deepEqual(orders, ["adopt"]);
+  assert.isFalse(isHere);
+});
+
+test("what waits at who is frozen by itself does not hold up the others of their sector", async () => {
+  const { main } = await twoThreads({});
+  const map = new SectorMap(main.view, main.plan.threads);
+  const rows = new AwayRows(main.plan, main.view, map, () => {});
+  const gateway = new NodeGateway(main, map, rows, { wanted() {}, owes() {} });
+  const requests = { ask: async () => ({}) } as unknown as ShardRequests;
+  let looks = 0;
+  const later = (_ms: number, act: () => void): (() => void) => {
+    looks++;
+    act();
+    return () => {};
+  };
+  const moves = new SectorMoves({ dispatcher: main, requests, later, map, rows, gateway });
+  map.place(SECTOR, true);
+  main.view.registry.queueDepth[4] = 1;
+  main.view.routes.marks[4] = RouteMark.FROZEN;
+  await moves.giveUp(SECTOR, 100);
+  assert.equal(looks, 2);
+});

@@ -1,0 +1,307 @@
+import { MeshStoppedError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { RouteMark } from "../../coordination/routes.ts";
+import { leadOf } from "../../coordination/topology.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
+import { REQUEST_MS, type ShardRequests } from "../../actors/messaging/control-sender.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { AwayRows } from "./remote-rows.ts";
+import { type DurablePast, NO_PAST } from "./inbound-durable.ts";
+import type { NodeGateway } from "./node-gateway.ts";
+import type { SectorHost, SectorMap } from "./sector-map.ts";
+
+/** Polling interval while agents drain, ms. */
+const LOOK_MS = 10;
+/** Consecutive checks that must find the sector idle. */
+const LOOKS = 2;
+/** Attempts to send a command to a worker, before leaving it to the worker's replacement. */
+const TRIES = 6;
+/** The longest wait for a worker's answer about states, ms. */
+const LONGEST_REQUEST_MS = 600_000;
+/** Retry delay after a worker had no room for states, ms. */
+const UNFIT_MS = 1_000;
+
+/** The states of a range of agents, in transit between nodes. Agents without state are omitted. */
+export interface StateChunk {
+  readonly from: number;
+  readonly to: number;
+  readonly states: readonly SavedState[];
+}
+
+/** What a sector's agents start from: the given states, this node's own earlier ones, or the cut's. */
+export type SectorStart = readonly StateChunk[] | "own" | "cut";
+
+/** The lease under which a sector starts here. */
+export interface Tenure {
+  /** Whether this node still holds it. */
+  holds(): boolean;
+  /** Resolves when the agents' states would survive the loss of this node, or with false if the sector was lost. */
+  settle(): Promise<boolean>;
+}
+
+/** Observes sectors that arrive on this node or leave it. */
+export interface SectorListener {
+  /**
+   * A sector is arriving, and this node does not know its population: it has neither run it nor heard from its host.
+   */
+  coming(sector: number): void;
+  /** The sector's agents are about to start, and are not reachable yet. */
+  came(sector: number): void;
+  /** The sector's agents are draining, and are no longer reachable. */
+  went(sector: number): void;
+}
+
+/** Dependencies of {@link SectorMoves}. */
+export interface MovePorts {
+  readonly dispatcher: Dispatcher;
+  readonly requests: ShardRequests;
+  readonly later: Later;
+  readonly map: SectorMap;
+  readonly rows: AwayRows;
+  readonly gateway: NodeGateway;
+  readonly listener?: () => SectorListener | undefined;
+}
+
+/**
+ * Migrates sectors to and from this node while it runs.
+ *
+ * A turn that outlasts the drain is cut off, and its message is handled again on the new node.
+ */
+export class SectorMoves {
+  readonly #ports: MovePorts;
+
+  constructor(ports: MovePorts) {
+    this.#ports = ports;
+  }
+
+  /**
+   * Starts a sector's agents here under a lease with this epoch. Resolves when they are ready and have received the
+   * messages held for them. No agent starts before its worker has its state and the lease is settled.
+   */
+  async takeOver(
+    sector: number,
+    epoch: number,
+    states: SectorStart,
+    tenure: Tenure,
+    past: DurablePast = NO_PAST,
+  ): Promise<void> {
+    const { map, rows, gateway, dispatcher } = this.#ports;
+    map.setHost(sector, { node: undefined, epoch });
+    map.placeLeads(sector, true);
+    const learned = gateway.durable?.learn(sector, past.finished);
+    if (states === "cut") await this.#promise(sector, tenure);
+    else if (states !== "own" && !rows.isHeardOf(sector)) this.#ports.listener?.()?.coming(sector);
+    const isTaken = typeof states === "string" || (await this.#adopt(states, tenure));
+    await learned;
+    if (!isTaken || !(await tenure.settle())) {
+      map.placeLeads(sector, false);
+      return;
+    }
+    rows.prepare(sector, states === "cut");
+    this.#ports.listener?.()?.came(sector);
+    map.place(sector, true);
+    // This arrives before the messages, because commands use the urgent lane, which is read first.
+    const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
+    const started = this.#orderAll(sector, "move-in", kind);
+    // Adopt these first. They are the oldest, and other nodes' copies do not record what their turns already sent.
+    for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
+    gateway.moved(sector);
+    dispatcher.nudge();
+    await started;
+  }
+
+  /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
+  async #promise(sector: number, tenure: Tenure): Promise<void> {
+    const { gateway, dispatcher } = this.#ports;
+    while (tenure.holds() && !gateway.promise(sector)) {
+      dispatcher.nudge();
+      await this.#wait(LOOK_MS);
+    }
+    await gateway.durable?.written();
+  }
+
+  /** Another node now has the sector, or none does. Reroutes the messages held for it. */
+  moved(sector: number, host: SectorHost): void {
+    const { map, rows, gateway } = this.#ports;
+    const before = map.hostOf(sector);
+    map.setHost(sector, host);
+    if (map.isHere(sector)) return;
+    // Same host, possibly under a new epoch: messages in flight must not be sent twice.
+    if (host.node !== undefined && host.node === before.node) return;
+    if (host.node === undefined) rows.vacate(sector);
+    else rows.leaveTo(sector);
+    gateway.moved(sector);
+  }
+
+  /**
+   * Drains a sector's agents for up to `drainMs`, then stops them. Unhandled messages, and all new ones from the start
+   * of the call, are held for the next holder. Returns the agents' final states. `keep` receives them before the stop
+   * is journaled, because other nodes may have to continue from the journal.
+   */
+  async giveUp(
+    sector: number,
+    drainMs: number,
+    keep?: (states: readonly StateChunk[]) => Promise<void>,
+  ): Promise<readonly StateChunk[]> {
+    const { map, rows, gateway } = this.#ports;
+    if (!map.isHere(sector)) return [];
+    rows.setLeaving(sector, true);
+    map.setHost(sector, { node: undefined, epoch: map.hostOf(sector).epoch });
+    map.place(sector, false);
+    this.#ports.listener?.()?.went(sector);
+    await this.#quiet(sector, drainMs);
+    const states = await this.lastStates(sector);
+    await keep?.(states);
+    map.letPass(sector, this.#ports.dispatcher.ports.clock.nowMs());
+    await this.#orderAll(sector, "move-out", "none");
+    rows.setLeaving(sector, false);
+    // The sector has come back in the meantime.
+    if (map.isHere(sector)) return [];
+    map.placeLeads(sector, false);
+    rows.vacate(sector);
+    gateway.moved(sector);
+    return states;
+  }
+
+  /** The final states of a sector's agents, in chunks that each fit into one message. The agents then run no turns. */
+  lastStates(sector: number): Promise<readonly StateChunk[]> {
+    return this.#states(sector, true);
+  }
+
+  /** Like `lastStates`, but the agents keep running. Rejects if a state cannot be read. */
+  async currentStates(sector: number): Promise<readonly StateChunk[]> {
+    return this.#ports.map.isHere(sector) ? this.#states(sector, false) : [];
+  }
+
+  async #states(sector: number, isLast: boolean): Promise<readonly StateChunk[]> {
+    const { topology } = this.#ports.dispatcher.view;
+    const { clustersPerSector, agentsPerCluster } = topology;
+    const first = sector * clustersPerSector;
+    const chunks = Array.from({ length: clustersPerSector }, async (_, i) => {
+      const from = (first + i) * agentsPerCluster;
+      return this.#statesOf(from, from + agentsPerCluster, isLast);
+    });
+    const all = (await Promise.all(chunks)).flat();
+    // If any agent has state, include the empty chunks too, so that they override older states.
+    return all.some(({ states }) => states.length > 0) ? all : [];
+  }
+
+  /** Splits the range in halves if it is too large for one message. Omits a final state that is too large alone. */
+  async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
+    const { dispatcher, requests } = this.#ports;
+    const { topology } = dispatcher.view;
+    const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
+    try {
+      const request = { verb: "states", from, to, isLast } as const;
+      let answer: unknown;
+      // No answer does not mean no states: the worker is busy, or is being replaced.
+      for (let timeoutMs = REQUEST_MS; answer === undefined; timeoutMs = longer(timeoutMs))
+        answer = await requests.ask(lead, request, timeoutMs);
+      const states = (answer as { states?: readonly SavedState[] }).states ?? [];
+      return [{ from, to, states }];
+    } catch (error) {
+      if (to - from > 1) {
+        const middle = (from + to) >>> 1;
+        const first = await this.#statesOf(from, middle, isLast);
+        return [...first, ...(await this.#statesOf(middle, to, isLast))];
+      }
+      if (!isLast) throw error;
+      dispatcher.ports.log.warn({ agent: from, error: String(error) }, "a state does not move");
+      return [];
+    }
+  }
+
+  /** Passes states to their workers. Returns false if the sector was lost or the mesh is stopping. */
+  async #adopt(chunks: readonly StateChunk[], tenure: Tenure): Promise<boolean> {
+    const taken = await Promise.all(chunks.map((chunk) => this.#adoptOne(chunk, tenure)));
+    return taken.every(Boolean);
+  }
+
+  async #adoptOne(chunk: StateChunk, tenure: Tenure): Promise<boolean> {
+    const { dispatcher, requests } = this.#ports;
+    const { log } = dispatcher.ports;
+    const { topology } = dispatcher.view;
+    const { from, to, states } = chunk;
+    const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
+    // Double the timeout each time, because unread requests stay in the worker's lane.
+    for (let timeoutMs = REQUEST_MS; tenure.holds(); timeoutMs = longer(timeoutMs)) {
+      try {
+        const answer = await requests.ask(lead, { verb: "adopt", ...chunk }, timeoutMs);
+        if (answer !== undefined) return true;
+        log.warn({ agent: from }, "a worker has not taken the states of its agents yet");
+      } catch (error) {
+        if (error instanceof MeshStoppedError) return false;
+        if (error instanceof PayloadTooLargeError && to - from > 1) {
+          const middle = (from + to) >>> 1;
+          const first = states.filter(([agent]) => agent < middle);
+          const second = { from: middle, to, states: states.slice(first.length) };
+          return this.#adopt([{ from, to: middle, states: first }, second], tenure);
+        }
+        log.error({ agent: from, error: String(error) }, "a sector waits: states do not fit here");
+        await this.#wait(UNFIT_MS);
+      }
+    }
+    return false;
+  }
+
+  async #quiet(sector: number, drainMs: number): Promise<void> {
+    const { dispatcher } = this.#ports;
+    const { clock } = dispatcher.ports;
+    const endMs = clock.nowMs() + drainMs;
+    for (let looks = 0; looks < LOOKS && clock.nowMs() < endMs; ) {
+      looks = this.#isIdle(sector) ? looks + 1 : 0;
+      await this.#wait(LOOK_MS);
+    }
+  }
+
+  #isIdle(sector: number): boolean {
+    const { dispatcher, map } = this.#ports;
+    const { view, plan } = dispatcher;
+    const { queueDepth, currentSinceMs } = view.registry;
+    const { marks } = view.routes;
+    const { agentsPerSector } = view.topology;
+    const from = sector * agentsPerSector;
+    const to = from + agentsPerSector;
+    for (let agent = from; agent < to; agent++) {
+      // Messages for an individually frozen agent cannot drain. They wait on the next node.
+      const isWaited = (marks[agent] & RouteMark.FROZEN) === 0 && queueDepth[agent] > 0;
+      if (isWaited || currentSinceMs[agent] > 0) return false;
+    }
+    const control = controlOf(plan.memory.control, map.homeOf(sector));
+    const current = Atomics.load(control, CONTROL_CURRENT) - 1;
+    return current < from || current >= to;
+  }
+
+  /** Sends a command to each cluster, retrying while its worker does not answer. */
+  async #orderAll(
+    sector: number,
+    order: "move-in" | "move-out",
+    states: "own" | "cut" | "given" | "none",
+  ): Promise<void> {
+    const { dispatcher, requests } = this.#ports;
+    const { topology } = dispatcher.view;
+    const { clustersPerSector, agentsPerCluster } = topology;
+    const first = sector * clustersPerSector;
+    const move = async (cluster: number): Promise<void> => {
+      const from = cluster * agentsPerCluster;
+      const request = { verb: order, from, to: from + agentsPerCluster, states };
+      for (let tries = 0; tries < TRIES; tries++) {
+        const answer = await requests
+          .ask(leadOf(topology, cluster), request, REQUEST_MS)
+          .catch(() => undefined);
+        if (answer !== undefined) return;
+      }
+    };
+    await Promise.all(Array.from({ length: clustersPerSector }, (_, i) => move(first + i)));
+  }
+
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
+  }
+}
+
+function longer(timeoutMs: number): number {
+  return Math.min(2 * timeoutMs, LONGEST_REQUEST_MS);
+}

@@ -1,0 +1,90 @@
+import { hostname } from "node:os";
+import { InvalidOptionError } from "../api/actor/errors.ts";
+import { FRAME_WAYS, type NodeOptions } from "../api/mesh/node-api.ts";
+import type { NodeTrust } from "../trust/authority/node-trust.ts";
+import { KindOptions } from "../platform/kind-options.ts";
+import { DEFAULT_LEASE_MS } from "./leases/lease-records.ts";
+import { MeshNode, type MeshNodePorts } from "./membership.ts";
+import { openNatsBus } from "./transport/nats-bus.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
+import { RefusedWords } from "./transport/rejection-log.ts";
+import { SignedBus } from "./transport/signed-bus.ts";
+
+const NAMES = [
+  "join",
+  "name",
+  "mesh",
+  "leaseMs",
+  "expected",
+  "patienceMs",
+  "drainMs",
+  "frames",
+  "secret",
+  "credentials",
+  "user",
+  "password",
+  "token",
+  "tls",
+] as const;
+
+/** Allowance for the metadata in a frame, bytes. */
+const FRAME_ROOM = 64 * 1024;
+
+/** The ports that are passed through to {@link MeshNode}. */
+type Handed = Pick<
+  MeshNodePorts,
+  "side" | "tail" | "clock" | "later" | "log" | "onLoss" | "onOrders" | "cut" | "isFresh"
+>;
+
+/** The ports that the mesh provides to {@link openNode}. */
+export interface JoinPorts extends Handed {
+  /** The mesh's maximum message size, bytes. */
+  readonly maxPayloadBytes: number;
+  readonly random: () => number;
+  readonly pid: number;
+  /** Undefined if messages are not signed. */
+  readonly trust: NodeTrust | undefined;
+}
+
+/** Connects to the other nodes. Rejects with InvalidOptionError for a bad option, or MeshError if connecting fails. */
+export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<MeshNode> {
+  const options = new KindOptions("nodes", nodes, NAMES);
+  if (typeof nodes.join === "string") options.text("join");
+  else if (!Array.isArray(nodes.join) || nodes.join.length === 0)
+    throw new InvalidOptionError("nodes.join", nodes.join, "the URL of a NATS server, or several");
+  const name = nameOf("name", options.text("name") ?? ownName(ports.pid));
+  const mesh = nameOf("mesh", options.text("mesh") ?? "mesh");
+  const limits = {
+    leaseMs: options.number("leaseMs", DEFAULT_LEASE_MS, 200, 600_000),
+    expected: options.number("expected", 1, 1, 1_000),
+    patienceMs: options.number("patienceMs", 30_000, 0, 3_600_000),
+    drainMs: options.number("drainMs", 2_000, 0, 3_600_000),
+    frames: options.oneOf("frames", FRAME_WAYS),
+  };
+  const bus = await openNatsBus({ ...nodes, name }, mesh, ports.log);
+  if (ports.maxPayloadBytes + FRAME_ROOM > bus.maxBytes / 2) {
+    await bus.close();
+    const most = Math.floor(bus.maxBytes / 2) - FRAME_ROOM;
+    const expected = `at most ${most}: the NATS server takes ${bus.maxBytes} bytes (max_payload)`;
+    throw new InvalidOptionError("maxPayloadBytes", ports.maxPayloadBytes, expected);
+  }
+  const incarnation = Math.floor(ports.random() * 2 ** 48).toString(36);
+  const soon = (act: () => void): void => void setImmediate(act);
+  const own = { options: limits, name, incarnation, soon };
+  return new MeshNode({ ...ports, ...own, bus: signed(bus, ports) });
+}
+
+function signed(bus: NodeBus, { trust, clock, onLoss }: JoinPorts): NodeBus {
+  if (trust === undefined) return bus;
+  const refused = new RefusedWords(clock, (sentence) => onLoss("nodes", sentence));
+  return new SignedBus({ bus, trust, clock, onRefused: (...what) => refused.add(...what) });
+}
+
+function ownName(pid: number): string {
+  return `${hostname().replaceAll(/[^A-Za-z0-9_-]/g, "-")}-${pid}`;
+}
+
+function nameOf(field: string, name: string): string {
+  if (/^[A-Za-z0-9_-]{1,64}$/.test(name)) return name;
+  throw new InvalidOptionError(`nodes.${field}`, name, "1 to 64 letters, digits, - and _");
+}

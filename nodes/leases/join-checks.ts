@@ -1,0 +1,39 @@
+/** Checks made when a node joins, which may refuse it. */
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
+import type { SectorLeases } from "./sector-leases.ts";
+
+/** Waits to see which nodes in the bucket are alive. Rejects with MESH_NODE_NAME if one has this node's name. */
+export async function meetNodes(
+  leases: SectorLeases,
+  clock: Clock,
+  wait: (ms: number) => Promise<void>,
+): Promise<void> {
+  const namesake = (): { readonly beat: number } | undefined =>
+    leases.nodes.find(({ name }) => name === leases.name);
+  const before = namesake();
+  if (before === undefined && !leases.hasForeign) return;
+  const leaseMs = leases.longestMs;
+  const endMs = clock.nowMs() + leaseMs * 0.5;
+  while (clock.nowMs() < endMs) {
+    await wait(leaseMs / 16);
+    refuseStrangers(leases);
+    const now = namesake();
+    if (now === undefined || now.beat === before?.beat) continue;
+    throw new MeshError(
+      "MESH_NODE_NAME",
+      `nodes.name: expected a name that no other node has, got ${leases.name}, which is alive; use --node NAME`,
+    );
+  }
+}
+
+/** Throws MESH_JOIN_SECRET if all other live nodes fail authentication. Each side would take the other's sectors. */
+export function refuseStrangers({ strangers: [stranger], nodes, name: own }: SectorLeases): void {
+  if (stranger === undefined || nodes.some(({ name }) => name !== own)) return;
+  throw new MeshError(
+    "MESH_JOIN_SECRET",
+    `nodes.join: node ${stranger} and this one do not believe each other: all nodes need the same join secret ` +
+      "(copy ~/.mesh-30k/join.secret of the first to the others, or set MESH_JOIN_SECRET), the same keys where " +
+      "there are any, and the same trust",
+  );
+}

@@ -1,0 +1,514 @@
+/**
+ * Assigns sectors to nodes through leases in a shared bucket, written by compare-and-set. Does no I/O: the owner passes
+ * in the time and the bucket's entries, and performs the returned writes.
+ *
+ * Each node renews one record about itself, and holds its posts (sectors and the orchestrator role) while that record
+ * is alive. Another node that sees no change for longer than a lease, by its own clock, marks that same record dead.
+ * Only one of this write and the next renewal can succeed, so the owner always finds out. Only then are its posts free.
+ * Each is claimed under the next epoch, which fences the previous holder. Clocks are never compared.
+ *
+ * If the bucket is lost, the highest epoch may be unknown. Epochs in a bucket therefore start above its creation time
+ * in ms, which exceeds all epochs of the previous bucket. Holders rewrite their posts under such an epoch.
+ */
+import type { LeaseChange } from "./lease-change.ts";
+import {
+  isFresh,
+  type LeaseWrite,
+  type LeaseWritten,
+  MARGIN,
+  type NodeRecord,
+  nodeKey,
+  nodeOf,
+  type PostHost,
+  type PostRecord,
+  postKey,
+  postOf,
+  recordOf,
+} from "./lease-records.ts";
+import { OwnLease } from "./local-lease.ts";
+
+/** A node's identity and lease settings. */
+export interface LeaseOptions {
+  readonly name: string;
+  /** Different at each start. A suffix is added each time the node is declared dead. */
+  readonly incarnation: string;
+  readonly sectors: number;
+  /** Lease duration, ms. A node that has not renewed within it may be declared dead. */
+  readonly leaseMs: number;
+  /** Expected number of nodes. Until they have joined, each takes only its share of new sectors. Default 1. */
+  readonly expected?: number;
+  /** How long to wait for the expected nodes, ms. Default 30,000. */
+  readonly patienceMs?: number;
+}
+
+/** A node as this one sees it. */
+export interface SeenNode extends NodeRecord {
+  readonly name: string;
+  /** When its record last changed, by this node's clock. */
+  readonly changedMs: number;
+  readonly posts: number;
+}
+
+interface Seen {
+  record: NodeRecord;
+  revision: number;
+  changedMs: number;
+}
+
+interface Post {
+  record: PostRecord | undefined;
+  revision: number;
+  /** A write by this node is in flight. */
+  writing: boolean;
+  /** This node holds the post and is handing it over. */
+  leaving: boolean;
+  /** Since when the record has been deleted or overwritten with something else; NaN while it is intact. */
+  foreignMs: number;
+}
+
+/** A node whose records fail authentication. */
+interface Stranger {
+  readonly revision: number;
+  /** How often its record has changed. */
+  readonly changes: number;
+}
+
+/** Maximum post writes in flight. */
+const WRITES = 64;
+
+/** One node's view of the leases. */
+export class SectorLeases {
+  readonly #options: LeaseOptions;
+  readonly #nodes = new Map<string, Seen>();
+  readonly #strangers = new Map<string, Stranger>();
+  readonly #posts: Post[];
+  readonly #changes: LeaseChange[] = [];
+  #incarnation: string;
+  /** The bucket's creation time by the server's clock, which is a lower bound on its epochs. */
+  #bucketMs = 0;
+  #generation = 0;
+  readonly #lease: OwnLease;
+  #joinedMs = Number.NaN;
+  /**
+   * The server has lost its data, and this node belonged to the earlier mesh. For a sector without a record, the node
+   * that has its states may still join.
+   */
+  isReturning = false;
+  #draining = false;
+  #left = false;
+  #declared = new Set<string>();
+  #writing = 0;
+
+  constructor(options: LeaseOptions) {
+    this.#options = options;
+    this.#incarnation = options.incarnation;
+    this.#lease = new OwnLease(options.leaseMs);
+    this.#posts = Array.from({ length: options.sectors + 1 }, () => ({
+      record: undefined,
+      revision: 0,
+      writing: false,
+      leaving: false,
+      foreignMs: Number.NaN,
+    }));
+  }
+
+  get name(): string {
+    return this.#options.name;
+  }
+
+  get incarnation(): string {
+    return this.#incarnation;
+  }
+
+  /** Until when no other node can declare this one dead, by its own clock, ms. */
+  get validUntilMs(): number {
+    return this.#lease.validUntilMs;
+  }
+
+  /** When the last successful renewal was begun, ms: the node had not been declared dead by then. */
+  get renewedMs(): number {
+    return this.validUntilMs - this.#options.leaseMs;
+  }
+
+  /** Renews the lease at the next tick. */
+  renewNow(): void {
+    this.#lease.hurry();
+  }
+
+  /** Whether this node holds the post, as far as it knows. */
+  holds(post: number): boolean {
+    const { record } = this.#posts[post];
+    return record?.node === this.name && record.incarnation === this.#incarnation;
+  }
+
+  /** Number of sectors held, not counting the orchestrator role. */
+  get held(): number {
+    let held = 0;
+    for (let post = 0; post < this.#options.sectors; post++) if (this.holds(post)) held++;
+    return held;
+  }
+
+  /** The last known epoch of a post; 0 if it has never been held. */
+  epochOf(post: number): number {
+    return this.#posts[post].record?.epoch ?? 0;
+  }
+
+  /** Whether a record of the post has been seen. */
+  isKnown(post: number): boolean {
+    return this.#posts[post].record !== undefined;
+  }
+
+  /** Where the states of a sector's agents are; undefined if there are none. */
+  statesOf(post: number): PostRecord["states"] {
+    return this.#posts[post].record?.states;
+  }
+
+  /** The write that changes the location of a sector's states. Undefined if a write is in flight or it is not held. */
+  moveStates(post: number, states: PostRecord["states"]): LeaseWrite | undefined {
+    const { record, writing } = this.#posts[post];
+    if (record === undefined || !this.holds(post) || writing) return undefined;
+    return this.#write(post, recordOf(record, states));
+  }
+
+  /** The holder of a post; undefined if it has no live holder. */
+  hostOf(post: number): PostHost | undefined {
+    const { record } = this.#posts[post];
+    if (record?.node === undefined || record.incarnation === undefined) return undefined;
+    if (!this.isUp(record.node, record.incarnation)) return undefined;
+    return { node: record.node, incarnation: record.incarnation, epoch: record.epoch };
+  }
+
+  /** The known nodes that are not dead, sorted by name. */
+  get nodes(): readonly SeenNode[] {
+    const counts = new Map<string, number>();
+    for (const { record } of this.#posts.slice(0, this.#options.sectors))
+      if (record?.node !== undefined) counts.set(record.node, (counts.get(record.node) ?? 0) + 1);
+    return [...this.#nodes]
+      .filter(([, { record }]) => record.state !== "dead")
+      .map(([name, { record, changedMs }]) => ({
+        ...record,
+        name,
+        changedMs,
+        posts: counts.get(name) ?? 0,
+      }))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** The longest lease of any live node, ms. Any node that is silent for this long has expired. */
+  get longestMs(): number {
+    return Math.max(this.#options.leaseMs, ...this.nodes.map(({ leaseMs }) => leaseMs));
+  }
+
+  /** Returns and clears the changes since the last call, in order. */
+  takeChanges(): LeaseChange[] {
+    return this.#changes.splice(0);
+  }
+
+  /** Handles the current value of a bucket entry. */
+  onEntry(key: string, value: NodeRecord | PostRecord, revision: number, nowMs: number): void {
+    const node = nodeOf(key);
+    if (node !== undefined) this.#onNode(node, value as NodeRecord, revision, nowMs);
+    const post = postOf(key, this.#options.sectors);
+    if (post >= 0) this.#onPost(post, value as PostRecord, revision);
+  }
+
+  /**
+   * A record was deleted or overwritten with something else. The known value stays valid, and its owner rewrites it. If
+   * no value was known, an owner may be about to write one.
+   */
+  onForeign(key: string, revision: number, nowMs: number): void {
+    const post = postOf(key, this.#options.sectors);
+    if (post >= 0 && revision >= this.#posts[post].revision)
+      Object.assign(this.#posts[post], { revision, foreignMs: nowMs });
+    const node = nodeOf(key);
+    if (node === undefined) return;
+    const seen = this.#nodes.get(node);
+    const changes = (this.#strangers.get(node)?.changes ?? 0) + 1;
+    if (seen === undefined) this.#strangers.set(node, { revision, changes });
+    else seen.revision = Math.max(seen.revision, revision);
+    if (node === this.name) this.#lease.hurry();
+  }
+
+  /** Whether the bucket has node records that fail authentication. Those nodes may be gone. */
+  get hasForeign(): boolean {
+    return this.#strangers.size > 0;
+  }
+
+  /** The unauthenticated nodes that are alive. */
+  get strangers(): readonly string[] {
+    return [...this.#strangers].filter(([, { changes }]) => changes > 1).map(([name]) => name);
+  }
+
+  /** The bucket was replaced. Holders keep their posts and rewrite their records. */
+  onBucket(madeMs: number, nowMs: number): void {
+    this.#bucketMs = madeMs;
+    for (const seen of this.#nodes.values()) {
+      seen.revision = 0;
+      seen.changedMs = nowMs;
+    }
+    for (const post of this.#posts) {
+      post.revision = 0;
+      if (post.record !== undefined) post.foreignMs = nowMs;
+    }
+    this.#strangers.clear();
+    this.#declared.clear();
+    this.#lease.hurry();
+  }
+
+  /** Handles the result of a write. */
+  onWritten(write: LeaseWrite, written: LeaseWritten, nowMs: number): void {
+    const post = postOf(write.key, this.#options.sectors);
+    if (post >= 0) {
+      this.#writing--;
+      this.#posts[post].writing = false;
+      if (written.ok) this.#onPost(post, write.value as PostRecord, written.revision);
+      return;
+    }
+    const node = nodeOf(write.key) as string;
+    this.#declared.delete(node);
+    if (node === this.name) this.#lease.answered();
+    if (written.ok) this.#onNode(node, write.value as NodeRecord, written.revision, nowMs);
+  }
+
+  /** The write that releases a post after its agents have stopped. `states` says where their states are. */
+  release(post: number, states?: PostRecord["states"]): LeaseWrite | undefined {
+    const entry = this.#posts[post];
+    if (!this.holds(post) || entry.writing) return undefined;
+    return this.#write(post, recordOf({ epoch: this.epochOf(post) }, states));
+  }
+
+  /** Cancels the handover of a post for now. It is chosen again if this node still has too many. */
+  retain(post: number): void {
+    this.#posts[post].leaving = false;
+  }
+
+  /** The write that sets the initial states of an unheld sector; undefined if a write is in flight. */
+  layOut(post: number, states: PostRecord["states"]): LeaseWrite | undefined {
+    if (this.#posts[post].writing) return undefined;
+    return this.#write(post, recordOf({ epoch: this.epochOf(post) + 1 }, states));
+  }
+
+  /** Stops claiming posts, and hands over those that this node holds. */
+  drain(): void {
+    this.#draining = true;
+    this.#lease.hurry();
+  }
+
+  /** The node's final write, which marks it dead. Call when it holds nothing. */
+  farewell(): LeaseWrite {
+    this.#left = true;
+    const value = this.#word(this.#lease.next(), "dead");
+    return { key: nodeKey(this.name), value, revision: this.#ownRevision };
+  }
+
+  #word(beat: number, state: NodeRecord["state"]): NodeRecord {
+    return { incarnation: this.#incarnation, beat, state, leaseMs: this.#options.leaseMs };
+  }
+
+  /** Returns the writes that are due. */
+  tick(nowMs: number): LeaseWrite[] {
+    if (Number.isNaN(this.#joinedMs)) this.#joinedMs = nowMs;
+    const writes = [...this.#renewal(nowMs), ...this.#declarations(nowMs)];
+    if (nowMs < this.validUntilMs) writes.push(...this.#assertions(), ...this.#claims(nowMs));
+    return writes;
+  }
+
+  #renewal(nowMs: number): LeaseWrite[] {
+    const beat = this.#lease.renew(nowMs);
+    if (beat === undefined) return [];
+    const value = this.#word(beat, this.#draining ? "draining" : "alive");
+    return [{ key: nodeKey(this.name), value, revision: this.#ownRevision }];
+  }
+
+  /** Declares dead the nodes whose leases have expired. A node without a valid lease declares none. */
+  #declarations(nowMs: number): LeaseWrite[] {
+    const wasValid = this.validUntilMs > Number.NEGATIVE_INFINITY;
+    const writes: LeaseWrite[] = [];
+    for (const [name, seen] of this.#nodes) {
+      const { record, revision } = seen;
+      const { leaseMs } = record;
+      // The server may have been down for everyone. After it returns, give all nodes an extra lease to renew, because
+      // they may still have to find a working server.
+      if (nowMs >= this.validUntilMs) seen.changedMs = nowMs + (wasValid ? leaseMs : 0);
+      if (name === this.name || record.state === "dead" || this.#declared.has(name)) continue;
+      if (nowMs - seen.changedMs < leaseMs * MARGIN) continue;
+      this.#declared.add(name);
+      writes.push({ key: nodeKey(name), value: { ...record, state: "dead" }, revision });
+    }
+    return writes;
+  }
+
+  /** Rewrites the records of held posts that the bucket has lost. */
+  #assertions(): LeaseWrite[] {
+    const writes: LeaseWrite[] = [];
+    for (let post = 0; post < this.#posts.length && this.#writing < WRITES; post++) {
+      const entry = this.#posts[post];
+      const isThere = entry.revision > 0 && Number.isNaN(entry.foreignMs);
+      if (!isThere && !entry.writing && this.holds(post))
+        writes.push(this.#write(post, entry.record as PostRecord));
+    }
+    return writes;
+  }
+
+  #claims(nowMs: number): LeaseWrite[] {
+    const { sectors, expected = 1, patienceMs = 30_000 } = this.#options;
+    const up = this.nodes.filter(({ state }) => state === "alive");
+    const rank = up.findIndex(({ name }) => name === this.name);
+    if (this.#draining) this.#giveUp(sectors + 1);
+    if (rank < 0 || this.#draining) return [];
+    const isPatient = nowMs - this.#joinedMs < patienceMs;
+    const share = Math.ceil(sectors / up.length);
+    const first = isPatient ? Math.ceil(sectors / Math.max(up.length, expected)) : share;
+    const writes: LeaseWrite[] = [];
+    let held = this.held;
+    // Each node starts at its own offset, so that concurrent claims rarely collide.
+    for (let i = 0; i < sectors && this.#writing < WRITES; i++) {
+      const post = (rank * share + i) % sectors;
+      const { record, writing } = this.#posts[post];
+      if (writing) {
+        if (!this.holds(post)) held++;
+        continue;
+      }
+      if (this.#isTaken(post, nowMs) || held >= (isFresh(record) ? first : share)) continue;
+      if (record === undefined && this.isReturning && isPatient) continue;
+      held++;
+      writes.push(this.#claim(post));
+    }
+    if (!this.#isTaken(sectors, nowMs) && !this.#posts[sectors].writing)
+      writes.push(this.#claim(sectors));
+    // Hand over any sectors beyond this node's share, if another node has room.
+    if (up.some(({ posts, name }) => name !== this.name && posts < Math.floor(sectors / up.length)))
+      this.#giveUp(this.held - share);
+    return writes;
+  }
+
+  #giveUp(count: number): void {
+    let left = count;
+    for (const { leaving } of this.#posts) if (leaving) left--;
+    for (let post = this.#posts.length - 1; post >= 0 && left > 0; post--) {
+      const entry = this.#posts[post];
+      if (!this.holds(post) || entry.leaving || entry.writing) continue;
+      if (post === this.#options.sectors && !this.#draining) continue;
+      entry.leaving = true;
+      left--;
+      this.#changes.push({ kind: "to-give-up", post });
+    }
+  }
+
+  #claim(post: number): LeaseWrite {
+    const { name: node, incarnation } = this;
+    const record = { node, incarnation, epoch: this.epochOf(post) + 1 };
+    return this.#write(post, recordOf(record, this.statesOf(post)));
+  }
+
+  #write(post: number, record: PostRecord): LeaseWrite {
+    const entry = this.#posts[post];
+    entry.writing = true;
+    this.#writing++;
+    const key = postKey(post, this.#options.sectors);
+    const epoch = Math.max(record.epoch, this.#bucketMs + 1);
+    return { key, value: { ...record, epoch }, revision: entry.revision };
+  }
+
+  /** Whether a live node, including this one, holds the post or may be about to rewrite its record. */
+  #isTaken(post: number, nowMs: number): boolean {
+    const { record, foreignMs } = this.#posts[post];
+    if (record === undefined && nowMs - foreignMs < this.#options.leaseMs) return true;
+    if (record?.node === undefined) return false;
+    // A holder rewrites a lost record at once. None has, so the post was released in the meantime.
+    if (!this.holds(post) && nowMs - foreignMs > 2 * this.#options.leaseMs) return false;
+    return this.isUp(record.node, record.incarnation as string);
+  }
+
+  /** Whether this incarnation of a node is alive. */
+  isUp(name: string, incarnation: string): boolean {
+    if (name === this.name) return incarnation === this.#incarnation;
+    const seen = this.#nodes.get(name);
+    // Assume that an unknown holder is alive until its own record has been read.
+    if (seen === undefined) return true;
+    return seen.record.incarnation === incarnation && seen.record.state !== "dead";
+  }
+
+  get #ownRevision(): number {
+    return (this.#nodes.get(this.name) ?? this.#strangers.get(this.name))?.revision ?? 0;
+  }
+
+  #onNode(name: string, record: NodeRecord, revision: number, nowMs: number): void {
+    const seen = this.#nodes.get(name);
+    if (seen !== undefined && revision <= seen.revision) return;
+    // A plain renewal changes no posts. Skip the scan, because every node sees every renewal.
+    const isRenewal =
+      seen?.record.incarnation === record.incarnation && seen.record.state === record.state;
+    const before = isRenewal ? [] : this.#upPosts(name);
+    this.#strangers.delete(name);
+    this.#nodes.set(name, { record, revision, changedMs: nowMs });
+    if (name === this.name) this.#onOwn(record);
+    for (const post of before) if (this.hostOf(post) === undefined) this.#tellOf(post);
+  }
+
+  /** The posts held by the named node, if it is not this one. */
+  #upPosts(name: string): number[] {
+    const posts: number[] = [];
+    for (let post = 0; post < this.#posts.length; post++)
+      if (name !== this.name && this.hostOf(post)?.node === name) posts.push(post);
+    return posts;
+  }
+
+  #onOwn(record: NodeRecord): void {
+    if (this.#left) return;
+    if (record.incarnation === this.#incarnation && record.state !== "dead") {
+      this.#lease.seen(record.beat);
+      return;
+    }
+    // A record from an earlier run. The next renewal replaces it and frees its posts.
+    if (
+      this.validUntilMs === Number.NEGATIVE_INFINITY &&
+      record.incarnation !== this.#incarnation
+    ) {
+      this.#lease.hurry();
+      return;
+    }
+    this.#beginAnew();
+  }
+
+  /** Starts a new incarnation, because this node was declared dead or another node uses its name. */
+  #beginAnew(): void {
+    const held: number[] = [];
+    for (let post = 0; post < this.#posts.length; post++) if (this.holds(post)) held.push(post);
+    this.#incarnation = `${this.#options.incarnation}-${++this.#generation}`;
+    this.#lease.end();
+    this.#changes.push({ kind: "declared-dead" });
+    for (const post of held) this.#lose(post);
+  }
+
+  #lose(post: number): void {
+    this.#posts[post].leaving = false;
+    this.#changes.push({ kind: "lost", post });
+    this.#tellOf(post);
+  }
+
+  #tellOf(post: number): void {
+    this.#changes.push({ kind: "elsewhere", post, host: this.hostOf(post) });
+  }
+
+  #onPost(post: number, record: PostRecord, revision: number): void {
+    const entry = this.#posts[post];
+    if (revision <= entry.revision) return;
+    entry.foreignMs = Number.NaN;
+    const held = this.holds(post);
+    const { epoch } = record;
+    const isSame = epoch === this.epochOf(post);
+    entry.revision = revision;
+    entry.record = record;
+    const holds = this.holds(post);
+    if (holds && !held) this.#changes.push({ kind: "gained", post, epoch });
+    else if (holds && !isSame) this.#changes.push({ kind: "renumbered", post, epoch });
+    else if (held && !holds) {
+      // A record without a node: either this node released the post, or another took it and released it again.
+      const isReleased = record.node === undefined && (entry.leaving || isSame);
+      entry.leaving = false;
+      if (isReleased) this.#tellOf(post);
+      else this.#lose(post);
+    } else if (!holds) this.#tellOf(post);
+  }
+}

@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import type { NodeSide } from "./gateway/node-endpoint.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
+import { NodePeers } from "./node-peers.ts";
+
+test.each([
+  ["jetstream", 256],
+  ["core", 1_024],
+] as const)("a frame by %s is filled with %i messages at most", (frames, most) => {
+  const asked: number[] = [];
+  const next: NodeSide["next"] = (_node, messages) => {
+    asked.push(messages);
+    return [];
+  };
+  const bus = { connected: true, maxBytes: 1 << 20, subscribe() {}, publish() {} };
+  const peers = new NodePeers({
+    name: "a",
+    incarnation: () => "a1",
+    frames,
+    bus: bus as unknown as NodeBus,
+    side: { next } as NodeSide,
+    clock: { nowMs: () => 0 },
+    soon: (act) => act(),
+    later: () => () => {},
+    onMet() {},
+  });
+  peers.meet("node.b b1", { name: "b", incarnation: "b1" });
+  expect(asked).toEqual([most]);
+});

@@ -1,0 +1,31 @@
+import { assert, test } from "vitest";
+import { layOutAll, type StartPorts } from "./cut-start.ts";
+import type { LeaseWrite, NodeRecord } from "../leases/lease-records.ts";
+import { SectorLeases } from "../leases/sector-leases.ts";
+
+test("what a mesh has at the server is not void while it runs, though its leases are longer", async () => {
+  const leases = new SectorLeases({ name: "b", incarnation: "b1", sectors: 1, leaseMs: 1_000 });
+  let revision = 0;
+  const hear = (beat: number, nowMs: number): void => {
+    const word: NodeRecord = { incarnation: "a1", beat, state: "alive", leaseMs: 8_000 };
+    leases.onEntry("node.a", word, ++revision, nowMs);
+  };
+  hear(1, 0);
+  const held = { node: "a", incarnation: "a1", epoch: 1, states: "journal of a" };
+  leases.onEntry("sector.1", held, ++revision, 0);
+  const writes: LeaseWrite[] = [];
+  let nowMs = 1;
+  const ports = {
+    leases,
+    size: { sectors: 1 },
+    clock: { nowMs: () => nowMs },
+    wait: async (ms: number) => {
+      nowMs += ms;
+      // Four times in its lease.
+      if (nowMs > 2_000) hear(2, nowMs);
+    },
+    write: (write: LeaseWrite) => writes.push(write),
+  };
+  assert.deepEqual(await layOutAll(undefined, ports as unknown as StartPorts), ["a"]);
+  assert.isEmpty(writes);
+});

@@ -1,0 +1,96 @@
+import { isDeepStrictEqual } from "node:util";
+import type { TopologySize } from "../../coordination/topology.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { JournalFolder } from "../../persistence/journal/journal-files.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { Parcel } from "./handoff-state.ts";
+
+/** A sector's entry on this node's disk. */
+export interface DiskSector {
+  /** Epoch of the lease under which this node last held the sector. */
+  readonly epoch: number;
+  /** The agents' states when the sector was released; undefined if they are in the journal. */
+  readonly left?: Parcel;
+}
+
+/** File name in the journal directory, so that it moves with the journal, even when that is set aside. */
+const NAME = "sectors";
+/** Delay for batching writes, ms. Sectors usually move many at a time. */
+const TOGETHER_MS = 10;
+
+/**
+ * Records which sectors have state on this node's disk, and from which epoch. Lets a mesh recover when the server lost
+ * its data while no node was running.
+ */
+export class DiskSectors {
+  readonly #folder: JournalFolder;
+  readonly #size: TopologySize;
+  readonly #later: Later;
+  readonly #codec = PayloadCodec.forwarding();
+  readonly #sectors: Map<number, DiskSector>;
+  #saving: Promise<void> | undefined;
+
+  /** Ignores a file written by a mesh of another size. Throws if the file cannot be read. */
+  constructor(folder: JournalFolder, size: TopologySize, later: Later) {
+    this.#folder = folder;
+    this.#size = size;
+    this.#later = later;
+    this.#sectors = new Map(this.#read());
+  }
+
+  get all(): readonly (readonly [post: number, sector: DiskSector])[] {
+    return [...this.#sectors];
+  }
+
+  get(post: number): DiskSector | undefined {
+    return this.#sectors.get(post);
+  }
+
+  /** Resolves when the entry is on disk. */
+  set(post: number, sector: DiskSector): Promise<void> {
+    this.#sectors.set(post, sector);
+    return this.#save();
+  }
+
+  delete(post: number): Promise<void> {
+    return this.#sectors.delete(post) ? this.#save() : Promise.resolve();
+  }
+
+  /** Resolves when pending writes have finished. */
+  async saved(): Promise<void> {
+    await this.#saving;
+  }
+
+  #save(): Promise<void> {
+    this.#saving ??= new Promise((resolve, reject) => {
+      this.#later(TOGETHER_MS, () => {
+        this.#saving = undefined;
+        try {
+          const length = this.#codec.encode([this.#size, this.all]);
+          this.#folder.replace(NAME, this.#codec.bytes.subarray(0, length));
+          resolve();
+        } catch (error) {
+          reject(error);
+        }
+      });
+    });
+    return this.#saving;
+  }
+
+  #read(): readonly (readonly [number, DiskSector])[] {
+    if (!this.#folder.list().includes(NAME)) return [];
+    const bytes = this.#folder.read(NAME);
+    const [size, sectors] = this.#codec.decodeBytes(bytes) as [
+      TopologySize,
+      [number, DiskSector][],
+    ];
+    if (!isDeepStrictEqual(size, this.#size)) return [];
+    // Earlier versions stored only the array of states.
+    return sectors.map(([post, { epoch, left }]) => [
+      post,
+      Array.isArray(left)
+        ? { epoch, left: { chunks: left, finished: [] } }
+        : { epoch, ...(left && { left }) },
+    ]);
+  }
+}

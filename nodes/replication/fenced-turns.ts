@@ -1,0 +1,150 @@
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import { sectorOf } from "../../coordination/topology.ts";
+import type {
+  JournalEstate,
+  LaterMessage,
+  LeftMessage,
+} from "../../persistence/journal/orphaned-journal.ts";
+import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { NodeSide } from "../gateway/node-endpoint.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+
+/** Between two checks that the discarded messages have ended in the journal, ms. */
+const CHECK_MS = 20;
+/** Maximum number of checks. A message still queued in a worker after them is discarded when it reaches main. */
+const CHECKS = 5;
+
+/** The point in this node's journal from which other nodes may have continued. */
+export interface Fence {
+  /** The journal up to that point. */
+  readonly before: JournalEstate;
+  /** Whether the senders of later messages from other nodes still have them: none was acknowledged. */
+  readonly arrivalsAreResent: boolean;
+  /** The messages of `before` that another node has taken over. */
+  readonly inherited: () => readonly LeftMessage[];
+}
+
+/** What {@link FencedTurns} needs. */
+export interface FencedTurnsPorts {
+  readonly side: NodeSide;
+  readonly leases: SectorLeases;
+  readonly tail: JournalTail;
+  readonly clock: Clock;
+  readonly later: Later;
+  readonly log: Log;
+  /** The rollback is over, and the journal may be copied again. */
+  readonly onDone: () => void;
+}
+
+/**
+ * Rolls back the turns that a node ran in sectors it had already lost, because it was paused or partitioned.
+ *
+ * The sector's next holder continues from the server's copy of the journal and repeats every later turn of a durable
+ * message. The repeated turn finds another state and may send something else, so its sends cannot be matched with the
+ * first ones by id. Instead the first ones never take effect: no durable send leaves a node before the copy has its
+ * turn (`nodes/gateway/awaiting-journal.ts`), and the copy does not resume before this class has discarded them.
+ */
+export class FencedTurns {
+  readonly #ports: FencedTurnsPorts;
+  /** Sectors whose turns after the fence do not count. */
+  readonly #lost = new Set<number>();
+  #fence: Fence | undefined;
+  #sinceMs = 0;
+  #isAtWork = false;
+
+  constructor(ports: FencedTurnsPorts) {
+    this.#ports = ports;
+  }
+
+  /** While true, the journal must not be copied and no sector may begin. */
+  get isPending(): boolean {
+    return this.#fence !== undefined;
+  }
+
+  /** The copy has ended at `fence`. Of several fences the first counts: nothing was copied between them. */
+  begin(fence: Fence): void {
+    if (this.isPending) return;
+    this.#fence = fence;
+    this.#sinceMs = this.#ports.clock.nowMs();
+    this.#ports.leases.renewNow();
+  }
+
+  /** This node has stopped the agents of these sectors, and another holder continues without their last turns. */
+  lost(posts: readonly number[]): void {
+    for (const post of posts) this.#lost.add(post);
+  }
+
+  /** A sector starts on this node again, so its turns are valid. */
+  regained(post: number): void {
+    this.#lost.delete(post);
+  }
+
+  /** Called several times per lease. `isSettled`: every sector known to be lost has stopped on this node. */
+  look(isSettled: boolean): void {
+    const { leases, clock, tail, log, onDone } = this.#ports;
+    const fence = this.#fence;
+    if (fence === undefined || this.#isAtWork) return;
+    // Only a renewal after the fence shows that the sectors which still run here are this node's.
+    if (!isSettled || leases.renewedMs < this.#sinceMs) {
+      // Treat it like an unresponsive server: the journal must not wait for replication indefinitely.
+      if (clock.nowMs() - this.#sinceMs > leases.longestMs) tail.copied(false);
+      return;
+    }
+    this.#isAtWork = true;
+    this.#discard(fence).then(
+      () => {
+        this.#isAtWork = false;
+        this.#fence = undefined;
+        this.#lost.clear();
+        onDone();
+      },
+      (error) => {
+        log.error({ error: String(error) }, "turns of lost sectors are not rolled back yet");
+        this.#ports.later(leases.longestMs, () => {
+          this.#isAtWork = false;
+        });
+      },
+    );
+  }
+
+  async #discard({ before, arrivalsAreResent, inherited }: Fence): Promise<void> {
+    if (this.#lost.size === 0) return;
+    const { side, tail, later, log } = this.#ports;
+    const isLost = lostAgents(side, this.#lost);
+    tail.copied(false);
+    side.discard(inherited().filter(({ target }) => isLost(target)));
+    for (let check = 0; check < CHECKS; check++) {
+      await side.flushed();
+      const discarded = before.openSince(tail.files).filter(
+        (message) =>
+          isSentAgain(message, isLost, arrivalsAreResent) ||
+          // Its next turn would skip the sends that are discarded here. `TimeApart` delivers it again.
+          (message.hasSent && isLost(message.target)),
+      );
+      if (discarded.length === 0) return;
+      if (check === 0)
+        log.warn({ messages: discarded.length }, "turns of lost sectors are rolled back");
+      side.discard(discarded);
+      await new Promise<void>((resolve) => later(CHECK_MS, resolve));
+    }
+  }
+}
+
+/** Whether an agent was in one of these sectors. Spawned children count as lost: they end with their parents. */
+export function lostAgents(
+  { topology }: NodeSide,
+  posts: ReadonlySet<number>,
+): (agent: number) => boolean {
+  return (agent) => agent >= topology.agents || posts.has(sectorOf(topology, agent));
+}
+
+/** Whether a repeated turn or another node sends this message again, so that this node must not. */
+export function isSentAgain(
+  { provisional, sender, target }: LaterMessage,
+  isLost: (agent: number) => boolean,
+  arrivalsAreResent: boolean,
+): boolean {
+  if (provisional === "turn") return isLost(sender);
+  return provisional === "node" && arrivalsAreResent && isLost(target);
+}

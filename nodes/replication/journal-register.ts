@@ -1,0 +1,137 @@
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { JournalKeeper, MeshOrders } from "../../api/mesh/node-api.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { OrderBook } from "./shared-config-store.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+
+/** First and maximum retry delay, ms. */
+const AGAIN_MS = 500;
+const LONGEST_MS = 60_000;
+/** Polling interval while waiting for the lease, ms. */
+const LOOK_MS = 10;
+
+type Journals = NonNullable<MeshOrders["journals"]>;
+
+export interface JournalRegisterPorts {
+  readonly orders: OrderBook;
+  readonly leases: SectorLeases;
+  readonly clock: Clock;
+  readonly later: Later;
+  readonly log: Log;
+  /** Whether a log belongs to this node's journal. */
+  readonly owns: (log: string) => boolean;
+  /** Seals a log and moves its open messages into this node's journal. Resolves with false if that is impossible. */
+  readonly inherit: (log: string) => Promise<boolean>;
+}
+
+/**
+ * Records which node is responsible for the durable messages in each log on the server, even if the log's node held no
+ * sector. That is the writer while it lives, then one successor, then another if the successor is lost too. A log is
+ * removed once its messages are in another log.
+ */
+export class JournalRegister {
+  readonly #ports: JournalRegisterPorts;
+  /** Logs that this node is about to inherit. */
+  readonly #claimed = new Set<string>();
+  #againMs = 0;
+  #pauseMs = AGAIN_MS;
+
+  constructor(ports: JournalRegisterPorts) {
+    this.#ports = ports;
+  }
+
+  get #journals(): Journals {
+    return this.#ports.orders.orders.journals ?? {};
+  }
+
+  get #self(): Omit<JournalKeeper, "isHeir"> {
+    const { name: node, incarnation } = this.#ports.leases;
+    return { node, incarnation };
+  }
+
+  /** Whether another node is finishing, or has finished, the open messages of a log that this node had registered. */
+  isInherited(log: string): boolean {
+    return this.#journals[log]?.isHeir !== false;
+  }
+
+  /** Whether the shared record shows this node as responsible for the log. */
+  has(log: string): boolean {
+    return (
+      !this.#ports.orders.isLost && this.#journals[log]?.incarnation === this.#self.incarnation
+    );
+  }
+
+  /** Registers a log, replacing this journal's earlier logs. Rejects if that is currently impossible. */
+  async enter(log: string): Promise<void> {
+    const { leases, clock, later } = this.#ports;
+    const endMs = clock.nowMs() + leases.longestMs;
+    // Without a valid lease, other nodes would treat the log as a dead node's.
+    while (clock.nowMs() >= leases.validUntilMs) {
+      if (clock.nowMs() > endMs) throw new Error("this node has no lease");
+      await new Promise<void>((resolve) => later(LOOK_MS, resolve));
+    }
+    const keeper = { ...this.#self, isHeir: false };
+    await this.#change((journals) =>
+      this.has(log) ? undefined : { ...this.#withoutOwn(journals), [log]: keeper },
+    );
+  }
+
+  /** Unregisters this node's log, which must have no open messages. */
+  async leave(log: string): Promise<void> {
+    await this.#change((journals) => (this.has(log) ? this.#withoutOwn(journals) : undefined));
+  }
+
+  #withoutOwn(journals: Journals): Journals {
+    const { owns } = this.#ports;
+    const kept = Object.entries(journals).filter(([log, { isHeir }]) => isHeir || !owns(log));
+    return Object.fromEntries(kept);
+  }
+
+  /** Inherits the logs that no live node is responsible for. */
+  look(): void {
+    const { clock, log, orders } = this.#ports;
+    if (orders.orders.frozen !== null || clock.nowMs() < this.#againMs) return;
+    for (const name of Object.keys(this.#journals)) {
+      if (this.#claimed.has(name) || !this.#isToInherit(name)) continue;
+      this.#claimed.add(name);
+      this.#inherit(name)
+        .catch((error) => {
+          this.#againMs = clock.nowMs() + this.#pauseMs;
+          this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_MS);
+          log.warn({ log: name, error: String(error) }, "what a lost node has left waits");
+        })
+        .finally(() => this.#claimed.delete(name));
+    }
+  }
+
+  #isToInherit(log: string): boolean {
+    const keeper = this.#journals[log];
+    if (keeper === undefined) return false;
+    return this.has(log)
+      ? keeper.isHeir
+      : !this.#ports.leases.isUp(keeper.node, keeper.incarnation);
+  }
+
+  async #inherit(log: string): Promise<void> {
+    const keeper = { ...this.#self, isHeir: true };
+    await this.#change((journals) =>
+      this.#isToInherit(log) && !this.has(log) ? { ...journals, [log]: keeper } : undefined,
+    );
+    if (!this.has(log)) return;
+    const isTaken = await this.#ports.inherit(log);
+    // On failure, mark the log as unowned again.
+    const left = isTaken ? {} : { [log]: { ...keeper, incarnation: "" } };
+    await this.#change(({ [log]: _, ...others }) =>
+      this.has(log) ? { ...others, ...left } : undefined,
+    );
+    if (!isTaken) throw new Error("this node's journal cannot be written");
+    this.#pauseMs = AGAIN_MS;
+  }
+
+  async #change(change: (journals: Journals) => Journals | undefined): Promise<void> {
+    await this.#ports.orders.change(({ journals: before = {} }) => {
+      const journals = change(before);
+      return journals && { journals };
+    });
+  }
+}

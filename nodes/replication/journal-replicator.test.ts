@@ -1,0 +1,76 @@
+import { beforeEach, expect, test } from "vitest";
+import type { JournalPart, JournalTail } from "../../persistence/journal/journal-tail.ts";
+import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
+import { JournalCopy } from "./journal-replicator.ts";
+import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
+
+const log = { debug() {}, info() {}, warn() {}, error() {} };
+
+/** A journal of which nothing can be read. */
+class Tail {
+  readonly name = "journal";
+  begin: JournalPlace = { segment: 0, offset: 0 };
+  end: JournalPlace = { segment: 0, offset: 0 };
+  isAwaited = false;
+  reads = 0;
+  readonly files = { list: (): string[] => [], replace(): void {} };
+
+  read(): JournalPart | undefined {
+    if (++this.reads > 100) throw new Error("it is read for ever");
+    return undefined;
+  }
+
+  copied(isAwaited: boolean): void {
+    this.isAwaited = isAwaited;
+  }
+}
+
+let tail: Tail;
+let copy: JournalCopy;
+let nowMs: number;
+/** What the server says when it is asked for the end of the log. */
+let last: (entry: LogEntry | undefined) => void;
+beforeEach(() => {
+  tail = new Tail();
+  nowMs = 0;
+  const asked = new Promise<LogEntry | undefined>((resolve) => {
+    last = resolve;
+  });
+  const bus = { connected: true, maxBytes: 1_024, last: () => asked };
+  copy = new JournalCopy({
+    bus: bus as unknown as NodeBus,
+    tail: tail as unknown as JournalTail,
+    clock: { nowMs: () => nowMs },
+    later: (ms, act) => {
+      nowMs += ms;
+      queueMicrotask(act);
+      return () => {};
+    },
+    log,
+    sealed: async () => {},
+    vanished() {},
+    hasLostSeal: () => false,
+    mayCopy: () => true,
+    renamed: async () => {},
+    register: { has: () => true, enter: async () => {} },
+  });
+});
+
+test("who stops while the server does not say how far the copy is does not wait for ever", async () => {
+  const going = copy.go();
+  await copy.close(false);
+  last(undefined);
+  await going;
+  expect(tail.isAwaited).toBe(false);
+});
+
+test("a journal that has gone on faster than is known here is copied when that is", async () => {
+  tail.begin = { segment: 5, offset: 0 };
+  tail.end = { segment: 4, offset: 64 };
+  last(undefined);
+  await copy.go();
+  expect(tail.reads).toBeLessThan(10);
+  tail.end = { segment: 5, offset: 0 };
+  await copy.go();
+  expect(tail.isAwaited).toBe(true);
+});

@@ -1,0 +1,51 @@
+import type { Log } from "../../api/actor/ports.ts";
+import { FinishedMessages, type MessageNames } from "../../persistence/journal/finished-messages.ts";
+import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { NodeSide } from "../gateway/node-endpoint.ts";
+
+/** Requests within this time share one read of the journal, ms. Sectors usually move many at a time. */
+const TOGETHER_MS = 10;
+/** Read attempts, because compaction may delete a segment during a read. */
+const TRIES = 3;
+
+/** Finds in this node's journal the durable messages that its sectors have finished. */
+export class OwnFinished {
+  readonly #tail: JournalTail;
+  readonly #side: NodeSide;
+  readonly #later: Later;
+  readonly #log: Log;
+  #reading: Promise<FinishedMessages> | undefined;
+
+  constructor(tail: JournalTail, side: NodeSide, later: Later, log: Log) {
+    this.#tail = tail;
+    this.#side = side;
+    this.#later = later;
+    this.#log = log;
+  }
+
+  /** The finished messages of a sector whose agents are idle. Empty if the journal cannot be read. */
+  async of(post: number): Promise<MessageNames> {
+    const { agentsPerSector } = this.#side.topology;
+    const from = post * agentsPerSector;
+    for (let tries = 1; ; tries++) {
+      try {
+        await this.#side.flushed();
+        return (await this.#read()).between(from, from + agentsPerSector);
+      } catch (error) {
+        if (tries < TRIES) continue;
+        const found = { sector: post + 1, error: String(error) };
+        this.#log.warn(found, "it is not known which durable messages a sector has finished");
+        return [];
+      }
+    }
+  }
+
+  #read(): Promise<FinishedMessages> {
+    this.#reading ??= new Promise<void>((resolve) => this.#later(TOGETHER_MS, resolve)).then(() => {
+      this.#reading = undefined;
+      return FinishedMessages.of(this.#tail.files);
+    });
+    return this.#reading;
+  }
+}

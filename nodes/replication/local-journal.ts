@@ -1,0 +1,279 @@
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import { topologySize } from "../../coordination/topology.ts";
+import type { MessageNames } from "../../persistence/journal/finished-messages.ts";
+import { JournalEstate, type LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
+import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
+import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { NodeSide } from "../gateway/node-endpoint.ts";
+import type { StateChunk } from "../gateway/sector-migration.ts";
+import { DiskSectors } from "./disk-sectors.ts";
+import { type Fence, FencedTurns, isSentAgain, lostAgents } from "./fenced-turns.ts";
+import { isBefore, JournalCopy } from "./journal-replicator.ts";
+import type { JournalEstates } from "./orphaned-journals.ts";
+import { JournalRegister } from "./journal-register.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
+import type { OrderBook } from "./shared-config-store.ts";
+import { OwnFinished } from "./local-finished.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+import { TimeApart } from "./split-brain-repair.ts";
+
+/** Polling interval and timeout for a sector that waits for replication, ms. */
+const LOOK_MS = 10;
+const PATIENCE_MS = 10_000;
+
+export interface OwnJournalPorts {
+  readonly bus: NodeBus;
+  readonly side: NodeSide;
+  readonly leases: SectorLeases;
+  readonly orders: OrderBook;
+  readonly tail: JournalTail;
+  readonly estates: JournalEstates;
+  readonly clock: Clock;
+  readonly later: Later;
+  readonly log: Log;
+  /** Called when a new log starts. Resolves when this node's remaining sectors refer to it. */
+  readonly renamed: () => Promise<void>;
+  /** Called when the repair of a lost sector has finished. */
+  readonly madeGood: (post: number) => void;
+}
+
+/**
+ * A node's journal in a multi-node mesh. Replicates and registers the journal, inherits the open messages of lost
+ * nodes, and works out what still belongs to this node after others have continued from its log.
+ */
+export class OwnJournal {
+  readonly copy: JournalCopy;
+  readonly disk: DiskSectors;
+  readonly apart: TimeApart;
+  readonly #ports: OwnJournalPorts;
+  readonly #register: JournalRegister;
+  readonly #finished: OwnFinished;
+  readonly #fenced: FencedTurns;
+  /** Where the journal ended when this node started. */
+  readonly #startedAt: JournalPlace;
+  /** False until this run may have acknowledged a write. Until then the whole journal is from an earlier run. */
+  #hasPromised = false;
+  /** Sectors that this node held when it last stopped while cut off from the others. */
+  #hadAlone: readonly number[];
+  /** The subset of those that other nodes had continued by the time this node returned. */
+  #overtaken: readonly number[] = [];
+  /** Sectors on its disk that other nodes had continued with at its start, until its log is known to be intact. */
+  #replaced: readonly number[] = [];
+  /** The last fence, while the sectors' records still name the log that ended there. */
+  #lastFence: readonly [fence: Fence, at: JournalPlace] | undefined;
+  /** Seals in progress since the node was declared dead. */
+  #sealing = 0;
+  #isClosed = false;
+
+  constructor(ports: OwnJournalPorts) {
+    this.#ports = ports;
+    const { side, tail, later, log } = ports;
+    this.disk = new DiskSectors(tail.files, topologySize(side.topology), later);
+    this.#hadAlone = tail.wasAlone ? this.#onDisk : [];
+    this.#startedAt = tail.end;
+    tail.retain(true);
+    this.apart = new TimeApart(ports);
+    this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.go() });
+    this.#fenced.lost(this.apart.posts);
+    side.isCopied = () => tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending;
+    this.#finished = new OwnFinished(tail, side, later, log);
+    this.#register = new JournalRegister({
+      ...ports,
+      owns: (name) => this.copy.owns(name),
+      inherit: (name) => this.#inherit(name),
+    });
+    this.copy = new JournalCopy({
+      ...ports,
+      register: this.#register,
+      sealed: (name) => this.#onSealed(name),
+      vanished: (at) => this.#onVanished(at),
+      hasLostSeal: () =>
+        this.#replaced.length > 0 &&
+        this.copy.wasEntered &&
+        this.#register.isInherited(this.copy.name),
+      renamed: () => {
+        this.#lastFence = undefined;
+        return ports.renamed();
+      },
+      mayCopy: () => !this.#fenced.isPending,
+    });
+  }
+
+  /** Sectors whose states are in the journal. */
+  get #onDisk(): number[] {
+    return this.disk.all.filter(([, { left }]) => left === undefined).map(([post]) => post);
+  }
+
+  /** Whether other nodes could recover everything that this node has acknowledged. */
+  get isCopied(): boolean {
+    return this.copy.isInStep && !this.apart.isOpen;
+  }
+
+  /** See {@link OwnFinished.of}. */
+  finishedOf(post: number): Promise<MessageNames> {
+    return this.#finished.of(post);
+  }
+
+  /** Call at startup, before writing any sector record. */
+  cameBack(): void {
+    const { leases, tail } = this.#ports;
+    const overtaken = this.#onDisk.filter((post) => {
+      const states = leases.statesOf(post);
+      if (typeof states === "string") return !this.copy.owns(states);
+      return states !== undefined && states > (this.disk.get(post)?.epoch ?? 0);
+    });
+    this.#replaced = overtaken;
+    this.#overtaken = tail.wasAlone ? overtaken : [];
+  }
+
+  /** The node was declared dead. Seals its log, and withholds durable sends until it knows what it still holds. */
+  async givenUp(): Promise<void> {
+    this.#sealing++;
+    this.#ports.side.withhold();
+    try {
+      await this.copy.seal();
+    } finally {
+      this.#sealing--;
+    }
+  }
+
+  /** Called several times per lease. `isSettled`: all lost sectors have stopped on this node. */
+  look(isSettled: boolean): void {
+    const { leases, clock, side, tail } = this.#ports;
+    tail.retain(!this.isCopied);
+    this.#fenced.look(isSettled);
+    if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
+    if (!this.#register.has(this.copy.name)) void this.copy.go();
+    else if (this.copy.isInStep) {
+      this.#hasPromised = true;
+      this.#replaced = [];
+      if (side.gateway.durable?.isFailing !== true) this.#register.look();
+      if (isSettled) this.apart.look();
+    }
+  }
+
+  /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
+  lost(post: number, chunks: readonly StateChunk[]): void {
+    this.apart.lost(post, chunks);
+    this.#fenced.lost([post]);
+  }
+
+  /**
+   * Call before a sector starts. Resolves when replication has caught up, after a timeout, or when the node no longer
+   * `holds` the sector.
+   */
+  async beforePromises(post: number, holds: () => boolean): Promise<void> {
+    const { tail, clock } = this.#ports;
+    const endMs = clock.nowMs() + PATIENCE_MS;
+    const mustWait = (): boolean =>
+      this.#fenced.isPending || (!this.copy.isInStep && clock.nowMs() < endMs);
+    while (holds() && mustWait()) await this.#wait();
+    if (!holds()) return;
+    this.#fenced.regained(post);
+    // Record that only this disk has the sector's writes.
+    if (!this.copy.isInStep) tail.copied(false);
+    this.#hasPromised = true;
+    this.#hadAlone = [];
+    this.#overtaken = [];
+  }
+
+  /** Resolves when a lost node's open messages are in this journal and replicated, or with false on failure. */
+  async #inherit(log: string): Promise<boolean> {
+    const { estates, side } = this.#ports;
+    const { estate, offsetMs } = await estates.open(log);
+    const isWritten = await side.inherit(estate.messages, offsetMs);
+    while (isWritten && !this.copy.isInStep && !this.#isClosed) await this.#wait();
+    return isWritten && !this.#isClosed;
+  }
+
+  /** The messages that were open when this journal's log was sealed belong to its successor node, if it has one. */
+  async #onSealed(log: string): Promise<void> {
+    const { estates, side, tail } = this.#ports;
+    const { at = tail.begin, isGone, estate: copied } = await estates.open(log);
+    this.#replaced = [];
+    // The local journal still has what the server has deleted.
+    const estate = isGone ? new JournalEstate(tail.filesUpTo(at)) : copied;
+    // No record has named this log, so others continue from the one before it.
+    if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
+    const { wasEntered } = this.copy;
+    const inherited = (): readonly LeftMessage[] =>
+      wasEntered && this.#register.isInherited(log) ? estate.messages : [];
+    const mayHavePromised = this.#hasPromised || tail.wasAlone || this.apart.isOpen;
+    // The writer waits for the copy after each batch, so a copy that lacks several was cut short by the server.
+    const isCutShort =
+      !mayHavePromised &&
+      !isGone &&
+      new JournalEstate(tail.filesUpTo(this.#startedAt)).nextBatch > estate.nextBatch + 1;
+    if (isCutShort) this.#hadAlone = this.#onDisk;
+    if (mayHavePromised || isCutShort) {
+      const arrivalsAreResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
+      this.#lastFence = [{ before: estate, arrivalsAreResent, inherited }, at];
+      this.#part(...this.#lastFence);
+      side.disown(inherited());
+      return;
+    }
+    // The last writes were never acknowledged, and the turns that sent them are repeated.
+    const unpromised = new JournalEstate(tail.files).messages.filter(
+      ({ origin, sequence }) => !estate.isOpen(origin as number, sequence),
+    );
+    side.disown([...inherited(), ...unpromised]);
+  }
+
+  /** The server has lost the log, and any seal on it. `at` is the position that it had reached, if known. */
+  #onVanished(at: JournalPlace | undefined): void {
+    const { tail } = this.#ports;
+    if (at === undefined && !tail.wasAlone) this.#discardUnconfirmed();
+    if (at === undefined) this.#hadAlone = this.#overtaken;
+    if (at === undefined && this.#hadAlone.length === 0) return;
+    // If in doubt, redeliver the whole journal. The sectors know which messages they have finished.
+    const place = at ?? tail.copiedUpTo ?? tail.begin;
+    const before = new JournalEstate(tail.filesUpTo(place));
+    // The senders may not consider this node dead, and may be waiting for its acknowledgements.
+    this.#part({ before, arrivalsAreResent: false, inherited: () => [] }, place);
+  }
+
+  /**
+   * The copy may have lacked the last batch of the previous run. Either the sends of its turns are with another node,
+   * or those turns were repeated.
+   */
+  #discardUnconfirmed(): void {
+    const { side, tail } = this.#ports;
+    if (this.#replaced.length === 0) return;
+    const isLost = lostAgents(side, new Set(this.#replaced));
+    const { segment, offset } = this.#startedAt;
+    // Without its last byte the last batch is torn, and left out.
+    const confirmed = new JournalEstate(tail.filesUpTo({ segment, offset: offset - 1 }));
+    const open = confirmed.openSince(tail.files);
+    side.discard(open.filter((message) => isSentAgain(message, isLost, false)));
+    this.#replaced = [];
+  }
+
+  /** Starts split-brain repair: other nodes may have continued from the journal as it was at `at`. */
+  #part(fence: Fence, at: JournalPlace): void {
+    const { tail, log } = this.#ports;
+    tail.retain(true);
+    if (tail.begin.segment > at.segment + 1)
+      log.error({}, "the journal was compacted while cut off: lost sectors may miss messages");
+    const posts = [...new Set([...this.#hadAlone, ...this.#onDisk])];
+    this.apart.begin(fence.before, { at, posts }, fence.arrivalsAreResent);
+    this.apart.had(this.#hadAlone);
+    this.#fenced.lost(this.#hadAlone);
+    this.#fenced.begin(fence);
+    this.#hadAlone = [];
+    this.#overtaken = [];
+  }
+
+  /** Deletes the log if this node holds no sectors and no messages for other nodes. */
+  async close(): Promise<void> {
+    const { leases, side } = this.#ports;
+    this.#isClosed = true;
+    const isOver = leases.held === 0 && side.held === 0;
+    if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
+    await this.copy.close(isOver);
+  }
+
+  #wait(): Promise<void> {
+    return new Promise((resolve) => this.#ports.later(LOOK_MS, () => resolve()));
+  }
+}

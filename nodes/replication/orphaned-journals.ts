@@ -1,0 +1,187 @@
+import type { Clock } from "../../api/actor/ports.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import { JournalEstate } from "../../persistence/journal/orphaned-journal.ts";
+import type { JournalReader } from "../../persistence/journal/journal-files.ts";
+import { segmentName } from "../../persistence/journal/journal-segments.ts";
+import type { JournalPart } from "../../persistence/journal/journal-tail.ts";
+import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import { behind, encodeWord, type LogWord, wordOf } from "./journal-replicator.ts";
+import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
+
+/** How long a log that was read stays cached for other sectors of the same node, ms. */
+const KEPT_MS = 10_000;
+
+/** How long a sealed log stays on the server, in case its node returns, ms. */
+const LEFT_MS = 600_000;
+
+/** An orphaned journal, which is no longer written. */
+export interface OpenedEstate {
+  readonly estate: JournalEstate;
+  /** The writer's clock minus the clock of the node that sealed the log, ms. */
+  readonly offsetMs: number;
+  /** The journal's end position; undefined if it was always empty. */
+  readonly at: JournalPlace | undefined;
+  /** Only the seal remains on the server. The journal's owner has the only remaining copy. */
+  readonly isGone: boolean;
+}
+
+/** A log that was prefetched before it was sealed. */
+interface Foreseen {
+  readonly entries: readonly LogEntry[];
+  /** The parsed journal. Valid if no entries follow, as is the case when the node is dead. */
+  readonly estate?: JournalEstate;
+}
+
+interface EstatesPorts {
+  readonly bus: NodeBus;
+  readonly clock: Clock;
+  readonly later: Later;
+  /** Whether the log's open messages still need a successor node. */
+  readonly isOwed: (log: string) => boolean;
+}
+
+/** Reads the replicated journals of lost nodes. */
+export class JournalEstates {
+  readonly #ports: EstatesPorts;
+  readonly #codec = new PayloadCodec();
+  readonly #callOff = new Set<() => void>();
+  #isClosed = false;
+  readonly #opened = new Map<string, Promise<OpenedEstate>>();
+  /** Prefetched logs, by name. */
+  readonly #foreseen = new Map<string, Promise<Foreseen>>();
+
+  constructor(ports: EstatesPorts) {
+    this.#ports = ports;
+  }
+
+  /** Seals a log and reads it. Rejects if it is currently unavailable. */
+  open(log: string): Promise<OpenedEstate> {
+    const opened = this.#opened.get(log);
+    if (opened !== undefined) return opened;
+    const estate = this.#read(log);
+    this.#opened.set(log, estate);
+    const forget = (): unknown => this.#opened.delete(log);
+    estate.then(() => this.#later(KEPT_MS, forget), forget);
+    return estate;
+  }
+
+  /** Prefetches the log of a node that may be lost, so that a takeover only has to read the remainder. */
+  foresee(log: string): void {
+    if (this.#opened.has(log) || this.#foreseen.has(log)) return;
+    this.#foreseen.set(
+      log,
+      this.#readAhead(log).catch(() => ({ entries: [] })),
+    );
+    this.#later(KEPT_MS, () => this.#foreseen.delete(log));
+  }
+
+  async #readAhead(log: string): Promise<Foreseen> {
+    const entries = await this.#ports.bus.entries(log);
+    const parts: JournalPart[] = [];
+    for (const entry of entries) {
+      const word = this.#wordOf(entry);
+      if (word.kind === "seal") break;
+      parts.push(word.part);
+    }
+    const estate = new JournalEstate(filesOf(parts));
+    return { entries: entries.slice(0, parts.length), estate };
+  }
+
+  /** Clears the caches after the server has lost its logs, because a log name may now mean different contents. */
+  forgetAll(): void {
+    this.#opened.clear();
+    this.#foreseen.clear();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const callOff of this.#callOff) callOff();
+  }
+
+  /** Schedules nothing after close, because a timer would keep the process alive. */
+  #later(ms: number, act: () => void): void {
+    if (this.#isClosed) return;
+    const callOff = this.#ports.later(ms, () => {
+      this.#callOff.delete(callOff);
+      act();
+    });
+    this.#callOff.add(callOff);
+  }
+
+  #forgetLater(log: string, seal: LogWord): void {
+    this.#later(LEFT_MS, () => {
+      if (this.#ports.isOwed(log)) this.#forgetLater(log, seal);
+      else this.#forget(log, seal).catch(() => {});
+    });
+  }
+
+  async #read(log: string): Promise<OpenedEstate> {
+    const { bus, clock } = this.#ports;
+    // Seal unconditionally: checking for an existing seal would take as long as reading the log.
+    const seal = { kind: "seal", madeMs: clock.nowMs() } as const;
+    const sealed = await bus.append(log, encodeWord(this.#codec, seal), undefined);
+    if (!sealed.ok) throw new Error(`log ${log} is not sealed: ${sealed.why}`);
+    const parts: JournalPart[] = [];
+    let aheadMs = 0;
+    let lastNumber: number | undefined;
+    const foreseen = await this.#foreseen.get(log);
+    for (const entry of await this.#entries(log, foreseen?.entries ?? [])) {
+      const word = this.#wordOf(entry);
+      const sinceMs = word.madeMs - entry.writtenMs;
+      if (word.kind === "seal") {
+        // If several nodes sealed the log, the first seal counts.
+        const last = parts.at(-1);
+        const at = last === undefined ? word.at : behind(last);
+        this.#forgetLater(log, { ...word, at });
+        const isForeseen = lastNumber === foreseen?.entries.at(-1)?.number;
+        const estate = (isForeseen && foreseen?.estate) || new JournalEstate(filesOf(parts));
+        if (last === undefined) return { estate, offsetMs: 0, at, isGone: true };
+        return { estate, offsetMs: aheadMs - sinceMs, at, isGone: false };
+      }
+      aheadMs = sinceMs;
+      lastNumber = entry.number;
+      parts.push(word.part);
+    }
+    throw new Error(`log ${log} has lost its end`);
+  }
+
+  /** Deletes a log except for a seal, which tells its owner that the log has ended, and where. */
+  async #forget(log: string, seal: LogWord): Promise<void> {
+    const { bus } = this.#ports;
+    const kept = await bus.append(log, encodeWord(this.#codec, seal), undefined);
+    if (kept.ok) await bus.forget(log, kept.revision);
+  }
+
+  async #entries(log: string, known: readonly LogEntry[]): Promise<readonly LogEntry[]> {
+    // Reread the last known entry too, because the next entry must name it as its predecessor.
+    const rest = await this.#ports.bus.entries(log, known.at(-1)?.number);
+    return [...known.slice(0, -1), ...rest];
+  }
+
+  #wordOf(entry: LogEntry): LogWord {
+    return wordOf(this.#codec, entry);
+  }
+}
+
+/** Rebuilds a journal's segment files from the copied parts. */
+function filesOf(parts: readonly JournalPart[]): JournalReader {
+  const segments = new Map<string, Uint8Array[]>();
+  let next = { segment: -1, offset: 0 };
+  for (const part of parts) {
+    const { segment, offset, bytes } = part;
+    const isNext = segment === next.segment + 1 && offset === 0;
+    // A gap means that the copy restarted from the journal's beginning at that time.
+    const follows = isNext || (segment === next.segment && offset === next.offset);
+    if (!follows || part.isBeginning === true) segments.clear();
+    const name = segmentName(segment);
+    const before = segments.get(name);
+    if (before === undefined) segments.set(name, [bytes]);
+    else before.push(bytes);
+    next = behind(part);
+  }
+  return {
+    list: () => [...segments.keys()],
+    read: (name) => new Uint8Array(Buffer.concat(segments.get(name) ?? [])),
+  };
+}

@@ -1,0 +1,55 @@
+import { expect, test } from "vitest";
+import { systemLater } from "../../platform/scheduler.ts";
+import type { NodeSide } from "../gateway/node-endpoint.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
+import type { OrderBook } from "./shared-config-store.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+import { SectorStates } from "./sector-states.ts";
+
+test("a node that stops without a server goes on with no sector that it was about to begin", async () => {
+  const leases = { incarnation: "a1", held: 1, holds: () => true, statesOf: () => 7 };
+  const states = new SectorStates({
+    bus: {} as NodeBus,
+    side: { flushed: async () => {} } as NodeSide,
+    // Where the states are cannot be written.
+    leases: { ...leases, moveStates: () => undefined } as unknown as SectorLeases,
+    orders: {} as OrderBook,
+    patienceMs: 1_000,
+    cut: undefined,
+    tail: undefined,
+    write: () => {},
+    clock: { nowMs: () => 0 },
+    later: systemLater,
+    log: { debug() {}, info() {}, warn() {}, error() {} },
+  });
+  const settled = states.settle(0, () => true);
+  await states.close();
+  expect(await settled).toBe(false);
+}, 5_000);
+
+test("the log of a silent node is read ahead, but not by one that does not hear itself", () => {
+  const read = (ownMs: number): string[] => {
+    const logs: string[] = [];
+    const entries = async (log: string) => logs.push(log) && [];
+    const nodes = [
+      { name: "a", changedMs: ownMs, leaseMs: 2_000 },
+      { name: "b", changedMs: 0, leaseMs: 2_000 },
+    ];
+    const leases = { name: "a", nodes, statesOf: () => "of-b", hostOf: () => ({ node: "b" }) };
+    new SectorStates({
+      bus: { entries } as unknown as NodeBus,
+      side: { topology: { sectors: 2 } } as NodeSide,
+      leases: leases as unknown as SectorLeases,
+      orders: {} as OrderBook,
+      patienceMs: 1_000,
+      cut: undefined,
+      tail: undefined,
+      write: () => {},
+      clock: { nowMs: () => 1_800 },
+      later: () => () => {},
+      log: { debug() {}, info() {}, warn() {}, error() {} },
+    }).look();
+    return logs;
+  };
+  expect([read(1_500), read(0)]).toEqual([["of-b"], []]);
+});

@@ -1,0 +1,109 @@
+import { beforeEach, expect, test } from "vitest";
+import { createTopology } from "../../coordination/topology.ts";
+import type { MeshOrders } from "../../api/mesh/node-api.ts";
+import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
+import { shapeOf } from "../mesh-start.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
+import { OrderBook } from "./shared-config-store.ts";
+
+/** The one record of a server, and the books that watch it; what they are told waits for {@link tell}. */
+class Bucket {
+  readonly books: OrderBook[] = [];
+  #orders: MeshOrders | undefined;
+  #revision = 0;
+  connected = true;
+  /** So many writes get no answer, and only the last of them is kept. */
+  electing = 0;
+
+  readonly bus = {
+    write: async ({ value, revision }: BucketWrite): Promise<LeaseWritten> => {
+      if (this.electing > 1) {
+        this.electing--;
+        return { ok: false, why: "unknown" };
+      }
+      if (revision !== this.#revision) return { ok: false, why: "conflict" };
+      this.#orders = value as MeshOrders;
+      this.#revision++;
+      if (this.electing === 1) {
+        this.electing = 0;
+        return { ok: false, why: "unknown" };
+      }
+      return { ok: true, revision: this.#revision };
+    },
+  };
+
+  tell(): void {
+    for (const book of this.books)
+      if (this.#orders !== undefined) book.onEntry(this.#orders, this.#revision);
+  }
+
+  /** The server comes back with nothing. */
+  reset(): void {
+    this.#orders = undefined;
+    this.#revision = 0;
+    for (const book of this.books) book.onBucket();
+  }
+}
+
+let bucket: Bucket;
+/** Numbers of the orders that each book has obeyed. */
+let obeyed: number[][];
+
+function open(): OrderBook {
+  const place = obeyed.push([]) - 1;
+  const bus = Object.defineProperty({ ...bucket.bus }, "connected", {
+    get: () => bucket.connected,
+  }) as unknown as NodeBus;
+  const wait = async (): Promise<void> => bucket.tell();
+  const book = new OrderBook(bus, wait, ({ number }) => obeyed[place].push(number));
+  bucket.books.push(book);
+  return book;
+}
+
+beforeEach(() => {
+  bucket = new Bucket();
+  obeyed = [];
+});
+
+test("of two who change the orders at once one reads again, and both changes hold", async () => {
+  const [one, two] = [open(), open()];
+  await Promise.all([
+    one.change(() => ({ mode: "EMERGENCY" })),
+    two.change(({ number }) => ({ frozen: number + 1 })),
+  ]);
+  bucket.tell();
+  expect(one.orders).toMatchObject({ number: 2, mode: "EMERGENCY", frozen: 2 });
+  expect(two.orders).toEqual(one.orders);
+  expect(obeyed).toEqual([
+    [1, 2],
+    [1, 2],
+  ]);
+});
+
+test("what a server has lost is written again, and an older word does not count", async () => {
+  const one = open();
+  await one.change(() => ({ mode: "DEGRADED_LIGHT" }));
+  await one.change(() => ({ mode: "EMERGENCY" }));
+  bucket.reset();
+  await one.renew();
+  const late = open();
+  bucket.tell();
+  expect(late.orders).toMatchObject({ number: 2, mode: "EMERGENCY" });
+  one.onEntry({ ...one.orders, number: 1, mode: "FULL" }, 9);
+  expect(one.orders.mode).toBe("EMERGENCY");
+});
+
+test("while no server answers nothing is ordered, and whoever wanted it is told", async () => {
+  const one = open();
+  bucket.connected = false;
+  await expect(one.change(() => ({ mode: "EMERGENCY" }))).rejects.toThrow(/no NATS server answers/);
+  expect([one.orders.mode, obeyed]).toEqual(["FULL", [[]]]);
+});
+
+test("a mesh that begins waits for servers that are electing, and its orders are written once", async () => {
+  const one = open();
+  bucket.electing = 3;
+  const size = shapeOf(createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }));
+  await one.begin((said) => (said.size ? undefined : { size }));
+  expect(one.orders).toMatchObject({ number: 1, size });
+});

@@ -1,0 +1,123 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import { type MeshOrders, NO_ORDERS } from "../../api/mesh/node-api.ts";
+import { type LeaseWritten, ORDERS } from "../leases/lease-records.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
+
+/** Maximum attempts when other nodes keep winning the compare-and-set. */
+const TRIES = 20;
+/** Delay for the winning write to arrive here, ms. */
+const AGAIN_MS = 25;
+/** Attempts at mesh startup, and the delay between them in ms. */
+const START_TRIES = 30;
+const START_AGAIN_MS = 1_000;
+
+type Change = (orders: MeshOrders) => Partial<MeshOrders> | undefined;
+
+/**
+ * The shared configuration: one record in the lease bucket that every node applies. Changes use compare-and-set, and
+ * the loser of a race rereads and retries, so all changes are totally ordered.
+ */
+export class OrderBook {
+  readonly #bus: NodeBus;
+  readonly #wait: (ms: number) => Promise<void>;
+  readonly #obey: (orders: MeshOrders) => void;
+  #orders: MeshOrders = NO_ORDERS;
+  #revision = 0;
+  #isLost = false;
+  /** Number of buckets seen so far. */
+  #buckets = 0;
+
+  constructor(
+    bus: NodeBus,
+    wait: (ms: number) => Promise<void>,
+    obey: (orders: MeshOrders) => void,
+  ) {
+    this.#bus = bus;
+    this.#wait = wait;
+    this.#obey = obey;
+  }
+
+  get orders(): MeshOrders {
+    return this.#orders;
+  }
+
+  /** Whether the bucket's record is missing or older than this node's. */
+  get isLost(): boolean {
+    return this.#isLost;
+  }
+
+  /** Handles the record as read from the bucket. */
+  onEntry(orders: MeshOrders, revision: number): void {
+    if (revision <= this.#revision) return;
+    this.#revision = revision;
+    // The bucket has lost data, and this node's copy is newer.
+    this.#isLost = orders.number < this.#orders.number;
+    if (this.#isLost) return;
+    this.#orders = orders;
+    this.#obey(orders);
+  }
+
+  /** The record was deleted or overwritten with something else. */
+  onForeign(revision: number): void {
+    this.#revision = Math.max(this.#revision, revision);
+    this.#isLost = this.#orders.number > 0;
+  }
+
+  /** The bucket was replaced. */
+  onBucket(): void {
+    this.#buckets++;
+    this.#revision = 0;
+    this.#isLost = this.#orders.number > 0;
+  }
+
+  /** Rewrites the record if the bucket has lost it. */
+  async renew(): Promise<void> {
+    if (this.#isLost && this.#bus.connected) await this.#write(this.#orders);
+  }
+
+  /**
+   * Changes the configuration for all nodes. `change` returns undefined to leave it as it is. Rejects with
+   * MESH_NODES_APART if the write fails.
+   */
+  async change(change: Change): Promise<MeshOrders> {
+    for (let tries = 0; tries < TRIES && this.#bus.connected; tries++) {
+      const before = this.#orders;
+      const changed = change(before);
+      if (changed === undefined) return before;
+      const next = { ...before, ...changed, number: before.number + 1 };
+      const written = await this.#write(next);
+      if (written.ok) return next;
+      if (written.why === "unknown") break;
+      await this.#wait(AGAIN_MS);
+    }
+    throw new MeshError(
+      "MESH_NODES_APART",
+      "the other nodes cannot be told: no NATS server answers. Look at the status before you try again",
+    );
+  }
+
+  /**
+   * Like `change`, but retries, for mesh startup: a new NATS cluster stores nothing until it has elected a leader.
+   * `change` must be idempotent.
+   */
+  async begin(change: Change): Promise<MeshOrders> {
+    for (let tries = 1; ; tries++) {
+      try {
+        return await this.change(change);
+      } catch (error) {
+        if (tries === START_TRIES) throw error;
+        await this.#wait(START_AGAIN_MS);
+      }
+    }
+  }
+
+  async #write(orders: MeshOrders): Promise<LeaseWritten> {
+    const write = { key: ORDERS, value: orders, revision: this.#revision };
+    const bucket = this.#buckets;
+    const written = await this.#bus.write(write);
+    // A revision from the old bucket would mask all writes to the new one.
+    if (bucket !== this.#buckets) return { ok: false, why: "conflict" };
+    if (written.ok) this.onEntry(orders, written.revision);
+    return written;
+  }
+}

@@ -1,0 +1,440 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import type { Cut, LiveCut } from "../../api/mesh/cut.ts";
+import type {
+  FreezeOptions,
+  FreezeResult,
+  Frozen,
+  LateWorker,
+  ThawResult,
+} from "../../api/mesh/freeze-api.ts";
+import type { JoinedNode, MeshOrders } from "../../api/mesh/node-api.ts";
+import { decodeCut, encodeCut } from "../../persistence/freeze/cut-codec.ts";
+import { frozenFile, mustBeFree, writeCut } from "../../persistence/freeze/cut-file.ts";
+import { type CutPart, joinCuts } from "../../persistence/freeze/cut-join.ts";
+import { type Freezer, mustBeWhole, sentenceOf } from "../../persistence/freeze/freezer.ts";
+import { thawedTogether } from "../../persistence/freeze/paused-parts.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
+import type { NodeSide } from "../gateway/node-endpoint.ts";
+
+const ALL = "all";
+/** How long a freeze or thaw waits for the workers of all nodes, ms. */
+const PATIENCE_MS = 10_000;
+/** Extra time for a node to reply, ms. */
+const MORE_MS = 2_000;
+/** Time allowed for messages in flight between nodes to arrive after all have paused, ms. */
+const SETTLE_MS = 5_000;
+const LOOK_MS = 5;
+/** Chunk size for sending a node's cut to the node that writes the file, bytes. */
+const PIECE_BYTES = 256 * 1024;
+
+/** Dependencies of {@link NodesFreezer}. */
+export interface NodesFreezerPorts {
+  readonly freezer: Freezer;
+  readonly side: NodeSide;
+  readonly nodes: OtherNodes & { readonly joined: JoinedNode };
+  readonly dataDir: string | undefined;
+  readonly later: Later;
+  readonly log: Log;
+}
+
+/**
+ * Freezes and thaws all nodes together. Each node pauses and resumes according to the shared configuration, whichever
+ * node changed it. Once all are paused with nothing in flight between them, their cuts form a consistent mesh snapshot.
+ */
+export class NodesFreezer {
+  readonly #ports: NodesFreezerPorts;
+  /** This node's freeze, with the configuration number that requested it. */
+  #standing: { readonly number: number; readonly result: Promise<FreezeResult> } | undefined;
+  #going: Promise<unknown> = Promise.resolve();
+  /** Number of live cuts that this node is taking or finishing. */
+  #passing = 0;
+  /** This node's encoded cut, while another node fetches it. */
+  #bytes: Buffer = Buffer.alloc(0);
+  #cut: Cut | undefined;
+
+  constructor(ports: NodesFreezerPorts) {
+    this.#ports = ports;
+  }
+
+  /** Handlers for requests from other nodes. */
+  get answers(): NodeAnswers {
+    return {
+      "freeze.stands": (number: number) => this.#stands(number),
+      "freeze.settled": () => this.#settled(),
+      "freeze.cut": () => this.#encode(),
+      "freeze.piece": async (piece: number) => this.#piece(piece),
+      "freeze.may-thaw": async () => this.#ports.freezer.mayThaw(),
+      // Route again, because the sector may have moved to another node.
+      "freeze.part": (scope: string, options: FreezeOptions) => this.freeze(scope, options),
+      "freeze.thaw-part": (scope: string) => this.thaw(scope),
+      "freeze.thaw-parts": () => this.#ports.freezer.thaw(),
+      "freeze.goes": (number: number) => this.#goes(number),
+      "freeze.frozen": async () => this.#ports.freezer.frozen,
+    };
+  }
+
+  get isFrozen(): boolean {
+    const { frozen, passing } = this.#ports.nodes.joined.orders;
+    return frozen !== null && !passing;
+  }
+
+  /** Called about once a second. The leading node resumes a mesh that is paused for the live cut of a lost node. */
+  tick(): void {
+    const { joined } = this.#ports.nodes;
+    const { frozen, passing } = joined.orders;
+    if (frozen === null || !passing || this.#passing > 0) return;
+    // A node also retries for its own cut if it could not tell the others to resume.
+    const isOwn = passing === joined.key;
+    const isLeft = joined.leads && ![...joined.others.values()].includes(passing);
+    if (!isOwn && !isLeft) return;
+    this.#passing++;
+    this.#passOn(frozen)
+      .catch((error) => {
+        this.#ports.log.warn({ error: String(error) }, "the mesh stands for a cut that has ended");
+      })
+      .finally(() => {
+        this.#passing--;
+      });
+  }
+
+  /** Applies the shared configuration. Called on each change, and about once a second. */
+  obey({ frozen }: MeshOrders): void {
+    const { freezer, log } = this.#ports;
+    if (frozen !== null && this.#standing === undefined) {
+      // A previous thaw may still be in progress.
+      const result = this.#going.catch(() => {}).then(() => freezer.stand());
+      this.#standing = { number: frozen, result };
+      result.catch((error) => {
+        // Retry on the next tick. A mesh that is still starting, for example, cannot pause yet.
+        if (!freezer.standsStill && this.#standing?.result === result) this.#standing = undefined;
+        log.warn({ error: String(error) }, "this node does not stand still as it should");
+      });
+    }
+    // The mesh may have been thawed and frozen again before this node saw the thaw.
+    if (frozen !== null && this.#standing !== undefined)
+      this.#standing = { ...this.#standing, number: frozen };
+    if (frozen === null && this.#standing !== undefined) {
+      const { result } = this.#standing;
+      this.#standing = undefined;
+      this.#cut = undefined;
+      this.#bytes = Buffer.alloc(0);
+      this.#going = result.catch(() => {}).then(() => freezer.thaw());
+      this.#going.catch((error) => log.warn({ error: String(error) }, "this node does not go on"));
+    }
+  }
+
+  /** Like `obey`, but waits for the pause. A failure is only logged. */
+  async obeyed(orders: MeshOrders): Promise<void> {
+    this.obey(orders);
+    await this.#standing?.result.catch(() => {});
+  }
+
+  async freeze(scope: string = ALL, options: FreezeOptions = {}): Promise<FreezeResult> {
+    const { freezer, nodes, dataDir } = this.#ports;
+    if (scope !== ALL) {
+      await this.#passed();
+      const host = await this.#hostOf(scope);
+      if (host === undefined) return freezer.freeze(scope, options);
+      const waitsMs = (options.timeoutMs ?? PATIENCE_MS) + MORE_MS;
+      return (await nodes.ask(host, "freeze.part", [scope, options], waitsMs)) as FreezeResult;
+    }
+    if (typeof options.file === "string") await mustBeFree(options.file);
+    if (this.isFrozen) freezer.mustGo("freeze");
+    const timeoutMs = options.timeoutMs ?? PATIENCE_MS;
+    // Two concurrent freezes wait for the same pause.
+    const { frozen } = await nodes.joined.order(({ number, frozen: by }) => ({
+      frozen: by ?? number + 1,
+      // Tells a live cut in progress not to resume the mesh.
+      passing: null,
+    }));
+    const result = await this.#allStand(frozen as number, timeoutMs);
+    if (result.late.length > 0) return result;
+    const cut = await this.#joined();
+    this.#cut = cut;
+    const wanted = options.file ?? (dataDir && frozenFile(dataDir, result.sinceMs));
+    const { agents } = this.#ports.side.topology;
+    const preserved = {
+      snapshots: cut.snapshots.length,
+      withoutSnapshot: Math.max(
+        0,
+        result.agents - cut.snapshots.filter(({ agent }) => agent < agents).length,
+      ),
+      messages: cut.messages.length,
+      timers: cut.belongings.filter(({ kind }) => kind === "timer").length,
+      children: 0,
+      unkept: freezer.unkept,
+      operations: 0,
+    };
+    if (wanted === undefined || wanted === false) return { ...result, preserved };
+    const bytes = await writeCut(wanted, cut);
+    return { ...result, file: wanted, preserved: { ...preserved, file: wanted, bytes } };
+  }
+
+  async thaw(scope?: string): Promise<ThawResult> {
+    const { freezer, nodes } = this.#ports;
+    await this.#passed();
+    if (scope !== undefined && scope !== ALL) {
+      const host = await this.#hostOf(scope);
+      if (host === undefined) return freezer.thaw(scope);
+      const waitsMs = PATIENCE_MS + MORE_MS;
+      return (await nodes.ask(host, "freeze.thaw-part", [scope], waitsMs)) as ThawResult;
+    }
+    if (nodes.joined.orders.frozen === null) return this.#thawParts();
+    await this.#mayThaw();
+    // Also clears partial freezes in sectors that have no host yet.
+    const all = { frozen: null, passing: null, paused: [] };
+    return this.#allGo(await nodes.joined.order(() => all));
+  }
+
+  /** A cut of all nodes, whether or not they are frozen; see `Mesh.liveCut`. */
+  async liveCut(): Promise<LiveCut> {
+    const { freezer, nodes } = this.#ports;
+    await this.#passed();
+    if (nodes.joined.orders.frozen !== null)
+      return { cut: this.#cut ?? (await this.#joined()), stoodMs: 0 };
+    const told = await this.#askAll("freeze.frozen", []);
+    const elsewhere = told.flatMap(({ value = [] }) => value as readonly Frozen[]);
+    mustBeWhole([...freezer.frozen, ...elsewhere]);
+    let isFirst = false;
+    this.#passing++;
+    try {
+      const { frozen } = await nodes.joined.order((orders) => {
+        isFirst = orders.frozen === null;
+        return isFirst ? { frozen: orders.number + 1, passing: nodes.joined.key } : undefined;
+      });
+      if (isFirst) return await this.#cutOnTheWay(frozen as number);
+    } finally {
+      this.#passing--;
+    }
+    return this.liveCut();
+  }
+
+  async #cutOnTheWay(frozen: number): Promise<LiveCut> {
+    try {
+      const { late } = await this.#allStand(frozen, PATIENCE_MS);
+      if (late.length > 0) throw new MeshError("MESH_FREEZE_LATE", `cut: ${sentenceOf(late)}`);
+      const cut = await this.#joined();
+      return { cut, stoodMs: await this.#passOn(frozen) };
+    } catch (error) {
+      await this.#passOn(frozen).catch(() => {});
+      throw error;
+    }
+  }
+
+  /**
+   * Resumes all nodes after a live cut. Returns how long this node was paused, ms, or 0 if the mesh stays frozen.
+   * Rejects if the mesh had already resumed.
+   */
+  async #passOn(frozen: number): Promise<number> {
+    const mayGo = await this.#mayThaw().then(
+      () => true,
+      // Ignore silent nodes: one with a reason to stay frozen would have requested its own freeze.
+      ({ code }) => code === "MESH_NODE_SILENT",
+    );
+    let goes = false;
+    const orders = await this.#ports.nodes.joined.order((now) => {
+      // Another caller may have frozen the mesh in the meantime.
+      goes = mayGo && Boolean(now.passing) && now.frozen === frozen;
+      return now.frozen === frozen ? { frozen: goes ? null : frozen, passing: null } : undefined;
+    });
+    if (goes) return (await this.#allGo(orders)).stoodMs;
+    if (orders.frozen === frozen) return 0;
+    throw new MeshError(
+      "MESH_NOT_PRESERVED",
+      "cut: the mesh has gone on before all of it was there; try it again",
+    );
+  }
+
+  /** Rejects if any live node has a reason to keep the mesh frozen. */
+  async #mayThaw(): Promise<void> {
+    const { freezer, nodes } = this.#ports;
+    freezer.mayThaw();
+    for (const { node: name, error } of await this.#askAll("freeze.may-thaw", []))
+      if (error !== undefined && nodes.others.includes(name))
+        throw new MeshError(error.code, `${name}: ${error.message}`);
+  }
+
+  /** Resolves when no node is taking a live cut, or after a timeout in case that node has died. */
+  async #passed(): Promise<void> {
+    const { joined } = this.#ports.nodes;
+    await this.#until(() => !joined.orders.passing, 2 * PATIENCE_MS).catch(() => {});
+  }
+
+  async #allStand(frozen: number, timeoutMs: number): Promise<FreezeResult> {
+    const own = await this.#stands(frozen);
+    const told = await this.#askAll("freeze.stands", [frozen], timeoutMs + MORE_MS);
+    // A node that has left in the meantime, and had nothing to freeze, is not late.
+    const { nodes, unhosted } = this.#ports.nodes.joined.status();
+    const hasSome = (name: string): boolean =>
+      unhosted > 0 || nodes.some((one) => one.name === name && one.sectors > 0);
+    const others = told.filter(({ node, error }) => error === undefined || hasSome(node));
+    const late = [...own.late, ...others.flatMap(lateOf)];
+    const suspended = others.reduce(
+      (sum, { value }) => sum + ((value as FreezeResult | undefined)?.suspended ?? 0),
+      own.suspended,
+    );
+    return { ...own, late, suspended };
+  }
+
+  async #allGo({ number }: MeshOrders): Promise<ThawResult> {
+    const own = (await this.#goes(number)) as ThawResult;
+    await this.#askAll("freeze.goes", [number], PATIENCE_MS + MORE_MS);
+    return own;
+  }
+
+  /**
+   * The node that runs a part of the mesh; undefined for this node. Waits while the sector is unhosted or moving, and
+   * rejects with MESH_NODE_SILENT if no node takes it.
+   */
+  async #hostOf(scope: string): Promise<string | undefined> {
+    const { nodes } = this.#ports;
+    await this.#until(() => this.#isRun(scope), PATIENCE_MS, `${scope} is run by no node`);
+    const host = nodes.hostOf(scope);
+    return host === nodes.name ? undefined : host;
+  }
+
+  /** Whether some node runs a part, as far as this one knows. True for a scope outside any sector. */
+  #isRun(scope: string): boolean {
+    const { nodes, side } = this.#ports;
+    const sector = side.sectorOf(scope);
+    const host = nodes.joined.hostOf(scope);
+    return sector < 0 || (host === nodes.name ? side.isHere(sector) : host !== undefined);
+  }
+
+  /** Thaws all partial freezes on all nodes. Rejects with MESH_NOT_FROZEN if there are none. */
+  async #thawParts(): Promise<ThawResult> {
+    const { paused } = this.#ports.nodes.joined.orders;
+    // Wait for moving sectors: the next holder starts them frozen, and only then can thaw them.
+    const areRun = (): boolean => paused.every(({ subject }) => this.#isRun(subject));
+    await this.#until(areRun, PATIENCE_MS, "not all that is frozen is run by some node");
+    const told = await this.#askAll("freeze.thaw-parts", [], PATIENCE_MS + MORE_MS);
+    const thawed = told.flatMap(({ value }) => (value === undefined ? [] : [value as ThawResult]));
+    const own = this.#ports.freezer.thaw();
+    if (thawed.length === 0) return own;
+    await own.then(
+      (result) => thawed.push(result),
+      () => {},
+    );
+    return thawedTogether(
+      thawed,
+      thawed.reduce((sum, { agents }) => sum + agents, 0),
+    );
+  }
+
+  /** The cut of all nodes. Only the node that performed the freeze has it. */
+  cut(): Cut {
+    if (this.#cut !== undefined) return this.#cut;
+    throw new MeshError(
+      "MESH_NOT_FROZEN",
+      "cut: expected a mesh that was frozen as a whole, by way of this node",
+    );
+  }
+
+  async #stands(number: number): Promise<FreezeResult> {
+    await this.#until(() => (this.#standing?.number ?? 0) >= number, PATIENCE_MS);
+    return (this.#standing as { result: Promise<FreezeResult> }).result;
+  }
+
+  async #goes(number: number): Promise<unknown> {
+    await this.#until(() => this.#ports.nodes.joined.orders.number >= number, PATIENCE_MS);
+    return this.#going;
+  }
+
+  /** Resolves when everything that this node sent has arrived, and every held message is with a node. */
+  async #settled(): Promise<void> {
+    const { nodes, side } = this.#ports;
+    await this.#until(() => !nodes.joined.isTalking && side.isSettled, SETTLE_MS);
+  }
+
+  async #joined(): Promise<Cut> {
+    const { nodes } = this.#ports;
+    try {
+      const names = nodes.others;
+      const settled = names.map((name) => nodes.ask(name, "freeze.settled", []));
+      await Promise.all([this.#settled(), ...settled]);
+      const parts = await Promise.all(names.map((name) => this.#fetch(name)));
+      return joinCuts([await this.#own(), ...parts]);
+    } catch (cause) {
+      const reason = (cause as Error).message;
+      throw new MeshError(
+        "MESH_NOT_PRESERVED",
+        `freeze: the mesh is frozen, but its state is not preserved: ${reason}`,
+        { cause },
+      );
+    }
+  }
+
+  async #own(): Promise<CutPart> {
+    const { freezer, side } = this.#ports;
+    // Other nodes may have sent messages since this one settled.
+    await this.#until(() => side.isSettled, SETTLE_MS);
+    const cut = await freezer.settledCut();
+    const all = Array.from({ length: side.topology.sectors }, (_, sector) => sector);
+    return { cut, sectors: all.filter((sector) => side.isHere(sector)) };
+  }
+
+  async #encode(): Promise<{ readonly bytes: number; readonly sectors: readonly number[] }> {
+    const { cut, sectors } = await this.#own();
+    this.#bytes = Buffer.concat(encodeCut(cut));
+    return { bytes: this.#bytes.length, sectors };
+  }
+
+  #piece(piece: number): Uint8Array {
+    return this.#bytes.subarray(piece * PIECE_BYTES, (piece + 1) * PIECE_BYTES);
+  }
+
+  async #fetch(node: string): Promise<CutPart> {
+    const { nodes } = this.#ports;
+    const { bytes, sectors } = (await nodes.ask(node, "freeze.cut", [])) as {
+      bytes: number;
+      sectors: readonly number[];
+    };
+    const pieces: Uint8Array[] = [];
+    for (let piece = 0; piece * PIECE_BYTES < bytes; piece++)
+      pieces.push((await nodes.ask(node, "freeze.piece", [piece])) as Uint8Array);
+    return { cut: decodeCut(Buffer.concat(pieces)), sectors };
+  }
+
+  /** Asks every other node, and returns each answer or error. */
+  async #askAll(question: string, words: readonly unknown[], timeoutMs?: number): Promise<Told[]> {
+    const { nodes } = this.#ports;
+    return Promise.all(
+      nodes.others.map(async (name) => {
+        const told = nodes.ask(name, question, words, timeoutMs);
+        return told.then(
+          (value) => ({ node: name, value }),
+          (error: MeshError) => ({ node: name, error }),
+        );
+      }),
+    );
+  }
+
+  async #until(
+    isSo: () => boolean,
+    timeoutMs: number,
+    otherwise = "not all nodes stand still",
+  ): Promise<void> {
+    for (let waitedMs = 0; !isSo(); waitedMs += LOOK_MS) {
+      if (waitedMs >= timeoutMs)
+        throw new MeshError("MESH_NODE_SILENT", `${otherwise} within ${timeoutMs} ms`);
+      await new Promise<void>((resolve) => void this.#ports.later(LOOK_MS, resolve));
+    }
+  }
+}
+
+interface Told {
+  readonly node: string;
+  readonly value?: unknown;
+  readonly error?: MeshError;
+}
+
+/** The workers of another node that have not paused, or the node itself if it did not answer. */
+function lateOf({ node, value, error }: Told): readonly LateWorker[] {
+  if (error !== undefined) return [{ worker: node, sinceMs: PATIENCE_MS }];
+  return (value as FreezeResult).late.map((late) => ({
+    ...late,
+    worker: `${node}/${late.worker}`,
+  }));
+}

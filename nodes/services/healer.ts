@@ -1,0 +1,123 @@
+import type { HealFinding, HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
+import type { Nodes } from "../../api/mesh/node-api.ts";
+import { type NodeAnswers, type OtherNodes, otherHostOf } from "../transport/node-rpc.ts";
+import { WHOLE_MESH } from "../../supervisors/healing/diagnostics.ts";
+import { MAX_LISTED } from "../../supervisors/healing/healer.ts";
+import type { Interventions } from "../../supervisors/healing/admin-actions.ts";
+
+/** Timeouts for a node to diagnose, and to repair (which may wait for its workers), ms. */
+const PLAN_MS = 3_000;
+const HEAL_MS = 300_000;
+
+/** The name of a worker as seen from another node. */
+const WORKER_ELSEWHERE = /^([^/]+)\/(worker-\d+)$/;
+
+/** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
+export class NodesHealer {
+  readonly #own: Pick<Interventions, "heal">;
+  readonly #nodes: OtherNodes & Pick<Nodes, "status">;
+
+  constructor(own: Pick<Interventions, "heal">, nodes: OtherNodes & Pick<Nodes, "status">) {
+    this.#own = own;
+    this.#nodes = nodes;
+  }
+
+  /** Handlers for requests from other nodes. */
+  get answers(): NodeAnswers {
+    return { heal: (target: string, dryRun: boolean) => this.#own.heal(target, { dryRun }) };
+  }
+
+  async heal(given: string, { dryRun, onPlan }: HealOptions = {}): Promise<HealResult> {
+    const { name, others } = this.#nodes;
+    const [, named, worker] = WORKER_ELSEWHERE.exec(given) ?? [];
+    const target = worker ?? given.toLowerCase();
+    const isWhole = WHOLE_MESH.has(target);
+    const nodes = isWhole ? [name, ...others] : [named ?? otherHostOf(this.#nodes, target) ?? name];
+    const plans = await Promise.all(nodes.map((node) => this.#at(node, target, true)));
+    const unhosted = isWhole ? this.#unhosted() : [];
+    const planned = together([...plans, ...unhosted], true);
+    onPlan?.(planned.plan);
+    if (dryRun === true) return planned;
+    // Skip the repair on a node that failed to return a plan.
+    const healed = nodes.map((node, i) =>
+      plans[i].failed.length > 0 ? plans[i] : this.#at(node, target, false),
+    );
+    return together([...(await Promise.all(healed)), ...unhosted], false);
+  }
+
+  async #at(node: string, target: string, dryRun: boolean): Promise<HealResult> {
+    if (node === this.#nodes.name) return this.#own.heal(target, { dryRun });
+    try {
+      const told = await this.#nodes.ask(
+        node,
+        "heal",
+        [target, dryRun],
+        dryRun ? PLAN_MS : HEAL_MS,
+      );
+      return inNameOf(node, told as HealResult);
+    } catch (error) {
+      const { code, message } = error as { readonly code?: string; readonly message: string };
+      if (code !== "MESH_NODE_SILENT") throw error;
+      return awaited(
+        WHOLE_MESH.has(target) ? "mesh" : target,
+        `node ${node}`,
+        `is not healed: ${message}`,
+      );
+    }
+  }
+
+  #unhosted(): HealResult[] {
+    const { unhosted } = this.#nodes.status();
+    const subject = unhosted === 1 ? "1 sector" : `each of ${unhosted} sectors`;
+    return unhosted === 0 ? [] : [awaited("mesh", subject, "is run by no node yet")];
+  }
+}
+
+/** The result for a part that is unreachable until its node returns or another takes it over. */
+function awaited(target: string, subject: string, why: string): HealResult {
+  const plan: HealFinding[] = [{ subject, problem: "offline", remedy: "wait" }];
+  const done = {
+    restarted: 0,
+    replaced: 0,
+    workers: [],
+    contexts: [],
+    broughtHome: [],
+    circuits: [],
+  };
+  const found = { plan, found: 1, failed: [{ subject, why }], healthy: false };
+  return { target, dryRun: false, ...found, ...done, elapsedMs: 0 };
+}
+
+/** Prefixes worker names with the node's name. */
+function inNameOf(node: string, result: HealResult): HealResult {
+  const named = (subject: string): string =>
+    subject.startsWith("worker-") ? `${node}/${subject}` : subject;
+  return {
+    ...result,
+    target: named(result.target),
+    plan: result.plan.map((finding) => ({ ...finding, subject: named(finding.subject) })),
+    workers: result.workers.map(named),
+    failed: result.failed.map(({ subject, why }) => ({ subject: named(subject), why })),
+  };
+}
+
+function together(all: readonly HealResult[], dryRun: boolean): HealResult {
+  const sum = (of: "found" | "restarted" | "replaced"): number =>
+    all.reduce((total, result) => total + result[of], 0);
+  return {
+    target: all[0].target,
+    dryRun,
+    plan: all.flatMap(({ plan }) => plan).slice(0, MAX_LISTED),
+    found: sum("found"),
+    restarted: sum("restarted"),
+    replaced: sum("replaced"),
+    workers: all.flatMap(({ workers }) => workers),
+    contexts: all.flatMap(({ contexts }) => contexts),
+    broughtHome: all.flatMap(({ broughtHome }) => broughtHome),
+    // The global breaker is open on every node, so deduplicate.
+    circuits: [...new Set(all.flatMap(({ circuits }) => circuits))],
+    failed: all.flatMap(({ failed }) => failed).slice(0, MAX_LISTED),
+    healthy: all.every(({ healthy }) => healthy),
+    elapsedMs: Math.max(...all.map(({ elapsedMs }) => elapsedMs)),
+  };
+}

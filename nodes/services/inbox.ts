@@ -1,0 +1,230 @@
+import {
+  type Decision,
+  decidingComment,
+  type HumanInbox,
+  type InboxEvents,
+  type InboxItem,
+  type Question,
+} from "../../api/mesh/conflict-api.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import { askOthers, type NodeAnswers, type OtherNodes } from "../transport/node-rpc.ts";
+
+/** Polling interval while waiting for the decision on a remote item, ms. */
+const LOOK_MS = 1_000;
+/** Maximum ids per request. */
+const MAX_IDS = 1_000;
+
+/** One node's copy of an inbox item. */
+interface Copy {
+  readonly node: string;
+  readonly item: InboxItem;
+}
+
+/** How an item was decided. */
+interface Ending extends Decision {
+  readonly itemId: string;
+  readonly state: Exclude<InboxItem["state"], "open">;
+}
+
+/** The request that applies each decision to a copy. */
+const DECIDE = { approved: "inbox.approve", denied: "inbox.deny", closed: "inbox.close" } as const;
+
+/**
+ * The inbox of all nodes. An item can be decided on any node. It stays on the node that opened it, even if the waiting
+ * agent moves. Only if that node is lost is it reopened elsewhere, so two copies exist when the node returns. The first
+ * copy is authoritative, and all copies get the same decision.
+ */
+export class WholeInbox implements HumanInbox {
+  readonly #own: HumanInbox;
+  readonly #nodes: OtherNodes;
+  readonly #later: Later;
+  /** Keys of the nodes already asked for decisions on the items that are open here. */
+  readonly #met = new Set<string>();
+
+  constructor(own: HumanInbox, nodes: OtherNodes, later: Later) {
+    this.#own = own;
+    this.#nodes = nodes;
+    this.#later = later;
+  }
+
+  /** Handlers for requests from other nodes. */
+  get answers(): NodeAnswers {
+    const own = this.#own;
+    return {
+      "inbox.list": (options) => own.list(options),
+      "inbox.show": (itemId) => own.show(itemId),
+      "inbox.approve": (itemId, decision) => own.approve(itemId, decision),
+      "inbox.deny": (itemId, decision) => own.deny(itemId, decision),
+      "inbox.close": (itemId, decision) => own.close(itemId, decision),
+      "inbox.comment": (itemId, text, options) => own.comment(itemId, text, options),
+      "inbox.endings": (itemIds) => this.#endings(itemIds),
+    };
+  }
+
+  async list(
+    options: { readonly all?: boolean; readonly here?: boolean } = {},
+  ): Promise<readonly InboxItem[]> {
+    const { name } = this.#nodes;
+    const others = askOthers<readonly InboxItem[]>(this.#nodes, "inbox.list", [options]);
+    const lists = [{ node: name, value: await this.#own.list(options) }, ...(await others)];
+    const firsts = new Map<string, Copy>();
+    for (const { node, value } of lists) {
+      for (const item of value) {
+        const known = firsts.get(item.itemId);
+        if (known === undefined || inOrder({ node, item }, known) < 0)
+          firsts.set(item.itemId, { node, item });
+      }
+    }
+    const items = [...firsts.values()]
+      .filter(({ node }) => !options.here || node === name)
+      .map(({ item }) => item);
+    const deadline = ({ deadlineMs }: InboxItem): number => deadlineMs ?? Number.MAX_VALUE;
+    return items.sort((a, b) => deadline(a) - deadline(b) || a.openedMs - b.openedMs);
+  }
+
+  async show(itemId: string): Promise<InboxItem | undefined> {
+    return (await this.#copies(itemId))[0]?.item;
+  }
+
+  async open(question: Question): Promise<InboxItem> {
+    const { itemId } = question;
+    // An agent that has moved here may repeat a question that is still open on its previous node.
+    if (itemId !== undefined && (await this.#own.show(itemId)) === undefined) {
+      const [first] = await this.#copies(itemId);
+      if (first !== undefined) return first.item;
+    }
+    return this.#own.open(question);
+  }
+
+  approve(itemId: string, decision: Decision = {}): Promise<InboxItem> {
+    return this.#decide("inbox.approve", itemId, decision);
+  }
+
+  deny(itemId: string, decision: Decision = {}): Promise<InboxItem> {
+    return this.#decide("inbox.deny", itemId, decision);
+  }
+
+  close(itemId: string, decision: Decision): Promise<InboxItem> {
+    return this.#decide("inbox.close", itemId, decision);
+  }
+
+  async comment(
+    itemId: string,
+    text: string,
+    options: { readonly by?: string } = {},
+  ): Promise<InboxItem> {
+    const [first] = await this.#copies(itemId);
+    return this.#at(first?.node, "inbox.comment", [itemId, text, options]);
+  }
+
+  async decision(itemId: string): Promise<InboxItem> {
+    if ((await this.#own.show(itemId)) !== undefined) return this.#own.decision(itemId);
+    let [first] = await this.#copies(itemId);
+    while (first !== undefined) {
+      if (first.item.state !== "open") return first.item;
+      await new Promise<void>((resolve) => void this.#later(LOOK_MS, resolve));
+      const { node } = first;
+      const item = await this.#nodes.ask(node, "inbox.show", [itemId]).catch((error) => {
+        // This mesh has stopped. The item stays open, and its answer goes to the next caller that asks.
+        if (error.code === "MESH_NOT_JOINED") return new Promise<never>(() => {});
+        return undefined;
+      });
+      if (item == null) [first] = await this.#copies(itemId);
+      else first = { node, item: item as InboxItem };
+    }
+    // The local inbox reports that there is no such item.
+    return this.#own.decision(itemId);
+  }
+
+  on<E extends keyof InboxEvents>(event: E, listener: (item: InboxEvents[E]) => void): () => void {
+    return this.#own.on(event, listener);
+  }
+
+  /** Asks new nodes for decisions on items that are open here. `nodes` maps live nodes' names to per-start keys. */
+  async meet(nodes: ReadonlyMap<string, string>): Promise<void> {
+    for (const [node, key] of nodes) {
+      if (this.#met.has(key)) continue;
+      this.#met.add(key);
+      try {
+        await this.#catchUp(node);
+      } catch (error) {
+        // Retry on the next tick.
+        this.#met.delete(key);
+        throw error;
+      }
+    }
+  }
+
+  async #catchUp(node: string): Promise<void> {
+    const open = (await this.#own.list()).map(({ itemId }) => itemId);
+    for (let i = 0; i < open.length; i += MAX_IDS) {
+      const ids = open.slice(i, i + MAX_IDS);
+      const endings = (await this.#nodes.ask(node, "inbox.endings", [ids])) as readonly Ending[];
+      await Promise.all(endings.map((ending) => this.#follow(this.#nodes.name, ending)));
+    }
+  }
+
+  async #endings(itemIds: readonly string[]): Promise<readonly Ending[]> {
+    const wanted = new Set(itemIds);
+    const items = await this.#own.list({ all: true });
+    return items.filter(({ itemId }) => wanted.has(itemId)).flatMap(endingOf);
+  }
+
+  /** Decides the first copy, so that only one of two concurrent decisions wins. The other copies follow it. */
+  async #decide(
+    question: (typeof DECIDE)[keyof typeof DECIDE],
+    itemId: string,
+    decision: Decision,
+  ): Promise<InboxItem> {
+    const [first, ...others] = await this.#copies(itemId);
+    const decide = (): Promise<InboxItem> => this.#at(first?.node, question, [itemId, decision]);
+    // The local inbox reports that there is no such item.
+    if (first === undefined) return decide();
+    const isOpen = first.item.state === "open";
+    const item = isOpen ? await decide() : first.item;
+    const open = others.filter((other) => other.item.state === "open");
+    const [ending] = endingOf(item);
+    await Promise.all(open.map(({ node }) => this.#follow(node, ending)));
+    // For an item that was already decided, the error names the decider.
+    return isOpen ? item : decide();
+  }
+
+  /** Applies a decision to one node's copy. */
+  async #follow(node: string, { itemId, state, by, comment }: Ending): Promise<void> {
+    // Another node may have done so already. An unreachable node catches up when it returns.
+    await this.#at(node, DECIDE[state], [itemId, { by, comment }]).catch(() => {});
+  }
+
+  /** Runs a request on `node`. Without a node it runs locally, which reports that there is no such item. */
+  async #at(
+    node: string | undefined,
+    question: string,
+    words: readonly unknown[],
+  ): Promise<InboxItem> {
+    if (node !== undefined && node !== this.#nodes.name)
+      return (await this.#nodes.ask(node, question, words)) as InboxItem;
+    return (await this.answers[question](...(words as never[]))) as InboxItem;
+  }
+
+  /** All copies of an item, the authoritative one first. */
+  async #copies(itemId: string): Promise<readonly Copy[]> {
+    const others = askOthers<InboxItem | undefined>(this.#nodes, "inbox.show", [itemId]);
+    const own = { node: this.#nodes.name, value: await this.#own.show(itemId) };
+    return [own, ...(await others)]
+      .flatMap(({ node, value }) => (value == null ? [] : [{ node, item: value }]))
+      .sort(inOrder);
+  }
+}
+
+/** An item's decision; empty while it is open. */
+function endingOf(item: InboxItem): Ending[] {
+  const { itemId, state, decidedBy } = item;
+  if (state === "open") return [];
+  return [{ itemId, state, by: decidedBy ?? "", comment: decidingComment(item) }];
+}
+
+/** Orders decided copies before open ones, then by opening time. */
+function inOrder(a: Copy, b: Copy): number {
+  const open = ({ item }: Copy): number => (item.state === "open" ? 1 : 0);
+  return open(a) - open(b) || a.item.openedMs - b.item.openedMs || (a.node < b.node ? -1 : 1);
+}

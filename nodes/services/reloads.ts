@@ -1,0 +1,126 @@
+import { basename } from "node:path";
+import type { Nodes } from "../../api/mesh/node-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
+import type { Reloads } from "../../runtime/modules/reloads.ts";
+
+const WINDOW_MS = 2_000;
+/** Time beyond the window for a node to load and switch, ms. Also how long a node waits for the overall verdict. */
+const MORE_MS = 30_000;
+
+/** The result of a trial on one node. `why` is set if the version must not stay. */
+interface Tried {
+  readonly why?: string;
+}
+
+/** A version on trial here, until all nodes have tried it. */
+interface Trial {
+  readonly results: Promise<readonly ReloadResult[]>;
+  readonly decide: (why: string | undefined) => void;
+}
+
+/**
+ * Reloads modules on all nodes, each from its own file of that name. All nodes switch and watch the new version for the
+ * same window, and it stays only if it failed on none.
+ */
+export class NodesReloads {
+  readonly #own: Reloads;
+  readonly #nodes: OtherNodes & Pick<Nodes, "status">;
+  readonly #later: Later;
+  readonly #trials = new Map<string, Trial>();
+  #number = 0;
+
+  constructor(own: Reloads, nodes: OtherNodes & Pick<Nodes, "status">, later: Later) {
+    this.#own = own;
+    this.#nodes = nodes;
+    this.#later = later;
+  }
+
+  /** Handlers for requests from other nodes. */
+  get answers(): NodeAnswers {
+    return {
+      "reload.try": async (trial: string, name: string, place: number, options: ReloadOptions) =>
+        this.#try(trial, this.#own.filesOf(name)[place] ?? name, options),
+      "reload.end": (trial: string, why: string | null) => this.#end(trial, why ?? undefined),
+    };
+  }
+
+  async reload(module?: string, options: ReloadOptions = {}): Promise<readonly ReloadResult[]> {
+    const results: ReloadResult[] = [];
+    for (const file of this.#own.filesOf(module)) results.push(await this.#reload(file, options));
+    return results;
+  }
+
+  async #reload(file: string, options: ReloadOptions): Promise<ReloadResult> {
+    const { name, others } = this.#nodes;
+    const trial = `${name} ${++this.#number}`;
+    const patienceMs = (options.windowMs ?? WINDOW_MS) + MORE_MS;
+    // Directories may differ between nodes, so files with the same name are matched by position.
+    const place = this.#own.filesOf(basename(file)).indexOf(file);
+    const words = [trial, basename(file), place, options];
+    const tried = await Promise.all([
+      this.#try(trial, file, options),
+      ...others.map((node) =>
+        this.#nodes.ask(node, "reload.try", words, patienceMs).then(
+          (value) => inNameOf(node, value as Tried),
+          (error: Error): Tried => (this.#hasLeft(node) ? {} : { why: error.message }),
+        ),
+      ),
+    ]);
+    const why = tried.find((one) => one.why !== undefined)?.why;
+    const ended = await Promise.all([
+      this.#end(trial, why),
+      ...others.map((node) =>
+        this.#nodes.ask(node, "reload.end", [trial, why ?? null], MORE_MS).catch(() => []),
+      ),
+    ]);
+    const all = ended.flat() as ReloadResult[];
+    const outcome = (["reverted", "refused", "reloaded"] as const).find((one) =>
+      all.some((result) => result.outcome === one),
+    );
+    return {
+      module: all[0]?.module ?? file,
+      outcome: why === undefined ? "reloaded" : outcome === "reverted" ? outcome : "refused",
+      agents: all.reduce((sum, { agents }) => sum + agents, 0),
+      ...(why !== undefined && { why }),
+    };
+  }
+
+  /** Whether a node left gracefully. Its agents then try the version on their new node. */
+  #hasLeft(node: string): boolean {
+    const { nodes, lost } = this.#nodes.status();
+    return ![...nodes, ...lost].some(({ name }) => name === node);
+  }
+
+  /** Switches to the new version, and reports when the window ends. Both versions are kept until the verdict. */
+  #try(trial: string, module: string, options: ReloadOptions): Promise<Tried> {
+    return new Promise((resolve, reject) => {
+      let decide = (_why: string | undefined): void => {};
+      const decided = new Promise<string | undefined>((settle) => {
+        decide = settle;
+      });
+      let callOff = (): void => {};
+      const results = this.#own.reload(module, options, async (why) => {
+        resolve(why === undefined ? {} : { why });
+        callOff = this.#later(MORE_MS, () => decide("the node that reloads it is silent"));
+        return why ?? (await decided);
+      });
+      this.#trials.set(trial, { results, decide });
+      results
+        .then(([{ why }]) => resolve(why === undefined ? {} : { why }), reject)
+        .finally(() => callOff());
+    });
+  }
+
+  async #end(trial: string, why: string | undefined): Promise<readonly ReloadResult[]> {
+    const found = this.#trials.get(trial);
+    this.#trials.delete(trial);
+    found?.decide(why);
+    return (await found?.results.catch(() => [])) ?? [];
+  }
+}
+
+function inNameOf(node: string, { why }: Tried): Tried {
+  return why === undefined ? {} : { why: `node ${node}: ${why}` };
+}

@@ -1,0 +1,80 @@
+import type { Log } from "../../api/actor/ports.ts";
+import type { JoinedNode, MeshOrders } from "../../api/mesh/node-api.ts";
+import type { AvoidedRoute, Routes } from "../../api/mesh/operation-api.ts";
+import type { MeshRoutes } from "../../operations/orchestrator/mesh-routes.ts";
+
+type Options = Parameters<Routes["avoid"]>[1];
+
+/**
+ * The targets that traffic avoids, on all nodes. A change applies at once locally, and on other nodes when they read
+ * the shared configuration. What a node avoids automatically, such as a source of corrupt data, stays local.
+ */
+export class NodesRoutes implements Routes {
+  readonly #own: MeshRoutes;
+  readonly #node: () => JoinedNode;
+  readonly #log: Log;
+  /** The avoided routes in the last applied configuration. */
+  #ordered: readonly AvoidedRoute[] = [];
+
+  constructor(own: MeshRoutes, node: () => JoinedNode, log: Log) {
+    this.#own = own;
+    this.#node = node;
+    this.#log = log;
+  }
+
+  /** Applies the shared configuration. */
+  obey({ avoided }: MeshOrders): void {
+    const before = this.#ordered;
+    this.#ordered = avoided;
+    for (const { target, ...options } of before)
+      if (!has(avoided, target, options)) this.#own.allow(target, options);
+    this.#own.adopt(avoided.filter(({ target, ...options }) => !has(before, target, options)));
+  }
+
+  avoid(target: string, options: Options = {}): void {
+    this.#own.avoid(target, options);
+    const sinceMs = this.list().find((route) => isSame(route, target, options))?.sinceMs ?? 0;
+    this.#order((avoided) => [
+      ...without(avoided, target, options),
+      { target, ...options, sinceMs },
+    ]);
+  }
+
+  allow(target: string, options: Options = {}): boolean {
+    const allowed = this.#own.allow(target, options);
+    if (has(this.#node().orders.avoided, target, options))
+      this.#order((avoided) => without(avoided, target, options));
+    return allowed;
+  }
+
+  list(): readonly AvoidedRoute[] {
+    return this.#own.list();
+  }
+
+  revoked(): readonly string[] {
+    return this.#own.revoked();
+  }
+
+  #order(change: (avoided: readonly AvoidedRoute[]) => readonly AvoidedRoute[]): void {
+    const told = this.#node().order((orders) => ({ avoided: change(orders.avoided) }));
+    told.catch((error) => {
+      this.#log.warn({ error: String(error) }, "the other nodes do not know whom to go around");
+    });
+  }
+}
+
+function isSame(route: AvoidedRoute, target: string, options: Options): boolean {
+  return route.target === target && route.capability === options?.capability;
+}
+
+function has(routes: readonly AvoidedRoute[], target: string, options: Options): boolean {
+  return routes.some((route) => isSame(route, target, options));
+}
+
+function without(
+  routes: readonly AvoidedRoute[],
+  target: string,
+  options: Options,
+): readonly AvoidedRoute[] {
+  return routes.filter((route) => !isSame(route, target, options));
+}

@@ -1,0 +1,165 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import { addressOf } from "../../coordination/address.ts";
+import type { Topology } from "../../coordination/topology.ts";
+import type {
+  GrowOptions,
+  GrowResult,
+  Scale,
+  ScaleStatus,
+  ShrinkOptions,
+  ShrinkResult,
+} from "../../api/mesh/scale-api.ts";
+import type { Scaling } from "../../supervisors/scaling/scaling.ts";
+import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
+
+/** Extra time for a node beyond its agents' own timeout, ms. */
+const MORE_MS = 120_000;
+
+/** The results from the nodes that answered, and the errors of the others. */
+interface Done<T> {
+  readonly parts: readonly T[];
+  readonly missing: readonly string[];
+}
+
+/**
+ * Scales a multi-node mesh. The calling node knows every slot and plans for all. Each node then carries out the part of
+ * the plan for its own sectors.
+ */
+export class NodesScale implements Scale {
+  readonly #own: Scaling;
+  readonly #topology: Topology;
+  readonly #nodes: OtherNodes;
+  readonly #tellSeats: () => Promise<void>;
+
+  /** `tellSeats` publishes the population of this node's sectors. */
+  constructor(own: Scaling, topology: Topology, nodes: OtherNodes, tellSeats: () => Promise<void>) {
+    this.#tellSeats = tellSeats;
+    this.#own = own;
+    this.#topology = topology;
+    this.#nodes = nodes;
+  }
+
+  /** Handlers for requests from other nodes. */
+  get answers(): NodeAnswers {
+    const own = this.#own;
+    // Publish before reporting success, so that successor nodes have the change if this node is lost.
+    const told = async <T>(done: Promise<T>): Promise<T> => {
+      await done.finally(this.#tellSeats);
+      return done;
+    };
+    return {
+      "scale.add": (chosen: readonly number[], options: GrowOptions) =>
+        told(own.add(chosen.length, { ...options, chosen })),
+      "scale.admit": (chosen: readonly number[], options: GrowOptions) =>
+        own.admit({ ...options, chosen }),
+      "scale.remove": (chosen: readonly number[], options: ShrinkOptions) =>
+        told(own.remove(chosen.length, { ...options, chosen })),
+    };
+  }
+
+  status(): ScaleStatus {
+    return this.#own.status();
+  }
+
+  async add(count: number, options: GrowOptions = {}): Promise<GrowResult> {
+    const own = this.#own;
+    const planned = await own.add(count, { ...options, dryRun: true });
+    if (options.dryRun === true) return planned;
+    const agents = own.joiners(count, options.within).flatMap((cluster) => cluster.agents);
+    const done = await this.#share<GrowResult>("scale.add", agents, options);
+    own.remember(agents);
+    return grown(planned, done);
+  }
+
+  async admit(options: GrowOptions = {}): Promise<GrowResult> {
+    const own = this.#own;
+    const planned = await own.admit({ ...options, dryRun: true });
+    if (options.dryRun === true) return planned;
+    const agents = own.outsiders(options.within);
+    return grown(planned, await this.#share<GrowResult>("scale.admit", agents, options));
+  }
+
+  async remove(count: number, options: ShrinkOptions = {}): Promise<ShrinkResult> {
+    const own = this.#own;
+    const planned = await own.remove(count, { ...options, dryRun: true });
+    if (options.dryRun === true) return planned;
+    const agents = own.leavers(count, options.within).flatMap((cluster) => cluster.agents);
+    const done = await this.#share<ShrinkResult>("scale.remove", agents, options);
+    const removed = sum(done.parts, (part) => part.removed);
+    return {
+      ...planned,
+      ...ended(done),
+      removed,
+      vacant: planned.vacant + removed,
+      busy: done.parts.flatMap(({ busy }) => busy),
+    };
+  }
+
+  /** Has each node carry out its part. Rejects if all of them fail, instead of returning a partial result. */
+  async #share<T>(
+    question: string,
+    agents: readonly number[],
+    { onProgress: _, within: __, ...options }: GrowOptions & ShrinkOptions,
+  ): Promise<Done<T>> {
+    const own = this.answers[question] as (...words: unknown[]) => Promise<unknown>;
+    const patienceMs = (options.timeoutMs ?? options.drainMs ?? 600_000) + MORE_MS;
+    const told = await Promise.allSettled(
+      [...this.#byNode(agents)].map(([node, chosen]) =>
+        node === this.#nodes.name
+          ? own(chosen, options)
+          : this.#nodes.ask(node, question, [chosen, options], patienceMs),
+      ),
+    );
+    const failed = told.filter((one) => one.status === "rejected");
+    if (failed.length > 0 && failed.length === told.length) throw failed[0].reason;
+    return {
+      parts: told.flatMap((one) => (one.status === "fulfilled" ? [one.value as T] : [])),
+      missing: failed.map(({ reason }) => (reason as Error).message),
+    };
+  }
+
+  #byNode(agents: readonly number[]): ReadonlyMap<string, readonly number[]> {
+    const byNode = new Map<string, number[]>();
+    for (const agent of agents) {
+      const address = addressOf(this.#topology, agent);
+      const node = this.#nodes.hostOf(address);
+      if (node === undefined)
+        throw new MeshError("MESH_NODE_SILENT", `scale: nobody runs the sector of ${address}`);
+      const chosen = byNode.get(node);
+      if (chosen === undefined) byNode.set(node, [agent]);
+      else chosen.push(agent);
+    }
+    return byNode;
+  }
+}
+
+function grown(planned: GrowResult, done: Done<GrowResult>): GrowResult {
+  const { parts, missing } = done;
+  const halted = [...parts.flatMap((part) => part.halted ?? []), ...missing];
+  const started = sum(parts, (part) => part.started);
+  return {
+    ...planned,
+    ...ended(done),
+    started,
+    admitted: sum(parts, ({ admitted }) => admitted),
+    heldBack: parts.flatMap(({ heldBack }) => heldBack),
+    conflicts: sum(parts, ({ conflicts }) => conflicts),
+    ...(planned.action === "add" && { vacant: planned.vacant - started }),
+    ...(halted.length > 0 && { halted: halted.join("; ") }),
+  };
+}
+
+function ended({
+  parts,
+  missing,
+}: Done<GrowResult | ShrinkResult>): Pick<GrowResult, "dryRun" | "elapsedMs" | "complete"> {
+  return {
+    dryRun: false,
+    elapsedMs: Math.max(0, ...parts.map(({ elapsedMs }) => elapsedMs)),
+    complete: missing.length === 0 && parts.every(({ complete }) => complete),
+  };
+}
+
+function sum<T>(parts: readonly T[], of: (part: T) => number): number {
+  return parts.reduce((all, part) => all + of(part), 0);
+}

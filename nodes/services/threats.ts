@@ -1,0 +1,87 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
+import type { NewsDesk } from "../gateway/gossip.ts";
+import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
+import type { ThreatDesk } from "../../supervisors/safeguards/threat-responder.ts";
+
+/**
+ * The threats found on any node. Remote ids are prefixed with the node's name, as in `two/threat-1`. A network user who
+ * is suspended on one node is suspended on all.
+ */
+export class NodesThreats implements Threats {
+  readonly #own: ThreatDesk;
+  readonly #news: NewsDesk;
+  readonly #nodes: OtherNodes;
+
+  constructor(own: ThreatDesk, news: NewsDesk, nodes: OtherNodes) {
+    this.#own = own;
+    this.#news = news;
+    this.#nodes = nodes;
+  }
+
+  /** Handlers for requests from other nodes. */
+  get answers(): NodeAnswers {
+    return {
+      "threats.lift": async (id: string, options: LiftOptions) => {
+        // This threat can be lifted only locally, on the machine where it was found.
+        if (this.#own.show(id)?.kind === "orchestrator_compromise")
+          throw new MeshError("MESH_NOT_HERE", `${id} is lifted at the console of its node`);
+        return this.#own.lift(id, options);
+      },
+    };
+  }
+
+  status(): ThreatStatus {
+    return [...this.#news.threats()].reduce<ThreatStatus>(
+      (all, { status }) => (status === undefined ? all : both(all, status)),
+      this.#own.status(),
+    );
+  }
+
+  list(): readonly Threat[] {
+    const others = this.#news
+      .threats()
+      .flatMap(({ node, list }) => list.map((each) => ({ ...each, id: `${node}/${each.id}` })));
+    return [...this.#own.list(), ...others].sort((a, b) => b.detectedMs - a.detectedMs);
+  }
+
+  show(id: string): Threat | undefined {
+    return this.#own.show(id) ?? this.list().find((threat) => threat.id === id);
+  }
+
+  async lift(id: string, options: LiftOptions): Promise<Threat> {
+    const [node, ownId] = id.split("/");
+    if (ownId === undefined) return this.#own.lift(id, options);
+    return (await this.#nodes.ask(node, "threats.lift", [ownId, options])) as Threat;
+  }
+
+  act(act: Parameters<Threats["act"]>[0]): void {
+    this.#own.act(act);
+    const { who, kind } = act;
+    // Reading and freezing are always allowed. A local user is not the user of that name on another machine.
+    if (kind === "brake" || kind === "look" || who.local) return;
+    for (const { node, status } of this.#news.threats())
+      if (status?.suspended.includes(who.name))
+        throw new MeshError("MESH_SUSPENDED", `${who.name} is suspended at node ${node}`);
+  }
+
+  sign(sign: Parameters<Threats["sign"]>[0]): void {
+    this.#own.sign(sign);
+  }
+
+  enrol(...words: Parameters<Threats["enrol"]>): void {
+    this.#own.enrol(...words);
+  }
+}
+
+function both(one: ThreatStatus, other: ThreatStatus): ThreatStatus {
+  const kinds = Object.keys(one.found) as (keyof ThreatStatus["found"])[];
+  const found = kinds.map((kind) => [kind, one.found[kind] + other.found[kind]]);
+  return {
+    open: one.open + other.open,
+    found: Object.fromEntries(found) as ThreatStatus["found"],
+    weightsLocked: one.weightsLocked || other.weightsLocked,
+    held: one.held || other.held,
+    suspended: [...new Set([...one.suspended, ...other.suspended])],
+  };
+}

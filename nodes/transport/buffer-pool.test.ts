@@ -1,0 +1,17 @@
+import { assert, test } from "vitest";
+import { behind, SpareMemory } from "./buffer-pool.ts";
+
+test("what is joined is whole, and in nobody else's memory until it is taken back", () => {
+  const memory = new SpareMemory();
+  const open: [joined: Uint8Array, expected: Buffer][] = [];
+  for (let i = 0; i < 200; i++) {
+    const first = Buffer.alloc((i * 7) % 50, i);
+    const second = Buffer.alloc((i * 7919) % 300_000, i + 1);
+    open.push([memory.join(first, second), Buffer.concat([first, second])]);
+    for (const [joined, expected] of open) assert.isTrue(expected.equals(joined), `${i}`);
+    const parts = [Buffer.alloc((i * 31) % 700, i + 2), Buffer.alloc((i * 17) % 700, i + 3)];
+    for (const [joined, expected] of open)
+      assert.isTrue(Buffer.concat([...parts, expected]).equals(behind(parts, joined)), `${i}`);
+    if (i % 3 === 2) for (const [joined] of open.splice(0, 1 + (i % 5))) memory.takeBack(joined);
+  }
+});

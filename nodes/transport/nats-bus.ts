@@ -1,0 +1,543 @@
+/** The node bus on a NATS server: core NATS for messages, and a JetStream bucket for records. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import type { NodeOptions } from "../../api/mesh/node-api.ts";
+import { Litter } from "../../platform/minor-gc-trigger.ts";
+import { FrameStream } from "./frame-stream.ts";
+import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
+import { withoutLogin } from "../../platform/nats-login.ts";
+import { connectNats, type NatsConnection, noClient, wordsOf } from "../../platform/nats-transport.ts";
+import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
+import { type RecordVersion, SeenRecords } from "./seen-records.ts";
+
+type KvModule = typeof import("@nats-io/kv");
+type Kvm = InstanceType<KvModule["Kvm"]>;
+type Bucket = Awaited<ReturnType<Kvm["create"]>>;
+type Entry = NonNullable<Awaited<ReturnType<Bucket["get"]>>>;
+type Streams = Awaited<ReturnType<Kvm["js"]["jetstreamManager"]>>["streams"];
+
+/** Retry delay for reaching the server or JetStream, ms. */
+const AGAIN_MS = 250;
+/** Request timeout, ms. After it the outcome of a write is unknown. */
+const WRITE_MS = 2_000;
+/** Timeout of the first connection, ms. */
+const CONNECT_MS = 5_000;
+/** JetStream error code for a write with the wrong expected revision. */
+const WRONG_REVISION = 10_071;
+/** JetStream error code for an unknown stream. */
+const NO_STREAM = 10_059;
+
+/** A NATS cluster does not answer during a leader election. Requests are retried after this time, ms. */
+const LOOK_MS = 1_000;
+
+/** Replicas in a NATS cluster. */
+const CLUSTER = 3;
+/** Time allowed for a starting NATS cluster to bring up JetStream, ms. */
+const ELECTION_MS = 30_000;
+/** Startup attempts against a single server, which may be busy creating the same streams for another node. */
+const START_TRIES = 3;
+
+/** The client's error names for an invalid or expired login. */
+const REFUSALS: ReadonlySet<string> = new Set([
+  "AuthorizationError",
+  "UserAuthenticationExpiredError",
+]);
+
+/** Log entries fetched per batch. */
+const ENTRIES_AT_ONCE = 1_000;
+
+/** Garbage per received byte, approximately: the client assembles a message in a buffer that it keeps doubling. */
+const READ_COPIES = 3;
+
+const PACKAGES = "@nats-io/transport-node @nats-io/kv";
+
+async function loadKv(): Promise<KvModule> {
+  try {
+    return await import("@nats-io/kv");
+  } catch (error) {
+    throw noClient("nodes.join", PACKAGES, error);
+  }
+}
+
+/**
+ * Connects to the server and creates every bucket and stream of the mesh `name`. MeshError MESH_JOIN when the server
+ * cannot be reached, has no JetStream or refuses one of them, MESH_NO_NATS when its client is not installed.
+ */
+export async function openNatsBus(options: NodeOptions, name: string, log: Log): Promise<NodeBus> {
+  const kv = await loadKv();
+  const servers = typeof options.join === "string" ? options.join.split(",") : [...options.join];
+  let connection: NatsConnection;
+  try {
+    connection = await connectNats("nodes", PACKAGES, servers, options, {
+      name: `mesh-30k ${options.name ?? ""}`,
+      reconnectTimeWait: AGAIN_MS,
+      timeout: CONNECT_MS,
+      // Keep retrying after a rejected login: new credentials or another server may succeed.
+      ignoreAuthErrorAbort: true,
+      // A node does not need its own messages.
+      noEcho: true,
+    });
+  } catch (error) {
+    if (error instanceof MeshError) throw error;
+    const shown = servers.map(withoutLogin).join(", ");
+    throw new MeshError("MESH_JOIN", `nodes.join: ${shown}: ${wordsOf(error)}`, { cause: error });
+  }
+  // In a NATS cluster each record has three replicas, so that one server can be lost.
+  const replicas = servers.length < CLUSTER ? 1 : CLUSTER;
+  const frames =
+    options.frames === "jetstream"
+      ? new FrameStream(name, options.name ?? "", replicas)
+      : undefined;
+  const bus = new NatsBus(connection, kv, name, log, replicas, frames);
+  try {
+    await bus.open();
+  } catch (error) {
+    await bus.close();
+    if ((error as Error).name === "JetStreamApiError") throw refusedStreams(name, options, error);
+    throw new MeshError(
+      "MESH_JOIN",
+      `nodes.join: expected a server with JetStream (nats-server -js), got: ${wordsOf(error)}`,
+      { cause: error },
+    );
+  }
+  return bus;
+}
+
+function refusedStreams(name: string, { frames }: NodeOptions, cause: unknown): MeshError {
+  const streams = [`KV_${name}`, `KV_${name}-states`, `${name}-journals`];
+  if (frames === "jetstream") streams.push(`${name}-frames`);
+  return new MeshError(
+    "MESH_JOIN",
+    `nodes.join: expected a JetStream account with room for ${streams.length} streams (${streams.join(", ")}), ` +
+      `got: ${wordsOf(cause)}. Check the account's limits, such as max_streams`,
+    { cause },
+  );
+}
+
+class NatsBus implements NodeBus {
+  readonly #connection: NatsConnection;
+  readonly #kv: KvModule;
+  readonly #name: string;
+  readonly #log: Log;
+  readonly #replicas: number;
+  /** Undefined if frames use core NATS. */
+  readonly #frames: FrameStream | undefined;
+  readonly #litter = new Litter();
+  #bucket: Bucket | undefined;
+  /** The stream API, used for the logs. */
+  #streams: Streams | undefined;
+  readonly #seen = new SeenRecords();
+  /** The bucket of states; undefined when it must be reopened. */
+  #opened: Promise<Bucket> | undefined;
+  /** The bucket's creation time by the server's clock. A different time means a different bucket. */
+  #madeMs = Number.NaN;
+  #listener: RecordListener | undefined;
+  #connected = true;
+  #closed = false;
+  /** Generation of the current watch. Earlier watches stop. */
+  #watching = 0;
+  /** The records are being read again. */
+  #isReopening = false;
+
+  constructor(
+    connection: NatsConnection,
+    kv: KvModule,
+    name: string,
+    log: Log,
+    replicas: number,
+    frames: FrameStream | undefined,
+  ) {
+    this.#frames = frames;
+    this.#replicas = replicas;
+    this.#connection = connection;
+    this.#kv = kv;
+    this.#name = name;
+    this.#log = log;
+  }
+
+  get connected(): boolean {
+    return this.#connected;
+  }
+
+  get maxBytes(): number {
+    return this.#connection.info?.max_payload ?? 1024 * 1024;
+  }
+
+  async open(): Promise<void> {
+    const most = this.#replicas === 1 ? START_TRIES : ELECTION_MS / AGAIN_MS;
+    for (let tries = 1; ; tries++) {
+      try {
+        await this.#openBucket();
+        await this.#withStates(async () => {});
+        await this.#openFrames();
+        break;
+      } catch (error) {
+        if (tries >= most) throw error;
+        await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+      }
+    }
+    this.#follow().catch((error) => this.#log.error({ error: wordsOf(error) }, "nats"));
+    if (this.#frames !== undefined) void this.#keepFrames();
+  }
+
+  async #openBucket(): Promise<void> {
+    const manager = new this.#kv.Kvm(this.#connection);
+    let bucket = await manager.open(this.#name, this.#bucketOptions);
+    const known = await bucket.status().catch((error) => {
+      if (!isMissing(error)) throw error;
+    });
+    if (known === undefined) bucket = await manager.create(this.#name, this.#bucketOptions);
+    const { streamInfo } = known ?? (await bucket.status());
+    const madeMs = Date.parse(streamInfo.created);
+    const isAnother = madeMs !== this.#madeMs;
+    // Only for a new bucket. In a cluster the log stream has its own leader, and a reconnect must not wait for it.
+    if (isAnother) await this.#makeLogs(manager);
+    this.#madeMs = madeMs;
+    this.#bucket = bucket;
+    this.#opened = undefined;
+    if (!isAnother) return;
+    this.#seen.clear();
+    this.#listener?.onBucket(madeMs);
+  }
+
+  async #makeLogs(manager: Kvm): Promise<void> {
+    const { streams } = await manager.js.jetstreamManager();
+    this.#streams = streams;
+    const logs = { name: this.#logs, subjects: [this.#subjectOf("*")] };
+    // The first node creates the stream, and its server count sets the replicas.
+    await streams
+      .info(this.#logs)
+      .catch(() => streams.add({ ...logs, num_replicas: this.#replicas }));
+  }
+
+  /** Reopens the bucket on every reconnect, because the server may be a different one or may have lost its data. */
+  async #follow(): Promise<void> {
+    let isRefused = false;
+    for await (const status of this.#connection.status()) {
+      const { type } = status;
+      if (type === "error" && REFUSALS.has(status.error.name) && !isRefused) {
+        isRefused = true;
+        this.#log.error(
+          { error: wordsOf(status.error) },
+          "the NATS server refuses this node's login: it goes on trying",
+        );
+      } else if (type === "disconnect") {
+        this.#connected = false;
+        this.#log.warn({}, "the NATS server does not answer: this node carries on alone");
+        this.#listener?.onConnection(false);
+      } else if (type === "reconnect") {
+        isRefused = false;
+        this.#log.info({}, "the NATS server is back");
+        // Core NATS works at once, although a cluster without a leader stores nothing for seconds.
+        this.#connected = true;
+        this.#reopen();
+      }
+    }
+    const error = await this.#connection.closed();
+    if (error && !this.#closed)
+      this.#log.error(
+        { error: wordsOf(error) },
+        "the NATS connection is closed: restart this node",
+      );
+  }
+
+  async #reopen(): Promise<void> {
+    let watching = ++this.#watching;
+    this.#isReopening = true;
+    while (!this.#closed) {
+      try {
+        await whileItMoves(LOOK_MS, async (moved) => {
+          await this.#openBucket();
+          await this.#watch(moved);
+        });
+        if (watching !== this.#watching) return;
+        this.#isReopening = false;
+        void this.#restoreStreams();
+        this.#listener?.onConnection(true);
+        return;
+      } catch (error) {
+        this.#log.debug({ error: wordsOf(error) }, "JetStream does not answer yet");
+        await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
+        // Another connection has been opened since.
+        if (watching !== this.#watching) return;
+        watching = ++this.#watching;
+      }
+    }
+  }
+
+  /** The server may have lost some streams and kept the bucket. */
+  async #restoreStreams(): Promise<void> {
+    try {
+      await this.#makeLogs(new this.#kv.Kvm(this.#connection));
+      await this.#withStates(async () => {});
+    } catch (error) {
+      if (!this.#closed) this.#log.warn({ error: wordsOf(error) }, "JetStream may lack a stream");
+    }
+  }
+
+  async #openFrames(): Promise<void> {
+    await this.#frames?.open(await new this.#kv.Kvm(this.#connection).js.jetstreamManager());
+  }
+
+  /** Recreates the frame stream whenever it is lost. Nothing waits for this, because retries bypass the stream. */
+  async #keepFrames(): Promise<void> {
+    for (let isMissed = false; !this.#closed; await sleep(LOOK_MS, undefined, { ref: false })) {
+      if (!this.#connected) continue;
+      try {
+        await this.#openFrames();
+        if (isMissed) this.#log.info({}, "frames go through JetStream again");
+        isMissed = false;
+      } catch (error) {
+        const found = { error: wordsOf(error) };
+        if (!isMissed && !this.#closed)
+          this.#log.warn(found, "JetStream has no stream for frames: they come late, by core NATS");
+        isMissed = true;
+      }
+    }
+  }
+
+  publish(subject: string, bytes: Uint8Array, join?: Join): void {
+    // While disconnected, the client would buffer the message without limit and send it too late.
+    if (!this.#connected || this.#closed) return;
+    const whole = join?.([bytes]) ?? bytes;
+    // The client copies the bytes at the end of this event loop iteration, which creates garbage.
+    this.#litter.add(whole.length);
+    this.#connection.publish(`mesh30k.${this.#name}.${subject}`, whole);
+  }
+
+  subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void {
+    const prefix = `mesh30k.${this.#name}.`;
+    const isStreamed = subject === this.#frames?.subject;
+    this.#connection.subscribe(isStreamed ? this.#frames.inbox : prefix + subject, {
+      callback: (error, message) => {
+        if (error !== null) {
+          this.#log.error({ subject, error: wordsOf(error) }, "nats subscription");
+          return;
+        }
+        try {
+          listener(message.data, message.subject.slice(prefix.length));
+        } catch (reason) {
+          // Any client of the server can publish malformed data here.
+          this.#log.error(
+            { subject, error: wordsOf(reason) },
+            "what was said there makes no sense",
+          );
+        }
+        this.#litter.add(READ_COPIES * message.data.length);
+      },
+    });
+  }
+
+  async write({ key, value, revision }: BucketWrite): Promise<LeaseWritten> {
+    const bucket = this.#bucket;
+    if (bucket === undefined || !this.#connected) return { ok: false, why: "unknown" };
+    const bytes = new TextEncoder().encode(JSON.stringify(value));
+    try {
+      const options = { previousSeq: revision, timeout: WRITE_MS };
+      const written = await bucket.put(key, bytes, options);
+      if (bucket === this.#bucket) this.#seen.note(key, written);
+      return { ok: true, revision: written };
+    } catch (error) {
+      // Check for lost writes: in a cluster, the server that lost them may not be the one this node is connected to.
+      if (revisionIn(error) < revision && !this.#isReopening) void this.#reopen();
+      if (isConflict(error)) return { ok: false, why: "conflict" };
+      this.#log.warn({ key, error: wordsOf(error) }, "a record was not written");
+      return { ok: false, why: "unknown" };
+    }
+  }
+
+  async watch(listener: RecordListener): Promise<void> {
+    this.#listener = listener;
+    listener.onBucket(this.#madeMs);
+    this.#watching++;
+    await this.#watch();
+  }
+
+  /** Calls `moved` after each step, to signal progress. */
+  async #watch(moved = (): void => {}): Promise<void> {
+    const bucket = this.#bucket as Bucket;
+    const watching = this.#watching;
+    moved();
+    const before = this.#seen.snapshot();
+    const entries: Entry[] = [];
+    for (const key of await this.#keys()) {
+      const entry = await bucket.get(key);
+      moved();
+      if (watching !== this.#watching) return;
+      if (entry !== null) entries.push(entry);
+    }
+    if (this.#seen.compare(before, entries.map(versionOf))) {
+      this.#log.warn({}, "the NATS server has lost its last writes: this node repeats its own");
+      this.#listener?.onBucket(this.#madeMs);
+    }
+    for (const entry of entries) if (entry.operation === "PUT") this.#tell(entry);
+    const changes = await bucket.watch();
+    const follow = async (): Promise<void> => {
+      for await (const entry of changes) {
+        if (watching !== this.#watching || this.#closed) break;
+        this.#tell(entry);
+      }
+    };
+    follow().catch((error) => this.#log.debug({ error: wordsOf(error) }, "a watch has ended"));
+  }
+
+  /** Gets all keys in one request. The client's key listing can miss the last key and hang. */
+  async #keys(): Promise<string[]> {
+    const prefix = `$KV.${this.#name}.`;
+    const options = { subjects_filter: `${prefix}>` };
+    const info = await this.#streams?.info(`KV_${this.#name}`, options);
+    return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(prefix.length));
+  }
+
+  #tell(entry: Entry): void {
+    const version = versionOf(entry);
+    this.#seen.note(version.key, version.revision, version.writtenMs);
+    if (entry.operation !== "PUT" || this.#seen.isStale(version)) {
+      this.#listener?.onForeign(entry.key, entry.revision);
+      return;
+    }
+    let value: BucketRecord;
+    try {
+      value = JSON.parse(new TextDecoder().decode(entry.value));
+    } catch {
+      this.#log.warn({ key: entry.key }, "a record that is no JSON");
+      this.#listener?.onForeign(entry.key, entry.revision);
+      return;
+    }
+    this.#listener?.onEntry(entry.key, value, entry.revision);
+  }
+
+  async keep(name: string, bytes: Uint8Array): Promise<boolean> {
+    try {
+      await this.#withStates((bucket) => bucket.put(name, bytes));
+      return true;
+    } catch (error) {
+      this.#log.warn({ name, error: wordsOf(error) }, "states could not be kept");
+      return false;
+    }
+  }
+
+  async kept(name: string): Promise<Uint8Array | undefined> {
+    return (await this.#withStates((bucket) => bucket.get(name)))?.value;
+  }
+
+  /** States use a separate, unwatched bucket. A sector's parcel stays there until the next one replaces it. */
+  async #withStates<T>(act: (bucket: Bucket) => Promise<T>): Promise<T> {
+    const manager = new this.#kv.Kvm(this.#connection);
+    this.#opened ??= manager.create(`${this.#name}-states`, this.#bucketOptions);
+    try {
+      return await act(await this.#opened);
+    } catch (error) {
+      // The bucket may be gone. The next call recreates it.
+      this.#opened = undefined;
+      throw error;
+    }
+  }
+
+  /** Reads go to the leader, because a replica may not have the latest write yet. */
+  get #bucketOptions(): Parameters<Kvm["create"]>[1] {
+    return { history: 1, timeout: WRITE_MS, replicas: this.#replicas, allow_direct: false };
+  }
+
+  /** Name of the stream that holds all logs of the mesh, one subject per log. */
+  get #logs(): string {
+    return `${this.#name}-journals`;
+  }
+
+  #subjectOf(log: string): string {
+    return `mesh30k.${this.#name}.journal.${log}`;
+  }
+
+  async append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
+    if (!this.#connected) return { ok: false, why: "unknown" };
+    const { js } = new this.#kv.Kvm(this.#connection);
+    const expect = after === undefined ? {} : { expect: { lastSubjectSequence: after } };
+    try {
+      const options = { ...expect, timeout: WRITE_MS };
+      return { ok: true, revision: (await js.publish(this.#subjectOf(log), bytes, options)).seq };
+    } catch (error) {
+      if (isConflict(error)) return { ok: false, why: "conflict" };
+      this.#log.debug({ log, error: wordsOf(error) }, "an entry of a log was not written");
+      return { ok: false, why: "unknown" };
+    }
+  }
+
+  async last(log: string): Promise<LogEntry | undefined> {
+    const query = { last_by_subj: this.#subjectOf(log) };
+    const message = await this.#streams?.getMessage(this.#logs, query);
+    if (!message) return undefined;
+    return { number: message.seq, writtenMs: message.time.getTime(), bytes: message.data };
+  }
+
+  async entries(log: string, from = 1): Promise<readonly LogEntry[]> {
+    const last = await this.last(log);
+    if (last === undefined || last.number < from) return [];
+    const { js } = new this.#kv.Kvm(this.#connection);
+    const entries: LogEntry[] = [];
+    const consumer = await js.consumers.get(this.#logs, {
+      filter_subjects: this.#subjectOf(log),
+      opt_start_seq: from,
+    });
+    const messages = await consumer.consume({ max_messages: ENTRIES_AT_ONCE });
+    // The client recreates a lost consumer, which would wait forever if the log is lost too.
+    const patience = setTimeout(() => messages.close(), WRITE_MS);
+    for await (const { seq, data, timestampNanos } of messages) {
+      patience.refresh();
+      entries.push({ number: seq, writtenMs: Number(timestampNanos) / 1e6, bytes: data });
+      if (seq >= last.number) break;
+    }
+    clearTimeout(patience);
+    await messages.close();
+    await consumer.delete();
+    if (entries.at(-1)?.number !== last.number) throw new Error(`log ${log} has lost its end`);
+    return entries;
+  }
+
+  async forget(log: string, before: number): Promise<void> {
+    // Nothing precedes the first entry, and the server would take this to mean "purge everything".
+    if (before <= 1) return;
+    await this.#streams?.purge(this.#logs, { filter: this.#subjectOf(log), seq: before });
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#connected = false;
+    this.#watching++;
+    await this.#connection.close();
+  }
+}
+
+/** Runs `act`, and rejects if it does not call `moved` for `ms`. `act` is not cancelled and may finish later. */
+async function whileItMoves(ms: number, act: (moved: () => void) => Promise<void>): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  const stuck = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`no answer within ${ms} ms`)), ms);
+  });
+  try {
+    await Promise.race([act(() => void timer?.refresh()), stuck]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Whether the error means that the bucket or stream does not exist. */
+function isMissing(error: unknown): boolean {
+  return (error as { code?: number }).code === NO_STREAM;
+}
+
+function versionOf({ key, revision, created }: Entry): RecordVersion {
+  return { key, revision, writtenMs: created.getTime() };
+}
+
+/** The server's current revision, parsed from a rejected write; NaN for any other error. */
+function revisionIn(error: unknown): number {
+  return Number(/wrong last sequence: (\d+)/i.exec(wordsOf(error))?.[1]);
+}
+
+/** Whether a write failed because another writer came first. */
+function isConflict(error: unknown): boolean {
+  const { code } = error as { code?: number };
+  return code === WRONG_REVISION || /wrong last sequence/i.test(wordsOf(error));
+}

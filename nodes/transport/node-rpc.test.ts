@@ -1,0 +1,17 @@
+import { assert, test } from "vitest";
+import { MeshStoppedError } from "../../api/actor/errors.ts";
+import { NodeQuestions } from "./node-rpc.ts";
+
+test("a question that nobody has answered does not outlive the mesh that asked it", async () => {
+  const timers = new Set<object>();
+  const later = (): (() => void) => {
+    const timer = {};
+    timers.add(timer);
+    return () => void timers.delete(timer);
+  };
+  const questions = new NodeQuestions({ later, say() {} });
+  const asked = questions.ask("two", "who?", []).catch((error) => error);
+  questions.close();
+  assert.instanceOf(await asked, MeshStoppedError);
+  assert.equal(timers.size, 0);
+});

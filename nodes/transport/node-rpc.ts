@@ -1,0 +1,150 @@
+import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import { MOST_BYTES, NodeKind, type NodeMessage, nameOf } from "./node-message.ts";
+
+/** Default request timeout, ms. */
+const ANSWER_MS = 5_000;
+
+/** Access to the other nodes by name. */
+export interface OtherNodes {
+  /** This node's name. */
+  readonly name: string;
+  /** Names of the other live nodes. */
+  readonly others: readonly string[];
+  /** Name of the node that runs the sector of an address; undefined if none does. */
+  hostOf(address: string): string | undefined;
+  /** See {@link NodeQuestions.ask}. */
+  ask(
+    node: string,
+    question: string,
+    words: readonly unknown[],
+    timeoutMs?: number,
+  ): Promise<unknown>;
+}
+
+/** Name of the node that runs the sector of an address, if that is another node. */
+export function otherHostOf(nodes: OtherNodes, address: string): string | undefined {
+  const host = nodes.hostOf(address);
+  return host === nodes.name ? undefined : host;
+}
+
+/** Asks all other nodes and returns the successful answers. The mesh status shows which nodes are unresponsive. */
+export async function askOthers<T>(
+  nodes: OtherNodes,
+  question: string,
+  words: readonly unknown[],
+): Promise<{ readonly node: string; readonly value: T }[]> {
+  const answers = await Promise.allSettled(
+    nodes.others.map(async (node) => {
+      return { node, value: (await nodes.ask(node, question, words)) as T };
+    }),
+  );
+  return answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+}
+
+/** Dependencies of {@link NodeQuestions}. */
+export interface QuestionPorts {
+  readonly later: Later;
+  readonly say: (node: string, message: NodeMessage) => void;
+}
+
+/** RPC handlers by request name. */
+export type NodeAnswers = Readonly<Record<string, (...words: never[]) => Promise<unknown>>>;
+
+interface Waiting {
+  readonly node: string;
+  readonly callOff: () => void;
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: MeshError) => void;
+}
+
+/** RPC between nodes: one request to one node, and its response. */
+export class NodeQuestions {
+  readonly #ports: QuestionPorts;
+  readonly #waiting = new Map<number, Waiting>();
+  readonly #codec = PayloadCodec.forwarding();
+  /** This node's handlers. */
+  answers: NodeAnswers = {};
+  #id = 0;
+
+  constructor(ports: QuestionPorts) {
+    this.#ports = ports;
+  }
+
+  /** Rejects with MESH_NODE_SILENT if the node is gone or times out, or with the remote handler's error. */
+  ask(
+    node: string,
+    question: string,
+    words: readonly unknown[],
+    timeoutMs: number = ANSWER_MS,
+  ): Promise<unknown> {
+    const id = ++this.#id;
+    return new Promise((resolve, reject) => {
+      const bytes = this.#encode(question, words);
+      const callOff = this.#ports.later(timeoutMs, () => {
+        this.#fail(id, `has not answered within ${timeoutMs} ms`);
+      });
+      this.#waiting.set(id, { node, callOff, resolve, reject });
+      this.#ports.say(node, [NodeKind.QUESTION, id, question, bytes]);
+    });
+  }
+
+  #encode(question: string, value: unknown): Uint8Array {
+    const length = this.#codec.encode(value);
+    if (length <= MOST_BYTES) return this.#codec.bytes.slice(0, length);
+    throw new MeshError(
+      "MESH_TOO_MUCH",
+      `${question}: expected at most ${MOST_BYTES} bytes from node to node, got ${length}: ask for less at once`,
+    );
+  }
+
+  /** Handles a QUESTION from another node. */
+  async onQuestion(node: string, id: number, question: string, words: Uint8Array): Promise<void> {
+    const answer = this.answers[question] as ((...all: unknown[]) => Promise<unknown>) | undefined;
+    const { say } = this.#ports;
+    try {
+      if (answer === undefined) throw new MeshError("MESH_QUESTION", `${question}: not known here`);
+      const value = await answer(...(this.#codec.decodeBytes(words) as unknown[]));
+      say(node, [NodeKind.TOLD, id, null, this.#encode(question, value)]);
+    } catch (error) {
+      const { code = "MESH_QUESTION", message } = error as MeshError;
+      say(node, [NodeKind.TOLD, id, [code, message], null]);
+    }
+  }
+
+  /** Handles a TOLD from another node. */
+  onTold(
+    id: number,
+    error: readonly [code: string, sentence: string] | null,
+    value: Uint8Array | null,
+  ): void {
+    const waiting = this.#waiting.get(id);
+    if (waiting === undefined) return;
+    this.#waiting.delete(id);
+    waiting.callOff();
+    if (error !== null) waiting.reject(new MeshError(error[0], error[1]));
+    else waiting.resolve(value && this.#codec.decodeBytes(value));
+  }
+
+  gone(node: string): void {
+    for (const [id, waiting] of this.#waiting) if (waiting.node === node) this.#fail(id, "is gone");
+  }
+
+  /** Rejects pending requests after this node has left, so that their timers do not keep the process alive. */
+  close(): void {
+    for (const { callOff, reject } of this.#waiting.values()) {
+      callOff();
+      reject(new MeshStoppedError());
+    }
+    this.#waiting.clear();
+  }
+
+  #fail(id: number, why: string): void {
+    const waiting = this.#waiting.get(id);
+    if (waiting === undefined) return;
+    this.#waiting.delete(id);
+    waiting.callOff();
+    waiting.reject(new MeshError("MESH_NODE_SILENT", `${nameOf(waiting.node)} ${why}`));
+  }
+}

@@ -1,0 +1,316 @@
+import { randomBytes } from "node:crypto";
+import fc from "fast-check";
+import { assert, beforeEach, describe, test } from "vitest";
+import { NodeTrust } from "../../trust/authority/node-trust.ts";
+import { RevokedRows } from "../../trust/authority/revoked-rows.ts";
+import {
+  type PassingRoot,
+  passingConductor,
+  passingRoot,
+  SessionOffice,
+} from "../../trust/authority/session-issuer.ts";
+import { TrustMemory } from "../../trust/lanes/trust-plan.ts";
+import { readWord, signWord } from "../../trust/crypto/signed-message.ts";
+import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
+import type { LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
+import { SignedBus } from "./signed-bus.ts";
+
+const START_MS = 1_800_000_000_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+/** What a server does for all that reach it, whoever they are. */
+class Server {
+  readonly listeners: ((subject: string, bytes: Uint8Array) => void)[] = [];
+  readonly watchers: RecordListener[] = [];
+  readonly records = new Map<string, { value: BucketWrite["value"]; revision: number }>();
+  readonly kept = new Map<string, Uint8Array>();
+  log: LogEntry[] = [];
+  readonly said: { readonly subject: string; readonly bytes: Uint8Array }[] = [];
+  #revision = 0;
+
+  say(subject: string, bytes: Uint8Array): void {
+    this.said.push({ subject, bytes });
+    for (const listener of this.listeners) listener(subject, bytes.slice());
+  }
+
+  write({ key, value, revision }: BucketWrite): LeaseWritten {
+    if ((this.records.get(key)?.revision ?? 0) !== revision) return { ok: false, why: "conflict" };
+    this.records.set(key, { value, revision: ++this.#revision });
+    for (const watcher of this.watchers) watcher.onEntry(key, value, this.#revision);
+    return { ok: true, revision: this.#revision };
+  }
+
+  append(bytes: Uint8Array, after?: number): LeaseWritten {
+    if (after !== undefined && (this.log.at(-1)?.number ?? 0) !== after)
+      return { ok: false, why: "conflict" };
+    this.log.push({ number: ++this.#revision, writtenMs: 0, bytes });
+    return { ok: true, revision: this.#revision };
+  }
+
+  connect(): NodeBus {
+    return {
+      connected: true,
+      maxBytes: 1024 * 1024,
+      publish: (subject, bytes) => this.say(subject, bytes),
+      subscribe: (subject, listener) =>
+        this.listeners.push((at, bytes) => {
+          if (at.startsWith(subject)) listener(bytes, at);
+        }),
+      write: async (write) => this.write(write),
+      watch: async (listener) => {
+        this.watchers.push(listener);
+        for (const [key, { value, revision }] of this.records)
+          listener.onEntry(key, value, revision);
+      },
+      keep: async (name, bytes) => this.kept.set(name, bytes).has(name),
+      kept: async (name) => this.kept.get(name),
+      append: async (_log, bytes, after) => this.append(bytes, after),
+      last: async () => this.log.at(-1),
+      entries: async (_log, from = 1) => this.log.filter(({ number }) => number >= from),
+      forget: async (_log, before) => {
+        this.log = this.log.filter(({ number }) => number >= before);
+      },
+      close: async () => {},
+    };
+  }
+}
+
+let server: Server;
+let root: PassingRoot;
+beforeEach(() => {
+  server = new Server();
+  root = passingRoot();
+});
+
+/** A node, with all that it hears and refuses. */
+class Node {
+  readonly heard: string[] = [];
+  readonly refused: string[] = [];
+  readonly records: unknown[] = [];
+  readonly foreign: string[] = [];
+  readonly office: SessionOffice;
+  readonly trust: NodeTrust;
+  readonly bus: SignedBus;
+  nowMs = START_MS;
+
+  constructor(of: PassingRoot = root, aheadMs = 0) {
+    this.nowMs += aheadMs;
+    const memory = new TrustMemory(new SharedArrayBuffer(TrustMemory.bytes(1, 1)), 1, 1);
+    const conductor = passingConductor(this.nowMs, of);
+    this.office = new SessionOffice(memory, conductor);
+    const [certificate] = conductor.chain;
+    const plan = { level: "all", meshId: of.meshId, root: certificate } as const;
+    const shared = { memory: new SharedArrayBuffer(0), tap: new SharedArrayBuffer(0) };
+    this.trust = new NodeTrust(
+      { ...plan, ...shared },
+      memory,
+      () => this.office.conductor,
+      new RevokedRows(memory, 1, 1),
+    );
+    this.bus = new SignedBus({
+      bus: server.connect(),
+      trust: this.trust,
+      clock: { nowMs: () => this.nowMs },
+      onRefused: (refusal, about) => this.refused.push(`${refusal}: ${about}`),
+    });
+    this.bus.subscribe("link", (bytes) => this.heard.push(Buffer.from(bytes).toString()));
+  }
+
+  async watch(): Promise<this> {
+    await this.bus.watch({
+      onEntry: (key, value, revision) => this.records.push([key, value, revision]),
+      onForeign: (key) => this.foreign.push(key),
+      onBucket: () => {},
+      onConnection: () => {},
+    });
+    return this;
+  }
+
+  say(text: string, subject = "link.a.b"): void {
+    this.bus.publish(subject, Buffer.from(text));
+  }
+}
+
+describe("words between nodes", () => {
+  test("are heard by those of the same root, and by nobody else", () => {
+    const [a, b, stranger] = [new Node(), new Node(root, 60_000), new Node(passingRoot())];
+    a.say("one");
+    a.say("");
+    b.say("back");
+    stranger.say("let me in");
+    assert.deepEqual(b.heard, ["one", "", "back"]);
+    assert.deepEqual(a.heard, b.heard);
+    assert.deepEqual(stranger.heard, ["let me in"]);
+    assert.deepEqual(b.refused, ["certificate: link.a.b"]);
+  });
+
+  test("are heard though very many at another subject have overtaken them", () => {
+    const a = new Node();
+    a.say("through a stream", "link.a.b.stream");
+    const [late] = server.said;
+    const b = new Node();
+    for (let i = 0; i < 1_100; i++) a.say("at once");
+    for (let i = 0; i < 2; i++) server.say(late.subject, late.bytes);
+    assert.deepEqual(b.heard.slice(1_100), ["through a stream"]);
+    assert.deepEqual(b.refused, ["replay: link.a.b.stream"]);
+  });
+
+  test("are heard once, at their own subject, and whole: no bit of one can be another", () => {
+    const [a, b] = [new Node(), new Node()];
+    a.say("pay 1");
+    const [{ bytes }] = server.said;
+    server.say("link.a.b", bytes);
+    server.say("link.a.c", bytes);
+    assert.deepEqual(b.refused.splice(0), ["replay: link.a.b", "signature: link.a.c"]);
+    // Nobody has heard it yet: it is for another subject all the same.
+    const late = new Node();
+    server.say("link.a.c", bytes);
+    assert.deepEqual(late.refused, ["signature: link.a.c"]);
+    // It knows the key by now, and has not heard this word.
+    a.say("pay 2");
+    for (let at = 0; at < bytes.length; at++) {
+      const bent = new Uint8Array(bytes);
+      bent[at] ^= 1 << (at & 7);
+      late.nowMs += 10;
+      server.say("link.a.b", bent);
+    }
+    assert.lengthOf(late.refused, bytes.length + 1);
+    assert.notInclude(late.refused, "throttled: link.a.b");
+    assert.deepEqual([b.heard, late.heard], [["pay 1", "pay 2"], ["pay 2"]]);
+  });
+
+  test("that are anything at all are refused, and harm nobody", () => {
+    const b = new Node();
+    const a = new Node();
+    a.say("true");
+    const [{ bytes }] = server.said;
+    const seed = randomBytes(4).readUInt32LE();
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 700 }), fc.nat(600), (noise, at) => {
+        server.say("link.x", noise);
+        const spliced = Buffer.concat([bytes.subarray(0, at), noise]);
+        server.say("link.x", spliced);
+      }),
+      { numRuns: 500, seed },
+    );
+    assert.deepEqual(b.heard, ["true"]);
+    assert.lengthOf(b.refused, 1_000);
+  });
+
+  test("need the session of a node: the key of a worker or a conductor does not do, nor one that has ended", () => {
+    const [a, b] = [new Node(), new Node()];
+    const word = { about: "link.a.b", number: 7, bytes: Buffer.from("as conductor") };
+    server.say("link.a.b", signWord(a.trust.lastingKey(), root.meshId, word));
+    a.say("in time");
+    b.nowMs += HOUR_MS;
+    const [, { bytes }] = server.said;
+    server.say("link.a.b", bytes);
+    assert.deepEqual(b.refused, ["certificate: link.a.b", "expired: link.a.b"]);
+    // Both go on with other sessions by themselves.
+    a.nowMs += HOUR_MS;
+    a.say("an hour later");
+    assert.deepEqual(b.heard, ["in time", "an hour later"]);
+    const certificates = server.said.map(({ bytes }) => readWord(bytes, "")?.certificates.at(-1));
+    assert.notDeepEqual(certificates.at(-1), certificates[1]);
+  });
+});
+
+test("a flood of unknown keys has few of them verified, and an honest node is heard in the midst of it", () => {
+  const [b, stranger, late] = [new Node(), new Node(passingRoot()), new Node()];
+  stranger.say("let me in");
+  const [{ bytes }] = server.said;
+  let said = 0;
+  for (; !b.heard.includes("me too") && said < 5_000; said++) {
+    b.nowMs += 0.1;
+    if (said > 1_000 && said % 7 === 0) late.say("me too");
+    server.say("link.a.b", bytes);
+  }
+  assert.isBelow(said, 5_000);
+  const verified = b.refused.filter((sentence) => sentence.startsWith("certificate")).length;
+  assert.isAtMost(verified, 32 + said / 100 + 1);
+});
+
+describe("records of nodes", () => {
+  const post = (epoch: number): BucketWrite["value"] => ({ node: "a", incarnation: "i", epoch });
+
+  test("are those that a node of the mesh has written; whatever else stands there is foreign", async () => {
+    const [a, b] = [await new Node().watch(), await new Node().watch()];
+    const first = await a.bus.write({ key: "sector.1", value: post(1), revision: 0 });
+    assert.deepEqual(first, { ok: true, revision: 1 });
+    assert.deepEqual(b.records, [["sector.1", post(1), 1]]);
+    const { value: old } = server.records.get("sector.1") ?? {};
+    assert.isDefined(old);
+    await b.bus.write({ key: "sector.1", value: post(2), revision: 1 });
+    const signed = server.records.get("sector.1")?.value;
+    const attempts: [string, object][] = [
+      ["sector.1", { ...signed, epoch: 9 }],
+      ["sector.1", post(9)],
+      ["sector.1", { ...post(9), seal: 7 }],
+      ["sector.2", signed ?? {}],
+      // One that held once is put back.
+      ["sector.1", old ?? {}],
+    ];
+    for (const [key, value] of attempts) {
+      const revision = server.records.get(key)?.revision ?? 0;
+      server.write({ key, value: value as BucketWrite["value"], revision });
+    }
+    assert.lengthOf(b.records, 2);
+    assert.deepEqual(b.foreign, ["sector.1", "sector.1", "sector.1", "sector.2", "sector.1"]);
+    assert.deepEqual(
+      b.refused.map((sentence) => sentence.split(":")[0]),
+      ["signature", "form", "form", "signature", "replay"],
+    );
+    // Whose it is writes it again, over what stands there.
+    const revision = server.records.get("sector.1")?.revision ?? 0;
+    await a.bus.write({ key: "sector.1", value: post(3), revision });
+    assert.deepEqual(b.records.at(-1), ["sector.1", post(3), revision + 1]);
+  });
+
+  test("are written again when the key that signed them is followed by another: later nodes believe them", async () => {
+    const a = await new Node().watch();
+    await a.bus.write({ key: "sector.1", value: post(1), revision: 0 });
+    a.nowMs += 20 * DAY_MS;
+    a.office.succeed(passingConductor(a.nowMs, root));
+    await a.bus.write({ key: "node.a", value: post(1), revision: 0 });
+    assert.deepEqual(a.foreign, ["sector.1"]);
+    await a.bus.write({ key: "sector.1", value: post(1), revision: 1 });
+    const late = new Node(root, 40 * DAY_MS);
+    await late.watch();
+    assert.lengthOf(late.records, 2);
+  });
+});
+
+test("what is kept for others is theirs only as it was left, and under its name", async () => {
+  const [a, b] = [new Node(), new Node()];
+  await a.bus.keep("1.0", Buffer.from("states"));
+  assert.equal(String(Buffer.from((await b.bus.kept("1.0")) ?? [])), "states");
+  const bytes = server.kept.get("1.0") as Uint8Array;
+  server.kept.set("1.1", bytes);
+  assert.isUndefined(await b.bus.kept("1.1"));
+  bytes[bytes.length - 1] ^= 1;
+  assert.isUndefined(await b.bus.kept("1.0"));
+  assert.isUndefined(await b.bus.kept("1.2"));
+  assert.deepEqual(b.refused, ["signature: kept 1.1", "signature: kept 1.0"]);
+});
+
+test("a log has the entries that nodes have put there, each in its place, whatever strangers add", async () => {
+  const [a, b] = [new Node(), new Node()];
+  const textOf = (entry?: LogEntry): string => Buffer.from(entry?.bytes ?? []).toString();
+  const textsAt = async (node: Node): Promise<string[]> =>
+    (await node.bus.entries("j")).map(textOf);
+  server.append(Buffer.from("junk"));
+  assert.isUndefined(await a.bus.last("j"));
+  const append = async (text: string): Promise<LeaseWritten> =>
+    a.bus.append("j", Buffer.from(text), (await a.bus.last("j"))?.number ?? 0);
+  for (const text of ["one", "two"]) assert.isTrue((await append(text)).ok);
+  const [one, two] = server.log;
+  for (const { bytes } of [one, two, { bytes: Buffer.from("junk") }]) server.append(bytes);
+  assert.equal(textOf(await b.bus.last("j")), "two");
+  assert.isTrue((await append("three")).ok);
+  await b.bus.append("j", Buffer.from("end"), undefined);
+  assert.deepEqual(await textsAt(b), ["one", "two", "three", "end"]);
+  // What is needed no more is gone from the beginning.
+  await a.bus.forget("j", two.number);
+  assert.deepEqual(await textsAt(b), ["two", "three", "end"]);
+});

@@ -1,0 +1,20 @@
+import { expect, test } from "vitest";
+import type { EndedOperation, Live } from "../../api/mesh/live-api.ts";
+import type { ConflictFacets } from "../../conflicts/conflict-facade.ts";
+import type { GatherPlan } from "../orchestrator/gather.ts";
+import { PastOperations } from "./past-operations.ts";
+
+test("of nodes that share a store only the one that began an operation writes it down", () => {
+  const written: string[] = [];
+  const ended = [{ id: "op-1", agents: {} }] as unknown as EndedOperation[];
+  const facets = {
+    storeStatus: () => ({ waiting: 0 }),
+    recordOperation: ({ operationId }: { operationId: string }) => written.push(operationId),
+  } as unknown as ConflictFacets;
+  const live = { endedOperations: () => ended } as unknown as Live;
+  const past = new PastOperations(live, () => facets, true);
+  past.ended({ plan: { isPart: true } as GatherPlan });
+  expect(written).toEqual([]);
+  past.ended({ plan: {} as GatherPlan });
+  expect(written).toEqual(["op-1"]);
+});

@@ -1,0 +1,564 @@
+import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { Random } from "../../api/actor/ports.ts";
+import { contradicting } from "../../coordination/disagreement.ts";
+import type { OperationKind } from "../../coordination/operation-record.ts";
+import { writeMeaning } from "../../coordination/written-value.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { CutClasses, CutGather } from "../../api/mesh/cut.ts";
+import type { BroadcastOptions, BroadcastResult } from "../../api/mesh/mesh-api.ts";
+import type {
+  CascadeOptions,
+  CascadePhase,
+  CascadeResult,
+  CascadeStrategy,
+  Forecast,
+  ForecastOptions,
+  GatherOptions,
+  GatherResult,
+  Operation,
+  ResumeOptions,
+  SkipCounts,
+} from "../../api/mesh/operation-api.ts";
+import { readCarried } from "./resumed-operation.ts";
+import { cascadeOutcome } from "./cascade-outcome.ts";
+import { ClassTurns, type TurnPorts } from "./priority-phases.ts";
+import { conclude, type Ended } from "./ended.ts";
+import { type Forecasts, questionOf } from "./forecasts.ts";
+import type { Gather, GatherEnd, GatherPlan, SectorShare } from "./gather.ts";
+import { gatherOutcome, type OutcomeFacts, progressOf, refusalsOf } from "./gather-outcome.ts";
+import type { GatherAbout } from "./scatter-gather.ts";
+import {
+  type Attempt,
+  type AttemptWish,
+  attemptAfter,
+  attemptOf,
+  broadcastAttempt,
+  journaledOf,
+  nobodyInTime,
+  unfinishedAgents,
+} from "./operation-attempt.ts";
+import type { UnfinishedOperation } from "./operation-journal.ts";
+import {
+  changes,
+  factsOf,
+  flagsOf,
+  type GatherSettings,
+  isInVain,
+  planGather,
+  planOperation,
+} from "./operation-plan.ts";
+import {
+  afterOthers,
+  askPeople,
+  cascadeByClass,
+  laterClasses,
+  peopleOf,
+  wholeAfter,
+} from "./priority-cascade.ts";
+import type { ScoreAnswers } from "./kpi-recorder.ts";
+import { limitSectorTier } from "./sector-tier.ts";
+import {
+  addSkipCounts,
+  countSkips,
+  describeSkips,
+  type Skip,
+  skippedBySectors,
+  unroutable,
+} from "./skips.ts";
+
+/** Share of the sectors that must confirm before a wave proceeds. */
+const SECTOR_THRESHOLD = 0.98;
+/** Delay before retrying an operation for which the journal had no space, ms. */
+const RETRY_MS = 1;
+/** Number of the operating mode that restricts nothing. */
+const FULL = 0;
+/** Default quorum of a parallel cascade. */
+const PARALLEL_QUORUM = 0.9;
+
+/** Dependencies of {@link Orchestrator}. */
+export interface OrchestratorPorts extends TurnPorts {
+  readonly forecasts: Forecasts;
+  readonly random: Random;
+  /** Bits of these capabilities, low and high word. */
+  readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
+  readonly isRunning: () => boolean;
+  /** Called with everything gathered when an operation has ended. */
+  readonly ended: (gather: Gather) => void;
+  /** Reports agents that contradict their peers on a question with one right answer. */
+  readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
+  /** Records a finished operation, made of these attempts, in the KPIs. */
+  readonly score: (kind: OperationKind, attempts: readonly Ended[], othersSkipped: number) => void;
+  /** Records a finished broadcast in the KPIs. */
+  readonly scoreAnswers: ScoreAnswers;
+}
+
+/** Runs multi-agent operations: chooses T, selects the agents, orders the phases and decides the quorum. */
+export class Orchestrator {
+  readonly #ports: OrchestratorPorts;
+  readonly #tag: string;
+  readonly #skips = new WeakMap<Attempt, readonly Skip[]>();
+  readonly #attempted = (attempt: Attempt): Promise<Ended> => this.#run(attempt);
+
+  constructor(ports: OrchestratorPorts) {
+    this.#ports = ports;
+    this.#tag = Math.floor(ports.random.next() * 2 ** 32).toString(36);
+  }
+
+  async forecast(operation: Operation, options: ForecastOptions = {}): Promise<Forecast> {
+    const nowMs = this.#now();
+    const plan = planOperation(operation, nowMs);
+    const settings = planGather(options, 0.95);
+    const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
+    const question = questionOf(plan, settings, agents, nowMs);
+    const arrivalMs = plan.at.kind === "time" ? plan.at.atMs : undefined;
+    return this.#ports.forecasts.forecast(question, arrivalMs, options.limit ?? 100, shut);
+  }
+
+  /** Sends to every selected agent as soon as possible, and counts the outcomes. */
+  broadcast(message: unknown, options: BroadcastOptions = {}): Promise<BroadcastResult> {
+    const { gathers, dispatcher, selector } = this.#ports;
+    return new Promise((resolve, reject) => {
+      const nowMs = this.#now();
+      options.signal?.throwIfAborted();
+      const attempt = broadcastAttempt(message, options, nowMs, selector);
+      const abort = (): void => gathers.end(gather, "aborted");
+      const onEnd = (ended: Gather, end: GatherEnd): void => {
+        options.signal?.removeEventListener("abort", abort);
+        if (end === "aborted") {
+          reject(options.signal?.reason);
+          return;
+        }
+        const { ready, conflict } = ended.counts;
+        const { addressed } = ended;
+        const skipped = ended.leftOut + ended.counts.skipped;
+        const elapsedMs = dispatcher.ports.clock.nowMs() - nowMs;
+        const transit = addressed - ready - conflict;
+        if (end !== "mesh-stopped") {
+          this.#ports.ended(ended);
+          this.#ports.scoreAnswers("broadcast", { addressed, ready, conflict, skipped }, elapsedMs);
+        }
+        const selected = addressed + skipped;
+        const skippedBy = skippedByOf(ended, skippedBySectors(dispatcher.view, ended));
+        const refusals = refusalsOf([ended], dispatcher.view.topology);
+        const counts = { selected, addressed, ready, conflict, transit, skipped, skippedBy };
+        resolve({ ...counts, refused: refusals.length, refusals, elapsedMs });
+      };
+      const operation = gathers.nextOperation();
+      const shares = gathers.sharesOf(attempt.agents);
+      const plan = { ...this.#planGather(attempt, operation, nowMs, shares.size), flags: 0 };
+      const about = aboutOf(attempt, plan);
+      const gather = gathers.scatter(operation, plan, shares, { about, onEnd });
+      options.signal?.addEventListener("abort", abort, { once: true });
+    });
+  }
+
+  /** `usualMs` is the default timeout of an operation without a T. */
+  async scatterGather(
+    operation: Operation,
+    options: GatherOptions = {},
+    usualMs?: number,
+  ): Promise<GatherResult> {
+    const settings = planGather(options, 0.95, usualMs);
+    const attempt = this.#attempt(operation, settings, "scatter-gather", false);
+    return (await this.#runAlone(attempt)).outcome;
+  }
+
+  /** `usualMs` is the default timeout of each phase without a T. */
+  async cascade(
+    operation: Operation,
+    options: CascadeOptions = {},
+    usualMs?: number,
+  ): Promise<CascadeResult> {
+    const { strategy = "wave" } = options;
+    switch (strategy) {
+      case "wave":
+      case "parallel": {
+        const quorum = strategy === "parallel" ? PARALLEL_QUORUM : 0.95;
+        const settings = planGather(options, quorum, usualMs);
+        const attempt = this.#attempt(operation, settings, "cascade", strategy === "wave");
+        const ended = await this.#runAlone(attempt);
+        return this.#cascadeOf(strategy, [ended], []);
+      }
+      case "priority-first":
+        return this.#cascadeByPriority(
+          this.#attempt(operation, planGather(options, 0.95, usualMs), "cascade", false),
+          options.peopleTimeoutMs,
+        );
+      default:
+        throw new MeshError(
+          "MESH_INVALID_OPTION",
+          `strategy: expected wave, parallel or priority-first, got ${strategy}`,
+        );
+    }
+  }
+
+  async #cascadeByPriority(asked: Attempt, peopleMs: number | undefined): Promise<CascadeResult> {
+    const { registry, routes } = this.#ports.dispatcher.view;
+    const whole = { ...asked, turn: { expiresMs: this.#now() + asked.plan.ttlMs } };
+    const people = askPeople(whole, peopleMs, registry, this.#attempted);
+    const turns = new ClassTurns(this.#ports, this.#attempted, whole, routes.mode);
+    const { ended, phases } = await turns.all((take) => cascadeByClass(whole, registry, take));
+    const unphased = peopleOf(whole, registry);
+    // People who are asked separately are counted with their own operation.
+    conclude(ended, people !== undefined, people === undefined ? unphased.length : 0);
+    return this.#cascadeOf("priority-first", ended, phases, people, unphased);
+  }
+
+  /** Runs the phases in `next`, which follow the finished phase `last`. Without `next`, concludes the operation. */
+  async #goThroughClasses(
+    attempt: Attempt,
+    next: CutClasses | undefined,
+    last: number,
+    ended: readonly Ended[],
+  ): Promise<void> {
+    if (next === undefined) {
+      conclude(ended);
+      return;
+    }
+    const { selector, dispatcher } = this.#ports;
+    const { registry } = dispatcher.view;
+    const whole = wholeAfter(attempt, next, selector);
+    const turns = new ClassTurns(this.#ports, this.#attempted, whole, FULL, last);
+    const all = await turns.all((take) => cascadeByClass(whole, registry, take, next.from, ended));
+    conclude(all.ended);
+  }
+
+  #cascadeOf(
+    strategy: CascadeStrategy,
+    ended: readonly Ended[],
+    phases: readonly CascadePhase[],
+    people?: Promise<GatherResult>,
+    unphased?: readonly Skip[],
+  ): CascadeResult {
+    return cascadeOutcome(
+      strategy,
+      ended,
+      phases,
+      people,
+      this.#ports.dispatcher.view.topology,
+      unphased,
+    );
+  }
+
+  #now(): number {
+    const { dispatcher, isRunning } = this.#ports;
+    if (!isRunning()) throw new MeshStoppedError();
+    const nowMs = dispatcher.ports.clock.nowMs();
+    dispatcher.nowMs = nowMs;
+    return nowMs;
+  }
+
+  #attempt(
+    operation: Operation,
+    settings: GatherSettings,
+    kind: OperationKind,
+    isWave: boolean,
+  ): Attempt {
+    const plan = planOperation(operation, this.#now());
+    settings.signal?.throwIfAborted();
+    const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
+    const strategy = kind === "cascade" ? "broadcast" : "scatter-gather";
+    return { plan, settings, agents, shut, kind, isWave, strategy };
+  }
+
+  /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
+  async goOn(journaled: UnfinishedOperation): Promise<void> {
+    const attempt = { ...attemptOf(journaled, this.#now()), ready: journaled.ready };
+    // The process may have ended between two phases.
+    const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
+    await this.#goThroughClasses(attempt, attempt.next, journaled.operation, ended);
+  }
+
+  /**
+   * Resumes an operation from a cut, with T and all other times shifted by `shiftMs`. No caller waits for the result;
+   * it appears in `mesh.live`, the KPIs and the log.
+   */
+  async carryOn(
+    carried: CutGather,
+    shares: ReadonlyMap<number, SectorShare>,
+    shiftMs: number,
+  ): Promise<GatherResult> {
+    this.#now();
+    const { dispatcher, capabilityBits, journal } = this.#ports;
+    const { attempt, plan } = readCarried(carried, shares, {
+      codec: dispatcher.codec,
+      agentsPerSector: dispatcher.view.topology.agentsPerSector,
+      capabilityBits,
+      shiftMs,
+    });
+    const { operation, kind } = carried;
+    const root = plan.root ?? operation;
+    // If the journal has no space right now, the operation runs without surviving another crash.
+    const isPromised = kind !== "broadcast" && changes(attempt.plan);
+    const isKept = isPromised && journal?.open(journaledOf(attempt, root, plan)) === true;
+    const flags = plan.flags | (isKept ? OperationFlag.JOURNALED : 0);
+    const ended = await this.#gather(attempt, operation, { ...plan, flags }, shares);
+    const next = attempt.next && laterClasses(attempt.next, shiftMs);
+    if (isKept) await (next === undefined ? journal.close(root) : journal.flushed());
+    await this.#goThroughClasses(attempt, next, root, [ended]);
+    return ended.outcome;
+  }
+
+  /** Runs an operation of a single attempt; rejects if no agent could be READY in time. */
+  async #runAlone(attempt: Attempt): Promise<Ended> {
+    const [ended] = conclude([await this.#run(attempt)]);
+    return ended;
+  }
+
+  async #run(attempt: Attempt): Promise<Ended> {
+    const { gathers, journal, later } = this.#ports;
+    const { signal } = attempt.settings;
+    signal?.throwIfAborted();
+    const operation = gathers.nextOperation();
+    const shares = gathers.sharesOf(attempt.agents, attempt.ready);
+    const nowMs = this.#now();
+    const plan = this.#planGather(attempt, operation, nowMs, shares.size);
+    const { refusal, begun } = attempt.turn ?? {};
+    if (refusal !== undefined || isInVain(plan.arrivalMs, plan.deadlineMs, nowMs))
+      for (const share of shares.values()) share.skipAll(vainReason(refusal));
+    if (journal === undefined || !changes(attempt.plan)) {
+      begun?.();
+      return this.#gather(attempt, operation, plan, shares);
+    }
+    const root = plan.root ?? operation;
+    while (!journal.open(journaledOf(attempt, root, plan))) {
+      await new Promise<void>((resolve) => later(RETRY_MS, resolve));
+      this.#now();
+      signal?.throwIfAborted();
+    }
+    begun?.();
+    let ended: Ended;
+    try {
+      const flags = plan.flags | OperationFlag.JOURNALED;
+      ended = await this.#gather(attempt, operation, { ...plan, flags }, shares);
+    } catch (error) {
+      // An operation that a stop cuts off stays in the journal, and resumes at the next start.
+      if (!(error instanceof MeshStoppedError)) journal.forget(root);
+      throw error;
+    }
+    // A phase that others follow is closed when the next one is journaled.
+    await (attempt.next === undefined ? journal.close(root) : journal.flushed());
+    return ended;
+  }
+
+  #gather(
+    attempt: Attempt,
+    operation: number,
+    gatherPlan: GatherPlan,
+    shares: ReadonlyMap<number, SectorShare>,
+  ): Promise<Ended> {
+    const { gathers, dispatcher, later } = this.#ports;
+    const { settings } = attempt;
+    const startedMs = gatherPlan.createdMs;
+    const { view } = dispatcher;
+    const leftOut = this.#leftOut(attempt);
+    return new Promise<Ended>((resolve, reject) => {
+      let quorumMs: number | undefined;
+      let fault: { readonly error: unknown } | undefined;
+      let gather: Gather;
+      let callOffTier: (() => void) | undefined;
+      const abort = (): void => gathers.end(gather, "aborted");
+      const look = (): void => {
+        quorumMs ??= this.#quorumSince(gather, settings, startedMs);
+        try {
+          settings.onProgress?.(progressOf(gather));
+        } catch (error) {
+          // Agents are already working, so continue; the caller gets the error at the end.
+          fault ??= { error };
+        }
+      };
+      const onEnd = (ended: Gather, end: GatherEnd): void => {
+        callOffTier?.();
+        settings.signal?.removeEventListener("abort", abort);
+        const failure = this.#failureOf(attempt, ended, end);
+        if (failure !== undefined) {
+          reject(failure);
+          return;
+        }
+        look();
+        const isNobody = end !== "gate-failed" && ended.addressed === 0;
+        if (end !== "gate-failed" && !isNobody) this.#heard(attempt, ended);
+        const endedMs = dispatcher.ports.clock.nowMs();
+        const { confirmed, openedMs } = gathers.gateOf(ended);
+        const resume: Ended["resume"] = (options, isLater) =>
+          this.#resume(attempt, ended, options, isLater);
+        const skips = skippedBySectors(view, ended);
+        const facts: OutcomeFacts = {
+          topology: view.topology,
+          windowMs: settings.windowMs,
+          thresholds: settings.thresholds,
+          leftOut,
+          skips,
+          skippedBy: skippedByOf(ended, skips),
+          elapsedMs: endedMs - startedMs,
+          quorumMs,
+          resume: async (options) => conclude([await resume(options, false)])[0].outcome,
+        };
+        const outcome = gatherOutcome([ended], facts);
+        const sectors = { confirmed, openedMs };
+        const nobody = isNobody ? this.#nobody(attempt, ended, facts.skippedBy) : undefined;
+        const times = { startedMs, endedMs };
+        const score: Ended["score"] = (attempts, others) =>
+          this.#ports.score(attempt.kind, attempts, others);
+        const unreachable = (): Skip[] => unroutable(view, unfinishedAgents(attempt, ended));
+        const told = { gather: ended, end, ...times, sectors, facts, outcome, nobody, fault };
+        resolve({ ...told, resume, unreachable, score });
+      };
+      const about = aboutOf(attempt, gatherPlan);
+      gather = gathers.scatter(operation, gatherPlan, shares, { about, onReport: look, onEnd });
+      settings.signal?.addEventListener("abort", abort, { once: true });
+      // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
+      const fail = (): unknown => gathers.failGate(gather);
+      if (attempt.isWave) callOffTier = limitSectorTier(dispatcher.plan, later, fail);
+    });
+  }
+
+  #heard({ settings }: Attempt, gather: Gather): void {
+    this.#ports.ended(gather);
+    if (!settings.oneTruth || gather.values === undefined) return;
+    const answers = Array.from(
+      gather.values,
+      ([agent, value]) => [agent, writeMeaning(value)] as const,
+    );
+    const said = new Map(answers);
+    const liars = contradicting(answers);
+    if (liars.length > 0)
+      this.#ports.contradicted(liars.map((agent) => [agent, said.get(agent) ?? ""]));
+  }
+
+  /** Why there is no result; undefined when there is one. */
+  #failureOf(attempt: Attempt, gather: Gather, end: GatherEnd): unknown {
+    if (end === "aborted") return gather.calledOff ?? attempt.settings.signal?.reason;
+    return end === "mesh-stopped" ? new MeshStoppedError() : undefined;
+  }
+
+  /** Time since the start, if the quorum is READY and T has come. */
+  #quorumSince(gather: Gather, settings: GatherSettings, startedMs: number): number | undefined {
+    const { ready, conflict } = gather.counts;
+    const { addressed, plan } = gather;
+    const nowMs = this.#ports.dispatcher.nowMs;
+    const { requiredReadyRate, maxConflictRate } = settings.thresholds;
+    if (nowMs < plan.arrivalMs || addressed === 0) return undefined;
+    if (ready < requiredReadyRate * addressed || conflict > maxConflictRate * addressed)
+      return undefined;
+    return nowMs - startedMs;
+  }
+
+  #planGather(attempt: Attempt, operation: number, nowMs: number, sectors: number): GatherPlan {
+    const { plan, settings } = attempt;
+    const arrivalMs = this.#arrivalMs(attempt, nowMs);
+    const latestMs = nowMs + settings.timeoutMs;
+    const windowEndMs = arrivalMs === 0 ? latestMs : arrivalMs + settings.windowMs;
+    const closeMs = settings.isTimeoutChosen ? Math.min(windowEndMs, latestMs) : windowEndMs;
+    const expiresMs = attempt.turn?.expiresMs ?? nowMs + plan.ttlMs;
+    const deadlineMs = Math.min(closeMs, expiresMs);
+    const messageId =
+      attempt.root?.messageId ?? `${Math.floor(nowMs).toString(36)}-${this.#tag}-${operation}`;
+    const ttlMs = deadlineMs - nowMs;
+    const context = this.#ports.dispatcher.spans.telemetry?.activeBytes();
+    const [requiresLow, requiresHigh] = this.#ports.capabilityBits(plan.requiresCapabilities);
+    return {
+      payload: plan.payload,
+      facts: factsOf(plan, messageId, attempt.strategy, ttlMs, context),
+      root: attempt.root?.operation,
+      createdMs: nowMs,
+      arrivalMs,
+      closeMs,
+      deadlineMs,
+      readyBy: plan.readyBy,
+      priority: plan.priority,
+      flags: flagsOf(plan, settings, attempt.isWave),
+      // A share of the sectors that have agents in the operation.
+      threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
+      requiresLow,
+      requiresHigh,
+      ...(attempt.shut.length > 0 && { leftOut: countSkips(this.#leftOut(attempt)) }),
+    };
+  }
+
+  /** The reasons are read once: routes may change while an attempt waits for the journal. */
+  #leftOut(attempt: Attempt): readonly Skip[] {
+    const skips = this.#skips.get(attempt) ?? unroutable(this.#ports.dispatcher.view, attempt.shut);
+    this.#skips.set(attempt, skips);
+    return skips;
+  }
+
+  #arrivalMs(attempt: Attempt, nowMs: number): number {
+    const { plan } = attempt;
+    switch (plan.at.kind) {
+      case "now":
+        return 0;
+      case "time":
+        // 0 would mean that there is no T.
+        if (plan.at.orLater !== true) return Math.max(1, plan.at.atMs);
+        return Math.max(plan.at.atMs, this.#earliestMs(attempt, nowMs));
+      case "earliest-quorum":
+        return this.#earliestMs(attempt, nowMs);
+    }
+  }
+
+  #earliestMs({ plan, settings, agents }: Attempt, nowMs: number): number {
+    return this.#ports.forecasts.earliestQuorumMs(questionOf(plan, settings, agents, nowMs));
+  }
+
+  /** The error for an attempt that was sent to no agent. */
+  #nobody(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
+    const nowMs = this.#ports.dispatcher.ports.clock.nowMs();
+    const { refusal } = attempt.turn ?? {};
+    if (refusal !== undefined) return refusal;
+    const isTooLate = (skippedBy.insufficient_lead_time ?? skippedBy.expired) !== undefined;
+    if (isTooLate || (plan.arrivalMs > 0 && skippedBy.unavailable !== undefined))
+      return nobodyInTime(attempt, plan, this.#earliestMs(attempt, nowMs) - nowMs);
+    const why = `every agent was skipped: ${describeSkips(skippedBy)}`;
+    return attempt.root === undefined
+      ? new MeshError("MESH_NOBODY", `select: ${why}`)
+      : new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
+  }
+
+  /** Retries the agents that were neither READY nor in CONFLICT, under the id of the first attempt. */
+  async #resume(
+    attempt: Attempt,
+    gather: Gather,
+    options: ResumeOptions = {},
+    isLater = false,
+  ): Promise<Ended> {
+    const { dispatcher, selector, admit } = this.#ports;
+    const { spans, view } = dispatcher;
+    const { settings, plan } = attempt;
+    const bits = selector.bitsFor(settings.select, plan.requiresCapabilities);
+    const isRoutable = (agent: number): boolean => selector.isRoutable(agent, bits);
+    const { agentsPerSector } = view.topology;
+    const rest = (): Attempt =>
+      attemptAfter(attempt, gather, options, { nowMs: this.#now(), agentsPerSector, isRoutable });
+    const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
+    const wish: AttemptWish = {
+      operation: "resume",
+      agents: () => rest().agents.length,
+      priority: plan.priority,
+      scatters: true,
+      signal: options.signal,
+    };
+    return spans.run({ name: "mesh resume" }, () => admit(wish, spans.bound(again)));
+  }
+}
+
+/** What another process needs besides the plan to finish an operation. */
+function aboutOf({ kind, next, settings }: Attempt, { leftOut }: GatherPlan): GatherAbout {
+  const { windowMs, thresholds } = settings;
+  return {
+    kind,
+    windowMs,
+    thresholds,
+    ...(next !== undefined && { next }),
+    ...(leftOut !== undefined && { leftOut }),
+  };
+}
+
+function skippedByOf({ plan }: Gather, bySectors: readonly Skip[]): SkipCounts {
+  return addSkipCounts([plan.leftOut, countSkips(bySectors)]);
+}
+
+/** Why an attempt is sent to no sector: it has expired, or the operating mode refused it. */
+function vainReason(refusal: MeshError | undefined): "expired" | "refused" {
+  return refusal === undefined || refusal.code === "MESH_NOBODY_IN_TIME" ? "expired" : "refused";
+}

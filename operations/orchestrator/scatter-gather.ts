@@ -1,0 +1,442 @@
+import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { coordinatorOf } from "../../coordination/topology.ts";
+import {
+  FRAME_BYTES,
+  FRAME_DATA,
+  FRAME_HASH,
+  FRAME_OPERATION_F64,
+  FRAME_PAYLOAD,
+  FRAME_SOURCE,
+  FrameFlag,
+  FrameKind,
+} from "../../mailbox/frame.ts";
+import { Count, SLOT_AUX, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
+import {
+  OPERATION_CLOSE_F64,
+  OPERATION_DIGEST,
+  OPERATION_FLAGS,
+  OPERATION_GATE,
+  OPERATION_MAP,
+  OPERATION_READY_BY_F64,
+  OPERATION_REQUIRES_HIGH,
+  OPERATION_REQUIRES_LOW,
+  OPERATION_ROOT_F64,
+  OPERATION_WEIGHT_F64,
+  OperationFlag,
+} from "../../mailbox/operation-frame.ts";
+import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
+import { GateState } from "../../thread/wave-gate.ts";
+import type { CutGather } from "../../api/mesh/cut.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { Estate } from "../sector/custody-reader.ts";
+import { writeHeader } from "../../mailbox/header.ts";
+import { HeldActs } from "../sector/pending-acts.ts";
+import { operationBytes } from "../sector/sector-operation.ts";
+import { digestOf } from "../../actors/messaging/shared-payloads.ts";
+import { carriedGather } from "./resumed-operation.ts";
+import { Gather, type GatherEnd, type GatherPlan, SectorShare } from "./gather.ts";
+
+/** Time after the deadline for the sectors' reports to arrive, ms. */
+const REPORT_GRACE_MS = 250;
+
+/** Delay before retrying frames whose lane was full, ms. */
+const RETRY_MS = 1;
+
+/** Receives the progress of one operation. */
+export interface GatherListener {
+  /** What another process needs, besides the plan, to resume the operation. Without it, it is not resumed. */
+  readonly about?: GatherAbout;
+  /** A sector has reported. */
+  onReport?(gather: Gather): void;
+  onEnd(gather: Gather, end: GatherEnd): void;
+  /** Raw report frames and (`onValue`) agents' answers, for listeners that forward them. */
+  onFrame?(sector: number, ring: FrameMemory, word: number): void;
+  onValue?(agent: number, trinary: number, value: unknown): void;
+}
+
+/** Relays operations to sectors on other nodes. */
+export interface GatherRelay {
+  /** An operation begins; `about` is undefined if no other node should take it over. */
+  began(gather: Gather, about: GatherAbout | undefined): void;
+  /** Sends a sector its part; false if the sector's host is unknown. */
+  send(gather: Gather, share: SectorShare): boolean;
+  ended(gather: Gather, end: GatherEnd): void;
+}
+
+/** The settings by which an operation's result is judged. */
+export type GatherAbout = Pick<CutGather, "kind" | "windowMs" | "thresholds" | "next" | "leftOut">;
+
+/** Observes the start and end of all operations. */
+export interface GatherWatcher {
+  began(gather: Gather): void;
+  /** Called while the operation's gate can still be read. */
+  ended(gather: Gather, end: GatherEnd): void;
+}
+
+/** One sector's part of an operation, waiting to be sent. */
+interface SectorFrame {
+  readonly gather: Gather;
+  readonly share: SectorShare;
+}
+
+/**
+ * The orchestrator's side of scatter-gather. The payload is encoded and hashed once, and held in main's custody. Each
+ * sector gets one frame with a bitmap of its addressed agents, and answers with reports.
+ */
+export class Gathers {
+  readonly #dispatcher: Dispatcher;
+  readonly #gathers = new Map<number, { gather: Gather; listener: GatherListener }>();
+  /** Finished cascade phases whose next phase has not begun, by the number of their first attempt. */
+  readonly #before = new Map<number, { gather: Gather; about: GatherAbout }>();
+  /** Frames that wait for space in their lanes, oldest first. */
+  #waiting: SectorFrame[] = [];
+  #retryTimer = 0;
+  #operation = 0;
+  /** Undefined on a mesh of one node. */
+  relay: GatherRelay | undefined;
+  readonly #watchers: GatherWatcher[] = [];
+  readonly #heldActs: HeldActs;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    this.#heldActs = new HeldActs(dispatcher);
+  }
+
+  /** Reports all later operations to `watcher`. */
+  watch(watcher: GatherWatcher): void {
+    this.#watchers.push(watcher);
+  }
+
+  /** When the oldest running operation began, ms of the mesh clock; Infinity if none is running. */
+  get oldestMs(): number {
+    let oldestMs = Infinity;
+    for (const { gather } of this.#gathers.values())
+      oldestMs = Math.min(oldestMs, gather.plan.createdMs);
+    return oldestMs;
+  }
+
+  get size(): number {
+    return this.#gathers.size;
+  }
+
+  /** The running operations. */
+  get all(): Gather[] {
+    return [...this.#gathers.values()].map(({ gather }) => gather);
+  }
+
+  /** The number of the next operation, unique in the mesh. */
+  nextOperation(): number {
+    return this.#dispatcher.epoch * 2 ** 40 + ++this.#operation;
+  }
+
+  /** Groups agents (distinct indices) by sector. Those in `ready` were READY earlier, and have yet to act. */
+  sharesOf(agents: Int32Array, ready: readonly number[] = []): Map<number, SectorShare> {
+    const shares = this.#addressing(agents);
+    const { agentsPerSector } = this.#dispatcher.view.topology;
+    for (const agent of ready) {
+      const share = shares.get(Math.floor(agent / agentsPerSector));
+      share?.note(ProgressMap.DONE, agent % agentsPerSector);
+      if (share !== undefined) share.carried = true;
+    }
+    return shares;
+  }
+
+  #addressing(agents: Int32Array): Map<number, SectorShare> {
+    const { agentsPerSector, sectors, agents: all } = this.#dispatcher.view.topology;
+    const shares = new Map<number, SectorShare>();
+    if (agents.length === all) {
+      for (let sector = 0; sector < sectors; sector++) {
+        const share = new SectorShare(sector, agentsPerSector);
+        share.addAll(agentsPerSector);
+        shares.set(sector, share);
+      }
+      return shares;
+    }
+    for (const agent of agents) {
+      const sector = Math.floor(agent / agentsPerSector);
+      let share = shares.get(sector);
+      if (share === undefined) {
+        share = new SectorShare(sector, agentsPerSector);
+        shares.set(sector, share);
+      }
+      share.add(agent - sector * agentsPerSector);
+    }
+    return shares;
+  }
+
+  /**
+   * Sends an operation down the tree under the number `operation`. The listener is called for each report, and once at
+   * the end. Throws PayloadTooLargeError, or MeshError if too many operations are running.
+   */
+  scatter(
+    operation: number,
+    plan: GatherPlan,
+    shares: ReadonlyMap<number, SectorShare>,
+    listener: GatherListener,
+  ): Gather {
+    const { wheel, view } = this.#dispatcher;
+    const held = this.#hold([plan.payload, plan.facts], operation);
+    const gate = view.gates.take(operation, plan.threshold);
+    if (gate < 0) {
+      this.#dispatcher.giveBack(held.slot);
+      throw new MeshError("MESH_TOO_MANY_OPERATIONS", "too many operations are out at once");
+    }
+    const wantsValues = (plan.flags & OperationFlag.ANSWERS) !== 0;
+    const gather = new Gather(operation, plan, shares, held, gate, wantsValues);
+    this.#gathers.set(operation, { gather, listener });
+    const deadline = { onTimer: () => this.end(gather, "timeout") };
+    const endMs = Math.max(plan.closeMs, plan.deadlineMs) + REPORT_GRACE_MS;
+    gather.timer = wheel.schedule(endMs, deadline, 0);
+    for (const share of shares.values())
+      if (!share.final && !share.sent) this.#waiting.push({ gather, share });
+    for (const watcher of this.#watchers) watcher.began(gather);
+    this.relay?.began(gather, listener.about);
+    this.#sendWaiting();
+    this.#dispatcher.nudge();
+    // All agents were skipped or had reported earlier. End in a later tick: the caller has no `gather` yet.
+    if (gather.complete)
+      wheel.schedule(this.#dispatcher.nowMs, { onTimer: () => this.#reportedAll(gather) }, 0);
+    return gather;
+  }
+
+  /** The running operation with this number. */
+  gatherOf(operation: number): Gather | undefined {
+    return this.#gathers.get(operation)?.gather;
+  }
+
+  /** Forgets a finished phase, because the next one has begun or none remains. */
+  leave(root: number): void {
+    this.#before.delete(root);
+  }
+
+  /** For a cut: running operations that may still reach agents, and finished phases that others will follow. */
+  carried(): CutGather[] {
+    const { view, codec } = this.#dispatcher;
+    const { words, bytes } = view.custody;
+    const before = Array.from(this.#before.values(), ({ gather, about }) => {
+      const length = codec.encode([gather.plan.payload, gather.plan.facts]);
+      return carriedGather(gather, about, true, codec.bytes.slice(0, length));
+    });
+    const out = [...this.#gathers.values()].flatMap(({ gather, listener: { about } }) => {
+      const state = view.gates.state(gather.gate, gather.operation);
+      const isAlive = state === GateState.OPEN || state === GateState.WAITING;
+      if (about === undefined || !isAlive) return [];
+      const at = gather.payload + SLOT_FRAME;
+      const from = (at + FRAME_DATA) * 4;
+      const payload = bytes.slice(from, from + words[at + FRAME_PAYLOAD]);
+      return [carriedGather(gather, about, state === GateState.OPEN, payload)];
+    });
+    return [...before, ...out];
+  }
+
+  /** Encodes the payload into main's custody, once for all, with its hash. */
+  #hold(
+    message: readonly [payload: unknown, facts: unknown],
+    operation: number,
+  ): { slot: number; digest: Int32Array } {
+    const { codec, view, plan } = this.#dispatcher;
+    const { custody } = view;
+    codec.check(message[0], "payload");
+    const length = codec.encode(message);
+    if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
+    const slot = custody.allocate(FRAME_BYTES + length, true);
+    if (slot === FULL)
+      throw new MeshError("MESH_CUSTODY_FULL", "too many operations hold their payloads at once");
+    const digest = digestOf(codec.bytes.subarray(0, length));
+    codec.copyTo(custody, slot + SLOT_FRAME + FRAME_DATA, length);
+    custody.describe(slot, view.topology.orchestrator, -1, 0);
+    custody.words[slot + SLOT_AUX] = 1;
+    custody.words[slot + SLOT_FRAME + FRAME_PAYLOAD] = length;
+    // Mix in the operation: a later one may reuse the slot with the same bytes.
+    custody.words[slot + SLOT_FRAME + FRAME_HASH] = digest[0] ^ operation;
+    custody.stamp(slot, SlotState.PAYLOAD, 0);
+    return { slot, digest };
+  }
+
+  /** Sends waiting frames, in order for each lane. A frame whose lane is full keeps waiting until its deadline. */
+  #sendWaiting(): void {
+    const { view, wheel, nowMs } = this.#dispatcher;
+    const full = new Set<number>();
+    const kept: SectorFrame[] = [];
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const frame of waiting) {
+      const { gather, share } = frame;
+      if (!this.#gathers.has(gather.operation)) continue;
+      // Its agents are TRANSIT, as they would be if the sector did not answer.
+      if (gather.plan.deadlineMs <= nowMs) continue;
+      const thread = view.placement[coordinatorOf(view.topology, share.sector)];
+      if (thread === 0) {
+        if (this.relay?.send(gather, share) !== true) kept.push(frame);
+        continue;
+      }
+      if (!full.has(thread) && this.#send(gather, share, thread)) continue;
+      full.add(thread);
+      kept.push(frame);
+    }
+    this.#waiting = kept;
+    if (kept.length === 0 || this.#retryTimer !== 0) return;
+    const retry = (): void => {
+      this.#retryTimer = 0;
+      this.#sendWaiting();
+    };
+    this.#retryTimer = wheel.schedule(nowMs + RETRY_MS, { onTimer: retry }, 0);
+  }
+
+  /** Resends a sector's part to its current host, with the progress reported so far. */
+  sendAgain(gather: Gather, share: SectorShare): void {
+    if (!this.#gathers.has(gather.operation) || share.final) return;
+    share.beginElsewhere();
+    this.#waiting.push({ gather, share });
+    this.#sendWaiting();
+    this.#dispatcher.nudge();
+  }
+
+  /** False if the lane is full. */
+  #send(gather: Gather, share: SectorShare, thread: number): boolean {
+    const { view, outbox, ledger } = this.#dispatcher;
+    const { topology, custody } = view;
+    const { plan } = gather;
+    const plain = operationBytes(topology.agentsPerSector);
+    const bytes = share.carried ? plain + share.maps.byteLength : plain;
+    const lanes = plan.priority === 3 ? view.lanes.urgentTo : view.lanes.bulkTo;
+    const lane = lanes[thread];
+    const word = lane?.tryClaim(bytes) ?? FULL;
+    if (lane === undefined || word === FULL) return false;
+    const { words, doubles } = lane.draft;
+    writeHeader(words, doubles, word, bytes, {
+      kind: FrameKind.OPERATION,
+      priority: plan.priority,
+      flags: FrameFlag.REFERENCE | (plan.facts.context === undefined ? 0 : FrameFlag.TRACED),
+      target: coordinatorOf(topology, share.sector),
+      source: topology.orchestrator,
+      operation: gather.operation,
+      sequence: outbox.nextSequence(),
+      createdMs: plan.createdMs,
+      deadlineMs: plan.deadlineMs,
+      release: plan.arrivalMs,
+      payload: gather.payload,
+      hash: custody.words[gather.payload + SLOT_FRAME + FRAME_HASH],
+    });
+    const at = word >>> 1;
+    doubles[at + OPERATION_CLOSE_F64] = plan.closeMs;
+    doubles[at + OPERATION_READY_BY_F64] = plan.readyBy;
+    doubles[at + OPERATION_WEIGHT_F64] = plan.facts.payloadWeight;
+    doubles[at + OPERATION_ROOT_F64] = plan.root ?? gather.operation;
+    words[word + OPERATION_FLAGS] = plan.flags | (share.carried ? OperationFlag.CARRIED : 0);
+    words[word + OPERATION_GATE] = gather.gate;
+    words[word + OPERATION_REQUIRES_LOW] = plan.requiresLow;
+    words[word + OPERATION_REQUIRES_HIGH] = plan.requiresHigh;
+    words.set(gather.digest, word + OPERATION_DIGEST);
+    words.set(share.map, word + OPERATION_MAP);
+    if (share.carried) words.set(share.maps, word + (plain >>> 2));
+    share.sent = true;
+    ledger.counts[Count.SENT]++;
+    outbox.dirty = true;
+    return true;
+  }
+
+  /** Handles an ACK frame: one sector's progress report. */
+  onReport(ring: FrameMemory, word: number): void {
+    const entry = this.#gathers.get(ring.doubles[(word >>> 1) + FRAME_OPERATION_F64]);
+    if (entry === undefined) return;
+    const { view } = this.#dispatcher;
+    const { topology } = view;
+    const sector = ring.words[word + FRAME_SOURCE] - coordinatorOf(topology, 0);
+    const { gather, listener } = entry;
+    listener.onFrame?.(sector, ring, word);
+    if (!gather.report(sector, ring, word, this.#dispatcher.thisMoment())) return;
+    listener.onReport?.(gather);
+    if (gather.complete) this.#reportedAll(gather);
+  }
+
+  /** Handles the progress of a remote part that was already running when this node took over the operation. */
+  onStanding(operation: number, sector: number, maps: Int32Array, final: boolean): void {
+    const entry = this.#gathers.get(operation);
+    if (entry === undefined) return;
+    const { gather, listener } = entry;
+    gather.stands(sector, maps, final);
+    listener.onReport?.(gather);
+    if (gather.complete) this.#reportedAll(gather);
+  }
+
+  #reportedAll(gather: Gather): void {
+    const { gates } = this.#dispatcher.view;
+    const failed = gates.state(gather.gate, gather.operation) === GateState.FAILED;
+    this.end(gather, failed ? "gate-failed" : "reported");
+  }
+
+  /** Handles a RESPONSE frame: one agent's answer. */
+  onResponse(agent: number, operation: number, trinary: number, value: unknown): void {
+    const entry = this.#gathers.get(operation);
+    entry?.listener.onValue?.(agent, trinary, value);
+    entry?.gather.respond(agent, trinary, value);
+  }
+
+  /** Gives up waiting for sectors to confirm; false when enough have. */
+  failGate(gather: Gather): boolean {
+    const { gates, lanes } = this.#dispatcher.view;
+    if (!this.#gathers.has(gather.operation) || !gates.fail(gather.gate)) return false;
+    lanes.wakeAll();
+    return true;
+  }
+
+  /** When enough sectors had confirmed, ms of the mesh clock, and how many have confirmed. */
+  gateOf(gather: Gather): { readonly openedMs: number; readonly confirmed: number } {
+    const { gates } = this.#dispatcher.view;
+    return { openedMs: gates.openedMs(gather.gate), confirmed: gates.confirmed(gather.gate) };
+  }
+
+  /** Ends an operation with its current results; unsent messages are not sent. Idempotent. */
+  end(gather: Gather, end: GatherEnd): void {
+    const entry = this.#gathers.get(gather.operation);
+    if (entry === undefined) return;
+    this.#gathers.delete(gather.operation);
+    const { wheel, view } = this.#dispatcher;
+    wheel.cancel(gather.timer);
+    if (end !== "reported") {
+      view.gates.cancel(gather.gate);
+      view.lanes.wakeAll();
+    }
+    if (end === "timeout") this.#standIn(gather);
+    for (const watcher of this.#watchers) watcher.ended(gather, end);
+    this.relay?.ended(gather, end);
+    const { about } = entry.listener;
+    const isFollowed = about?.next !== undefined && end !== "aborted" && end !== "mesh-stopped";
+    if (isFollowed) this.#before.set(gather.plan.root ?? gather.operation, { gather, about });
+    entry.listener.onEnd(gather, end);
+    view.gates.release(gather.gate);
+    this.#dispatcher.giveBack(gather.payload);
+  }
+
+  /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
+  #standIn(gather: Gather): void {
+    const { view, plan } = this.#dispatcher;
+    const silent = new Set<number>();
+    for (const share of gather.shares.values())
+      if (!share.final) silent.add(view.placement[coordinatorOf(view.topology, share.sector)]);
+    for (const thread of silent) {
+      for (const part of new Estate(plan, view.topology, thread).parts())
+        if (part.operation === gather.operation) gather.standIn(part);
+    }
+    gather.giveUpHeld((agent) => this.#heldActs.has(agent));
+  }
+
+  /** Cancels operations whose T has not come; their callers get `reason`. */
+  callOff(reason: Error): void {
+    const nowMs = this.#dispatcher.ports.clock.nowMs();
+    this.#dispatcher.nowMs = nowMs;
+    for (const { gather } of [...this.#gathers.values()]) {
+      // A part of another node's operation ends when that operation does.
+      if (gather.plan.arrivalMs <= nowMs || gather.plan.isPart === true) continue;
+      gather.calledOff = reason;
+      this.end(gather, "aborted");
+    }
+  }
+
+  /** Ends all operations with their current results, because the mesh is stopping. */
+  abandon(): void {
+    for (const { gather } of [...this.#gathers.values()]) this.end(gather, "mesh-stopped");
+  }
+}

@@ -1,0 +1,87 @@
+import { beforeEach, expect, test } from "vitest";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import { barePlan } from "../../runtime/config/bare-plan.ts";
+import { limitSectorTier } from "./sector-tier.ts";
+
+const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 1 };
+
+const plan = barePlan(TOPOLOGY, 2, 65_536);
+const lost = controlOf(plan.memory.control, 2);
+let nowMs = 0;
+let due: { atMs: number; act: () => void } | undefined;
+let failedMs: number | undefined;
+
+const later: Later = (delayMs, act) => {
+  due = { atMs: nowMs + delayMs, act };
+  return () => {
+    due = undefined;
+  };
+};
+
+function passTo(ms: number): void {
+  while (due !== undefined && due.atMs <= ms) {
+    const { atMs, act } = due;
+    due = undefined;
+    nowMs = atMs;
+    act();
+  }
+  nowMs = ms;
+}
+
+/** The second worker gets a successor, which serves once `state` is RUNNING. */
+function replace(state: number): void {
+  lost[CONTROL_EPOCH]++;
+  lost[CONTROL_STATE] = state;
+}
+
+beforeEach(() => {
+  nowMs = 0;
+  due = undefined;
+  failedMs = undefined;
+  for (const thread of [1, 2])
+    controlOf(plan.memory.control, thread)[CONTROL_STATE] = ThreadState.RUNNING;
+});
+
+function begin(): () => void {
+  return limitSectorTier(plan, later, () => {
+    failedMs = nowMs;
+  });
+}
+
+test("sectors have 200 ms", () => {
+  begin();
+  passTo(1000);
+  expect(failedMs).toBe(200);
+});
+
+test("those of a worker that is lost have them once its successor serves", () => {
+  begin();
+  passTo(50);
+  replace(ThreadState.STARTING);
+  passTo(395);
+  lost[CONTROL_STATE] = ThreadState.RUNNING;
+  passTo(1000);
+  expect(failedMs).toBe(600);
+});
+
+test("also when it was lost before, or is back before anybody looks", () => {
+  lost[CONTROL_STATE] = ThreadState.LOST;
+  begin();
+  passTo(100);
+  replace(ThreadState.RUNNING);
+  passTo(150);
+  replace(ThreadState.RUNNING);
+  passTo(1000);
+  expect(failedMs).toBe(400);
+});
+
+test("nothing fails that was called off", () => {
+  replace(ThreadState.STARTING);
+  const callOff = begin();
+  passTo(300);
+  callOff();
+  passTo(1000);
+  expect(failedMs).toBeUndefined();
+});

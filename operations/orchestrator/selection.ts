@@ -1,0 +1,233 @@
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import { indexOfAddress } from "../../coordination/address.ts";
+import { VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { bitsOf, type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
+import { CapableAgents } from "../../coordination/capable-agents.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
+import type { Registry } from "../../coordination/registry.ts";
+import type { RouteMarks } from "../../coordination/routes.ts";
+import { clusterOf, kindOf, sectorOf, type Topology } from "../../coordination/topology.ts";
+import { countSkips, describeSkips, unroutable } from "./skips.ts";
+
+/** Indices [from, to) of agents. */
+export interface AgentRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+const NOBODY = new Int32Array(0);
+
+/** Filters agents, keeping their order. A typed array's `filter` takes ten times as long: 5 ms for 30,000. */
+export function pickAgents(agents: Int32Array, isMeant: (agent: number) => boolean): Int32Array {
+  const picked = new Int32Array(agents.length);
+  let count = 0;
+  for (let i = 0; i < agents.length; i++) if (isMeant(agents[i])) picked[count++] = agents[i];
+  return picked.subarray(0, count);
+}
+
+/** Resolves selections to agents. */
+export class Selector {
+  readonly #topology: Topology;
+  readonly #registry: Registry;
+  readonly #capabilities: CapabilityTable;
+  readonly #routes: RouteMarks;
+  readonly #capable: CapableAgents;
+  #everyone: Int32Array | undefined;
+
+  constructor(
+    topology: Topology,
+    registry: Registry,
+    capabilities: CapabilityTable,
+    routes: RouteMarks,
+  ) {
+    this.#routes = routes;
+    this.#capable = new CapableAgents(registry, topology);
+    this.#topology = topology;
+    this.#registry = registry;
+    this.#capabilities = capabilities;
+  }
+
+  /** The agents that a selection names, without vacant places; see {@link selectAgents}. */
+  named(selection: string | undefined): Iterable<number> {
+    const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
+    return this.#seated(named);
+  }
+
+  /** Invalidates the cached list of all agents, after agents were added or removed. */
+  forgetEveryone(): void {
+    this.#everyone = undefined;
+  }
+
+  *#seated(agents: Iterable<number>): Iterable<number> {
+    const { state } = this.#registry;
+    for (const agent of agents) if (state[agent] !== VACANT_SEAT) yield agent;
+  }
+
+  /**
+   * Splits the agents of a selection that have all of these capabilities into those that traffic may go to and the
+   * rest (`shut`). MeshError MESH_NOBODY when traffic may go to none.
+   */
+  split(
+    selection: string | undefined,
+    names: readonly string[],
+  ): { readonly agents: Int32Array; readonly shut: Int32Array } {
+    const able = this.able(selection, names);
+    const bits = this.bitsFor(selection, names);
+    const isRoutable = (agent: number): boolean => this.isRoutable(agent, bits);
+    const agents = this.#routes.isClear ? able : pickAgents(able, isRoutable);
+    const shut =
+      agents.length === able.length ? NOBODY : pickAgents(able, (agent) => !isRoutable(agent));
+    if (agents.length > 0) return { agents, shut };
+    const what = names.length === 0 ? "" : ` that can ${names.join(", ")}`;
+    throw new MeshError(
+      "MESH_NOBODY",
+      `select: expected at least one agent${what}, ${selection ?? "the mesh"} has none${this.#because(shut)}`,
+    );
+  }
+
+  /** The `agents` of {@link split}. */
+  routable(selection: string | undefined, names: readonly string[]): Int32Array {
+    return this.split(selection, names).agents;
+  }
+
+  #because(shut: Int32Array): string {
+    if (shut.length === 0) return "";
+    const view = { topology: this.#topology, registry: this.#registry, routes: this.#routes };
+    const { circuit_open: open, revoked, ...others } = countSkips(unroutable(view, shut));
+    const reasons = [
+      open === undefined ? "" : `${open} are behind open circuits`,
+      revoked === undefined ? "" : `the keys of ${revoked} are revoked`,
+      describeSkips(others),
+    ];
+    return `: ${reasons.filter((reason) => reason !== "").join(", ")}`;
+  }
+
+  /** The selected agents that have all of these capabilities, whether or not they are routable. */
+  able(selection: string | undefined, names: readonly string[]): Int32Array {
+    const [low, high] = this.#bitsOf(names);
+    const { capabilitiesLow, capabilitiesHigh } = this.#registry;
+    const agents = this.#agentsOf(selection);
+    if ((low | high) === 0) return agents;
+    return pickAgents(
+      agents,
+      (agent) => (low & ~capabilitiesLow[agent]) === 0 && (high & ~capabilitiesHigh[agent]) === 0,
+    );
+  }
+
+  /** Whether the agent is routable for all capabilities in `bits`. */
+  isRoutable(agent: number, bits: readonly number[]): boolean {
+    if (!this.#routes.isRoutable(agent)) return false;
+    for (const bit of bits) if (!this.#routes.isRoutable(agent, bit)) return false;
+    return true;
+  }
+
+  /** Bits of capabilities that a selection and a list of names ask for. */
+  bitsFor(selection: string | undefined, names: readonly string[]): readonly number[] {
+    const named = selection === undefined ? -1 : this.#capabilities.bitOf(selection);
+    const bits = names.map((name) => this.#capabilities.bitOf(name));
+    return named < 0 ? bits : [...bits, named];
+  }
+
+  /** Do not mutate the result: the list of all agents, the most common selection, is cached. */
+  #agentsOf(selection: string | undefined): Int32Array {
+    if (selection !== undefined && selection !== "all") {
+      const bit = this.#capabilities.bitOf(selection);
+      // An address and a class come first, as in `selectAgents`: no capability may hide them.
+      if (bit < 0 || isPlace(this.#topology, selection))
+        return Int32Array.from(this.named(selection));
+      this.#capable.refresh();
+      // Exclude spawned children, which are in no sector's bitmap.
+      return pickAgents(this.#capable.having(bit), (agent) => agent < this.#topology.agents);
+    }
+    this.#everyone ??= Int32Array.from(this.named(undefined));
+    return this.#everyone;
+  }
+
+  #bitsOf(names: readonly string[]): readonly [low: number, high: number] {
+    try {
+      return bitsOf(this.#capabilities, names);
+    } catch (error) {
+      const expected = `what agents here can do (${this.#capabilities.names.join(", ") || "nothing"})`;
+      if (error instanceof RangeError)
+        throw new InvalidOptionError("requiresCapabilities", names.join(", "), expected);
+      throw error;
+    }
+  }
+}
+
+/**
+ * Indices of the agents that a selection names: everything (undefined or `all`), an address of an agent,
+ * cluster or sector, an impedance class, or a capability. InvalidOptionError when it is none of these.
+ */
+export function selectAgents(
+  topology: Topology,
+  registry: Registry,
+  capabilities: CapabilityTable,
+  selection: string | undefined,
+): Iterable<number> {
+  if (selection === undefined || selection === "all") return range(0, topology.agents);
+  const index = indexOfAddress(topology, selection);
+  if (index >= 0) {
+    const [{ from, to }] = rangeOf(topology, index);
+    return range(from, to);
+  }
+  const classIndex = IMPEDANCE_CLASSES.findIndex((profile) => profile.name === selection);
+  if (classIndex >= 0)
+    return filtered(topology.agents, (agent) => topology.classOf[agent] === classIndex);
+  const bit = capabilities.bitOf(selection);
+  if (bit >= 0) return filtered(topology.agents, (agent) => hasCapability(registry, agent, bit));
+  throw new InvalidOptionError(
+    "selection",
+    selection,
+    "`all`, an address (sector-1, sector-1/cluster-1, …/agent-1), an impedance class or a capability",
+  );
+}
+
+/** Whether a selection is an address or an impedance class. */
+function isPlace(topology: Topology, selection: string): boolean {
+  return (
+    indexOfAddress(topology, selection) >= 0 ||
+    IMPEDANCE_CLASSES.some(({ name }) => name === selection)
+  );
+}
+
+/** The agents below an address, as one range for each sector, because a sector lives on one thread. */
+export function selectRange(topology: Topology, address: string): readonly AgentRange[] {
+  const index = indexOfAddress(topology, address);
+  if (index < 0)
+    throw new UnknownActorError(
+      address,
+      "an address of an agent, a cluster, a sector or the orchestrator",
+    );
+  return rangeOf(topology, index);
+}
+
+function rangeOf(topology: Topology, index: number): readonly AgentRange[] {
+  const { agentsPerCluster, agentsPerSector } = topology;
+  switch (kindOf(topology, index)) {
+    case "agent":
+    case "spawned":
+      return [{ from: index, to: index + 1 }];
+    case "lead": {
+      const from = clusterOf(topology, index) * agentsPerCluster;
+      return [{ from, to: from + agentsPerCluster }];
+    }
+    case "coordinator": {
+      const from = sectorOf(topology, index) * agentsPerSector;
+      return [{ from, to: from + agentsPerSector }];
+    }
+    case "orchestrator":
+      return Array.from({ length: topology.sectors }, (_, sector) => ({
+        from: sector * agentsPerSector,
+        to: (sector + 1) * agentsPerSector,
+      }));
+  }
+}
+
+function* range(from: number, to: number): Iterable<number> {
+  for (let index = from; index < to; index++) yield index;
+}
+
+function* filtered(agents: number, keep: (agent: number) => boolean): Iterable<number> {
+  for (let agent = 0; agent < agents; agent++) if (keep(agent)) yield agent;
+}

@@ -1,0 +1,82 @@
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Operations } from "./sector-coordinator.ts";
+import type { Part, StandIn } from "./sector-operation.ts";
+import type { TimerTarget } from "../../thread/timer-wheel.ts";
+
+/** Delay after T before a straggler is hedged, and the interval between checks, ms. */
+const LOOK_MS = 10;
+
+/**
+ * Hedged requests for idempotent operations (Dean and Barroso, The Tail at Scale). After T, an idle READY agent of the
+ * same cluster and class tries once on behalf of each straggler, and the first to finish counts. If agents act at T,
+ * the hedging agent also acts, immediately.
+ */
+export class StandIns implements TimerTarget {
+  readonly #dispatcher: Dispatcher;
+  readonly #operations: Operations;
+
+  constructor(dispatcher: Dispatcher, operations: Operations) {
+    this.#dispatcher = dispatcher;
+    this.#operations = operations;
+  }
+
+  /** Starts checking `part` for stragglers. */
+  begin(part: Part): void {
+    const { wheel, nowMs } = this.#dispatcher;
+    if (part.open > 0 && !part.closed)
+      part.standInTimer = wheel.schedule(nowMs + LOOK_MS, this, part.slot);
+  }
+
+  end(part: Part): void {
+    if (part.standInTimer !== 0) this.#dispatcher.wheel.cancel(part.standInTimer);
+    part.standInTimer = 0;
+  }
+
+  onTimer(slot: number): void {
+    const part = this.#operations.partIn(slot);
+    if (part === undefined || part.closed || !this.#operations.isOpen(part)) return;
+    for (let bit = 0; bit < part.agents; bit++) {
+      const isStraggler = part.waitsFor(bit) && !part.helped.has(bit);
+      const peer = isStraggler ? this.#idlePeer(part, bit) : -1;
+      if (peer < 0) continue;
+      part.standIns.set(peer, { straggler: bit, acts: false });
+      part.helped.add(bit);
+      this.#operations.enqueue(part, part.firstAgent + peer, part.priority);
+    }
+    this.begin(part);
+  }
+
+  /** Has a READY hedging agent act for its straggler; false if it has nothing more to do. */
+  act(part: Part, peer: number, standIn: StandIn): boolean {
+    const agent = part.firstAgent + peer;
+    if (standIn.acts || !part.holds) return false;
+    if (this.#dispatcher.agents.cellOf(agent)?.behavior.act === undefined) return false;
+    standIn.acts = true;
+    this.#operations.enqueue(part, agent, 3);
+    return true;
+  }
+
+  /** Bit of an agent that can hedge for agent `bit`; −1 if its cluster has none. */
+  #idlePeer(part: Part, bit: number): number {
+    const { view, mailboxes, turns } = this.#dispatcher;
+    const { registry, topology, routes } = view;
+    const { agentsPerCluster } = topology;
+    const from = Math.floor(bit / agentsPerCluster) * agentsPerCluster;
+    const straggler = part.firstAgent + bit;
+    for (let peer = from; peer < from + agentsPerCluster; peer++) {
+      const agent = part.firstAgent + peer;
+      if (
+        part.progress.trinary(peer) === 1 &&
+        (!part.holds || !part.progress.isHolding(peer)) &&
+        !part.standIns.has(peer) &&
+        mailboxes.depth[agent] === 0 &&
+        !turns.isBusy(agent) &&
+        routes.isRoutable(agent) &&
+        registry.class[agent] === registry.class[straggler] &&
+        part.suits(registry, agent)
+      )
+        return peer;
+    }
+    return -1;
+  }
+}

@@ -1,0 +1,82 @@
+import type { OperationEnvelope } from "../../api/actor/context.ts";
+import type { MeshMessage, Verb } from "../../api/actor/message.ts";
+import { addressOf } from "../../coordination/address.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import {
+  DIGEST_WORDS,
+  OPERATION_DIGEST,
+  ROW_CONFIDENCE,
+  ROW_LEAD,
+  ROW_PROCESSING,
+} from "../../mailbox/operation-frame.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Part } from "./sector-operation.ts";
+import { hexOf } from "../../actors/messaging/shared-payloads.ts";
+
+/** One agent's envelope for an operation. Read it during the turn, because the frame may be freed afterwards. */
+export class PartEnvelope implements OperationEnvelope {
+  readonly id: string;
+  readonly verb: Verb;
+  readonly arrivalMs: number | undefined;
+  readonly acting: boolean;
+  readonly #dispatcher: Dispatcher;
+  readonly #part: Part;
+  readonly #agent: number;
+
+  constructor(dispatcher: Dispatcher, part: Part, agent: number, acting: boolean) {
+    const { custody } = dispatcher.view;
+    const facts = dispatcher.payloads.factsAt(custody.words, part.slot + SLOT_FRAME);
+    this.id = facts.messageId;
+    this.verb = facts.verb;
+    this.arrivalMs = part.arrivalMs || undefined;
+    this.acting = acting;
+    this.#dispatcher = dispatcher;
+    this.#part = part;
+    this.#agent = agent;
+  }
+
+  get localArrivalMs(): number | undefined {
+    if (this.arrivalMs === undefined) return undefined;
+    return this.arrivalMs + this.#dispatcher.heart.clockOffsetMs(this.#agent);
+  }
+
+  message(): MeshMessage {
+    return messageFor(this.#dispatcher, this.#part, this.#agent);
+  }
+}
+
+function messageFor(dispatcher: Dispatcher, part: Part, agent: number): MeshMessage {
+  const { custody, topology } = dispatcher.view;
+  const at = part.slot + SLOT_FRAME;
+  const facts = dispatcher.payloads.factsAt(custody.words, at);
+  const address = addressOf(topology, agent);
+  const bit = agent - part.firstAgent;
+  const digest = custody.words.slice(at + OPERATION_DIGEST, at + OPERATION_DIGEST + DIGEST_WORDS);
+  return Object.freeze({
+    messageId: facts.messageId,
+    correlationId: facts.correlationId,
+    causationId: facts.causationId,
+    sourceAgentId: "orchestrator",
+    targetAgentIds: [address],
+    routingStrategy: facts.strategy,
+    createdAt: new Date(part.createdMs).toISOString(),
+    ...(part.arrivalMs > 0 && { targetArrivalTime: new Date(part.arrivalMs).toISOString() }),
+    ttlMs: facts.ttlMs,
+    priority: part.priority as MeshMessage["priority"],
+    payloadWeight: facts.payloadWeight,
+    requiresCapabilities: facts.requiresCapabilities,
+    compensationApplied: Number.isNaN(part.at(bit, ROW_LEAD))
+      ? {}
+      : {
+          [address]: {
+            leadTimeMs: part.at(bit, ROW_LEAD),
+            expectedProcessingMs: part.at(bit, ROW_PROCESSING),
+            confidence: part.at(bit, ROW_CONFIDENCE),
+          },
+        },
+    verb: facts.verb,
+    payload: dispatcher.payloads.messageAt(custody.words, at),
+    payloadHash: hexOf(digest),
+    trinaryExpectation: facts.trinaryExpectation,
+  });
+}

@@ -1,0 +1,57 @@
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { GateState } from "../../thread/wave-gate.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Part } from "./sector-operation.ts";
+
+/** Tracks the gates of a thread's operation parts: when they open, and whether an operation was aborted. */
+export class PartGates {
+  readonly #dispatcher: Dispatcher;
+  /** Parts whose gate has not opened yet. One may have ended already, and its slot been reused. */
+  #waiting: Part[] = [];
+  /** The count of aborted operations as of the last check. */
+  #cancellations = 0;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /** Confirms that the sector has its part; true if the part must wait for other sectors. */
+  confirm(part: Part): boolean {
+    if (part.gate < 0 || !part.has(OperationFlag.WAVE)) return false;
+    const { view, nowMs } = this.#dispatcher;
+    if (view.gates.confirm(part.gate, part.operation, part.sector, nowMs)) view.lanes.wakeAll();
+    if (view.gates.of(part) !== GateState.WAITING) return false;
+    this.#waiting.push(part);
+    return true;
+  }
+
+  /** False if the operation was aborted or its gate never opened: no more of its messages go to agents. */
+  isOpen(part: Part): boolean {
+    return this.#dispatcher.view.gates.of(part) === GateState.OPEN;
+  }
+
+  /** True if a gate has opened or failed, or an operation was aborted, since the last check. */
+  get hasNews(): boolean {
+    const { gates } = this.#dispatcher.view;
+    if (gates.cancellations !== this.#cancellations) return true;
+    for (const part of this.#waiting) if (gates.of(part) !== GateState.WAITING) return true;
+    return false;
+  }
+
+  /** Removes and returns the parts whose gate is no longer waiting. */
+  passed(): readonly Part[] {
+    const { gates } = this.#dispatcher.view;
+    const passed = this.#waiting.filter((part) => gates.of(part) !== GateState.WAITING);
+    this.#waiting = this.#waiting.filter((part) => !passed.includes(part));
+    return passed;
+  }
+
+  /** Those of `parts` that were aborted before their T; empty if nothing was aborted since the last check. */
+  calledOff(parts: Iterable<Part>): readonly Part[] {
+    const { gates } = this.#dispatcher.view;
+    const { cancellations } = gates;
+    if (cancellations === this.#cancellations) return [];
+    this.#cancellations = cancellations;
+    return [...parts].filter((part) => !part.arrived && gates.of(part) === GateState.CANCELLED);
+  }
+}

@@ -1,0 +1,512 @@
+import type { OperationEnvelope } from "../../api/actor/context.ts";
+import type { ConflictDetail, Result } from "../../api/actor/result.ts";
+import { isOver } from "../../coordination/agent-state.ts";
+import { MARK_PLANNED, MARK_SENT, MARK_SKIPPED } from "../../coordination/operation-mark.ts";
+import { SKIP_MARKS } from "../../coordination/routes.ts";
+import { HELD } from "../../mailbox/journal-entry.ts";
+import { Count } from "../../mailbox/layout.ts";
+import { OperationFlag, ReportFlag, ROW_READY_ERROR } from "../../mailbox/operation-frame.ts";
+import { Attempts } from "./attempts.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { HeldActs } from "./pending-acts.ts";
+import { PartEnvelope } from "./operation-envelope.ts";
+import { Part, type StandIn } from "./sector-operation.ts";
+import { PartGates } from "./operation-gates.ts";
+import { PartSlots } from "./operation-slots.ts";
+import { SectorReports } from "./sector-reports.ts";
+import { HashMismatchError } from "../../actors/messaging/shared-payloads.ts";
+import { StandIns } from "./hedged-requests.ts";
+import { Standings } from "./outcome-recorder.ts";
+import type { TimerTarget } from "../../thread/timer-wheel.ts";
+
+/** A release is scheduled under its slot times this, plus its agent's bit. */
+const BITS = 2 ** 24;
+
+/**
+ * The sector coordinators of this thread, which run each sector's part of an operation. One copy of the frame stays in
+ * custody until the last agent is done. Each agent is planned from its own row, and gets a reference to the frame in
+ * its mailbox at its own send time. Bitmaps (`sector-progress.ts`) track which agents are done.
+ *
+ * frame ─▶ gate open? ─▶ plan ─▶ release ─▶ turn ─▶ READY ─▶ hold until T ─▶ act ─▶ report
+ */
+export class Operations implements TimerTarget {
+  readonly #dispatcher: Dispatcher;
+  /** The custody slots of the parts. */
+  readonly slots: PartSlots;
+  readonly #reports: SectorReports;
+  readonly #standIns: StandIns;
+  readonly #gates: PartGates;
+  readonly #heldActs: HeldActs;
+  readonly #standings: Standings;
+  readonly #attempts = new Attempts();
+  readonly #parts = new Map<number, Part>();
+  #last: Part | undefined;
+  readonly #onRelease: TimerTarget = { onTimer: (data) => this.#due(data) };
+  readonly #onArrival: TimerTarget = { onTimer: (slot) => this.#arrive(slot) };
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    this.slots = new PartSlots(dispatcher);
+    this.#reports = new SectorReports(dispatcher);
+    this.#standIns = new StandIns(dispatcher, this);
+    this.#gates = new PartGates(dispatcher);
+    this.#heldActs = new HeldActs(dispatcher);
+    this.#standings = new Standings(dispatcher);
+  }
+
+  /** Number of unfinished parts on this thread. */
+  get size(): number {
+    return this.#parts.size;
+  }
+
+  /** Begins a sector's part: confirms it, and starts it as soon as its gate is open. */
+  begin(slot: number): void {
+    const { view, wheel } = this.#dispatcher;
+    const part = new Part(view, slot);
+    part.takenMs = this.#dispatcher.thisMoment();
+    this.#attempts.begin(part, this.#parts.values());
+    this.#parts.set(slot, part);
+    const endMs = part.closeMs || part.deadlineMs;
+    if (endMs !== 0) part.closeTimer = wheel.schedule(endMs, this, slot);
+    if (!this.#gates.confirm(part)) this.#start(part);
+  }
+
+  /** Starts parts whose gate has opened, ends those whose gate will not or that were aborted; returns how many. */
+  passGates(): number {
+    if (!this.hasNewsFromGates) return 0;
+    const passed = this.#gates.passed();
+    for (const part of passed) if (this.#parts.get(part.slot) === part) this.#start(part);
+    const calledOff = this.#gates.calledOff(this.#parts.values());
+    for (const part of calledOff) this.#callOff(part);
+    return passed.length + calledOff.length;
+  }
+
+  get hasNewsFromGates(): boolean {
+    return this.#gates.hasNews;
+  }
+
+  /** See {@link PartGates.isOpen}. */
+  isOpen(part: Part): boolean {
+    return this.#gates.isOpen(part);
+  }
+
+  #start(part: Part): void {
+    if (this.isOpen(part)) {
+      // Keep the part open, or an agent that is refused at once would end it before the others are planned.
+      part.open++;
+      for (let bit = 0; bit < part.agents; bit++) if (part.addresses(bit)) this.#take(part, bit);
+      part.open--;
+      const { releases } = this.#dispatcher;
+      if (part.arrivalMs > 0)
+        part.arrivalTimer = releases.schedule(part.arrivalMs, this.#onArrival, part.slot);
+    } else {
+      part.open = 0;
+    }
+    part.plannedMs = this.#dispatcher.thisMoment();
+    this.#settle(part);
+  }
+
+  /** Schedules one agent's message, or sends it immediately if there is no T. */
+  #take(part: Part, bit: number): void {
+    const { view, arrivals, heart, nowMs, releases } = this.#dispatcher;
+    const agent = part.firstAgent + bit;
+    const { progress } = part;
+    // Work that a dead thread had committed is not repeated.
+    if (progress.isDone(bit)) {
+      if (part.holds && progress.isHolding(bit)) this.#hold(part, bit);
+      return;
+    }
+    if (progress.isSkipped(bit)) return;
+    const state = view.registry.state[agent];
+    if (isOver(state)) {
+      this.#noteSkipped(part, bit);
+      return;
+    }
+    part.waitFor(bit);
+    // Reuse the outcome of an earlier attempt, even if the agent is busy with something else now.
+    if (this.#recall(part, bit)) return;
+    if (!part.suits(view.registry, agent)) {
+      part.standing++;
+      this.#conflict(part, agent, {
+        type: "CAPABILITY_MISMATCH",
+        expected: "all capabilities that the operation requires",
+      });
+      return;
+    }
+    if (part.arrivalMs === 0) {
+      part.scheduled++;
+      this.#due(part.slot * BITS + bit);
+      return;
+    }
+    if (!arrivals.knows(agent)) heart.probe(agent);
+    const sendAtMs = arrivals.plan(part, bit);
+    if (sendAtMs === Number.POSITIVE_INFINITY) {
+      part.waitNoMoreFor(bit);
+      this.#noteSkipped(part, bit);
+    } else if (sendAtMs <= nowMs) {
+      this.#release(part, bit);
+    } else {
+      part.scheduled++;
+      this.#standings.mark(part, bit, MARK_PLANNED);
+      part.releases.push(releases.schedule(sendAtMs, this.#onRelease, part.slot * BITS + bit));
+    }
+  }
+
+  #due(data: number): void {
+    const part = this.#partOf(Math.floor(data / BITS));
+    part.scheduled--;
+    const bit = data % BITS;
+    const { registry, routes } = this.#dispatcher.view;
+    const state = registry.state[part.firstAgent + bit];
+    // Skip an agent whose breaker has opened, or whose keys were revoked, since it was selected.
+    const isShut = part.priority < 3 && (routes.marks[part.firstAgent + bit] & SKIP_MARKS) !== 0;
+    // The agents of a sector that has moved are stopped here and continue on its next node, so they are not skipped.
+    if (isShut || (isOver(state) && !part.hasLeft)) this.#noteSkipped(part, bit);
+    if (isShut || part.hasLeft || isOver(state) || !this.isOpen(part)) {
+      part.waitNoMoreFor(bit);
+      this.#settle(part);
+      return;
+    }
+    this.#release(part, bit);
+  }
+
+  #noteSkipped(part: Part, bit: number): void {
+    part.progress.noteSkipped(bit, this.#dispatcher.ledger.cycle);
+    this.#standings.mark(part, bit, MARK_SKIPPED);
+  }
+
+  #release(part: Part, bit: number): void {
+    this.#dispatcher.arrivals.released(part, bit, this.#dispatcher.nowMs);
+    this.#standings.mark(part, bit, MARK_SENT);
+    this.enqueue(part, part.firstAgent + bit, part.priority);
+  }
+
+  /** Puts the operation into an agent's mailbox. */
+  enqueue(part: Part, agent: number, priority: number): void {
+    const { mailboxes, runQueue, turns } = this.#dispatcher;
+    mailboxes.push(agent, priority, part.slot, 0);
+    part.standing++;
+    if (!turns.isBusy(agent)) runQueue.push(agent);
+  }
+
+  /** The part in `slot`; undefined when it is over. */
+  partIn(slot: number): Part | undefined {
+    return this.#parts.get(slot);
+  }
+
+  /** True when the slot holds an operation of which this thread has a part. */
+  has(slot: number): boolean {
+    return this.#parts.has(slot);
+  }
+
+  /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
+  isActing(slot: number, agent: number): boolean {
+    const part = this.#partOf(slot);
+    return part.isActing(agent - part.firstAgent);
+  }
+
+  /** Whether the agent was READY in time and may still act, after the deadline for other turns. */
+  mayAct(slot: number, agent: number): boolean {
+    const part = this.#partOf(slot);
+    const bit = agent - part.firstAgent;
+    return part.isHolding(bit) && this.#heldActs.mayBegin(part, bit);
+  }
+
+  /** The operation envelope for the agent's turn. */
+  envelopeOf(slot: number, agent: number): OperationEnvelope {
+    const part = this.#partOf(slot);
+    return new PartEnvelope(this.#dispatcher, part, agent, this.isActing(slot, agent));
+  }
+
+  /** Whether the operation is read-only, so that the agent's state need not be saved. */
+  onlyLooks(slot: number): boolean {
+    return this.#partOf(slot).has(OperationFlag.LOOKS);
+  }
+
+  /** Whether the operation's outcomes are journaled. */
+  isJournaled(slot: number): boolean {
+    return this.#partOf(slot).has(OperationFlag.JOURNALED);
+  }
+
+  /** Sends the agent's answer or conflict to main, if it is wanted. Throws if it cannot be encoded. */
+  respond(slot: number, agent: number, result: Result): void {
+    const respondent = this.respondentOf(slot, agent, result);
+    if (respondent < 0) return;
+    const value = result.state === -1 ? result.conflict : result.value;
+    this.#dispatcher.outbox.respond(respondent, this.#partOf(slot).operation, result.state, value);
+  }
+
+  /** The agent in whose name {@link respond} sends this result; −1 when it is not sent. */
+  respondentOf(slot: number, agent: number, result: Result): number {
+    const part = this.#partOf(slot);
+    const bit = agent - part.firstAgent;
+    const whose = part.standIns.get(bit)?.straggler ?? bit;
+    const isActing = part.isActing(bit);
+    // Only the first outcome counts, and never the conflict of a hedging agent.
+    if (!part.waitsFor(whose) && !isActing) return -1;
+    if (result.state === -1) return whose === bit ? agent : -1;
+    return part.has(OperationFlag.ANSWERS) && !isActing ? part.firstAgent + whose : -1;
+  }
+
+  /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
+  isStandIn(slot: number, agent: number): boolean {
+    const part = this.#parts.get(slot);
+    return part?.standIns.has(agent - part.firstAgent) === true;
+  }
+
+  /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted after T. */
+  isKnown(slot: number, agent: number): boolean {
+    const part = this.#partOf(slot);
+    const bit = agent - part.firstAgent;
+    const isActing = part.isActing(bit);
+    const standIn = part.standIns.get(bit);
+    const isInVain = standIn !== undefined && !part.waitsFor(standIn.straggler);
+    if (isActing && (isInVain || !this.isOpen(part))) {
+      this.skip(slot, agent);
+      return true;
+    }
+    if (standIn !== undefined) return false;
+    if (isActing) {
+      if (part.known?.hasActed(bit) !== true) return false;
+      part.holding--;
+      this.#standings.acted(part, bit);
+    } else if (!part.waitsFor(bit) || !this.#recall(part, bit)) {
+      // The agent still has to be asked, or a hedging agent has done its work in this attempt.
+      return false;
+    }
+    part.standing--;
+    this.#settle(part);
+    return true;
+  }
+
+  /** Settles a pending agent with its outcome from another attempt; false if there is none. */
+  #recall(part: Part, bit: number): boolean {
+    const { known } = part;
+    const trinary = known?.trinary(bit) ?? 0;
+    if (trinary === 0) return false;
+    // Read it first: settling records the agent as merely READY again.
+    const hasActed = known?.hasActed(bit) === true;
+    this.#settleAs(part, bit, trinary);
+    if (hasActed) this.#standings.acted(part, bit);
+    else if (trinary === 1 && part.holds) this.#hold(part, bit);
+    return true;
+  }
+
+  /** An agent's turn of the operation in `slot` has ended: +1, −1, or 0 when its handler threw. */
+  note(slot: number, agent: number, trinary: number): void {
+    const part = this.#partOf(slot);
+    const bit = agent - part.firstAgent;
+    const { nowMs, arrivals } = this.#dispatcher;
+    part.standing--;
+    const standIn = part.standIns.get(bit);
+    if (standIn !== undefined) {
+      this.#stoodIn(part, bit, standIn, trinary);
+      return;
+    }
+    if (part.progress.isDone(bit) && !part.isHolding(bit)) {
+      // A hedging agent was faster.
+      this.#settle(part);
+      return;
+    }
+    if (part.isHolding(bit)) {
+      if (part.closed) part.late = true;
+      part.holding--;
+      if (trinary === 1) {
+        this.#standings.acted(part, bit);
+      } else {
+        this.#standings.done(part, bit, trinary);
+        this.#standings.journal(part, bit, trinary);
+      }
+    } else {
+      this.#done(part, bit, trinary);
+      if (trinary !== 0) arrivals.arrived(part, bit, nowMs);
+      this.#standings.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
+      if (trinary === 1 && part.holds) this.#hold(part, bit);
+    }
+    this.#settle(part);
+  }
+
+  /** A hedged turn has ended. Only READY counts, and only once its `act` is done too. */
+  #stoodIn(part: Part, peer: number, standIn: StandIn, trinary: number): void {
+    const { straggler } = standIn;
+    const counts = trinary === 1 && part.waitsFor(straggler);
+    if (counts && this.#standIns.act(part, peer, standIn)) return;
+    part.standIns.delete(peer);
+    if (counts) {
+      this.#settleAs(part, straggler, 1);
+      // The straggler itself has nothing to act on.
+      if (part.holds) this.#standings.acted(part, straggler);
+    }
+    this.#settle(part);
+  }
+
+  /** Settles an agent without a turn: a hedging agent or another attempt did the work. */
+  #settleAs(part: Part, bit: number, trinary: number): void {
+    this.#done(part, bit, trinary);
+    part.row(bit, ROW_READY_ERROR, this.#dispatcher.nowMs - (part.arrivalMs || part.createdMs));
+    this.#standings.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
+  }
+
+  /** Records an agent's outcome, whether on time or late. */
+  #done(part: Part, bit: number, trinary: number): void {
+    if (part.closed) part.late = true;
+    else if (part.isOverdue) part.leaveOut(bit);
+    this.#standings.done(part, bit, trinary);
+    part.waitNoMoreFor(bit);
+  }
+
+  /** The message could not be delivered to the agent, because its payload is corrupted or gone. */
+  refuse(slot: number, agent: number, error: unknown): void {
+    if (!(error instanceof HashMismatchError)) {
+      this.note(slot, agent, 0);
+      return;
+    }
+    const { expected, received } = error;
+    this.#conflict(this.#partOf(slot), agent, { type: "HASH_MISMATCH", expected, received });
+  }
+
+  #conflict(part: Part, agent: number, conflict: ConflictDetail): void {
+    this.#dispatcher.ledger.counts[Count.CONFLICTS]++;
+    this.#dispatcher.conflicts.note(agent, part.slot, conflict);
+    this.respond(part.slot, agent, { state: -1, conflict });
+    this.note(part.slot, agent, -1);
+  }
+
+  #hold(part: Part, bit: number): void {
+    part.holding++;
+    // Use the flag, not the clock: if T has passed but its timer has not fired, the timer will run this act.
+    if (part.arrived) this.#act(part, bit);
+  }
+
+  /** T has come for an agent that is READY. */
+  #act(part: Part, bit: number): void {
+    const agent = part.firstAgent + bit;
+    const { view } = this.#dispatcher;
+    const acts = this.#heldActs.has(agent);
+    // Do not act if aborted, or if the agent takes no more turns and would keep the operation open forever.
+    const isInVain = !this.isOpen(part) || isOver(view.registry.state[agent]);
+    if (acts && !isInVain) {
+      this.enqueue(part, agent, 3);
+      return;
+    }
+    part.holding--;
+    if (!isInVain) this.#standings.acted(part, bit);
+    else if (acts) part.leaveOut(bit);
+  }
+
+  /** At T: holding agents act, and the sector reports its progress to main. */
+  #arrive(slot: number): void {
+    const part = this.#partOf(slot);
+    part.arrivalTimer = 0;
+    part.arrived = true;
+    for (let bit = 0; bit < part.agents && part.holding > 0; bit++) {
+      if (part.addresses(bit) && part.progress.isHolding(bit)) this.#act(part, bit);
+    }
+    if (part.has(OperationFlag.HEDGE)) this.#standIns.begin(part);
+    this.#settle(part);
+    if (!part.closed) this.#reports.send(part, 0);
+  }
+
+  /**
+   * The message left a mailbox without a turn, or its turn gave up: it expired, or the agent ended or moved (`goesOn`).
+   */
+  skip(slot: number, agent: number, goesOn = false): void {
+    const part = this.#partOf(slot);
+    const bit = agent - part.firstAgent;
+    part.standing--;
+    const isDone = part.progress.isDone(bit) && !part.isHolding(bit);
+    if (part.standIns.delete(bit) || isDone || goesOn) {
+      this.#settle(part);
+      return;
+    }
+    if (part.isHolding(bit)) {
+      part.holding--;
+      part.leaveOut(bit);
+    } else {
+      part.waitNoMoreFor(bit);
+      this.#dispatcher.arrivals.gaveUp(part, bit, this.#dispatcher.nowMs);
+    }
+    this.#settle(part);
+  }
+
+  /** The sector moves to another node, which continues from this node's reports of its parts. */
+  leave(sector: number): void {
+    this.#leave((part) => part.sector === sector);
+  }
+
+  /** At shutdown: leaves journaled parts to the next start, which resumes them as after a crash. */
+  leaveToJournal(): void {
+    this.#leave((part) => part.has(OperationFlag.JOURNALED));
+  }
+
+  #leave(isLeft: (part: Part) => boolean): void {
+    for (const part of this.#parts.values()) {
+      if (part.closed || !isLeft(part)) continue;
+      part.hasLeft = true;
+      part.holding = 0;
+      this.#close(part);
+    }
+  }
+
+  /** The operation's close time: the sector sends its final report, and unfinished agents are TRANSIT. */
+  onTimer(slot: number): void {
+    const part = this.#parts.get(slot);
+    if (part === undefined) return;
+    part.closeTimer = 0;
+    if (part.closed) return;
+    if (this.#heldActs.areDue(part)) {
+      part.isOverdue = true;
+      part.closeTimer = this.#dispatcher.wheel.schedule(this.#heldActs.endMs(part), this, slot);
+    } else this.#close(part);
+  }
+
+  /** Cancels a part that was aborted before T. Running turns finish, but their outcomes are ignored. */
+  #callOff(part: Part): void {
+    for (const timer of part.releases) this.#dispatcher.releases.cancel(timer);
+    part.scheduled = 0;
+    part.holding = 0;
+    part.arrived = true;
+    part.hasLeft = true;
+    if (part.closed) this.#settle(part);
+    else this.#close(part);
+  }
+
+  #partOf(slot: number): Part {
+    if (this.#last?.slot === slot) return this.#last;
+    this.#last = this.#parts.get(slot) as Part;
+    return this.#last;
+  }
+
+  #settle(part: Part): void {
+    if (part.closed) {
+      if (part.over) this.#end(part);
+    } else if (part.holding === 0 && (part.open === 0 || part.isOverdue)) {
+      this.#close(part);
+    }
+  }
+
+  #close(part: Part): void {
+    part.closed = true;
+    const { wheel, arrivals } = this.#dispatcher;
+    if (!part.hasLeft) arrivals.closed(part);
+    if (part.holding > 0) this.#heldActs.giveUp(part);
+    if (part.closeTimer !== 0) wheel.cancel(part.closeTimer);
+    part.closeTimer = 0;
+    this.#reports.send(part, part.hasLeft ? 0 : ReportFlag.FINAL);
+    if (part.over) this.#end(part);
+  }
+
+  #end(part: Part): void {
+    if (!this.#parts.delete(part.slot)) return;
+    this.#standIns.end(part);
+    this.#attempts.end(part, this.#dispatcher.nowMs);
+    this.#dispatcher.sends.forgetOperation(part.root);
+    this.#last = undefined;
+    const { ledger, payloads, releases } = this.#dispatcher;
+    if (part.arrivalTimer !== 0) releases.cancel(part.arrivalTimer);
+    if (part.late && !part.hasLeft) this.#reports.send(part, ReportFlag.FINAL | ReportFlag.LATE);
+    ledger.counts[Count.HANDLED]++;
+    this.#dispatcher.finish(part.slot, true);
+    if (this.#parts.size === 0) payloads.forget();
+  }
+}

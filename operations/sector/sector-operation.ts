@@ -1,0 +1,246 @@
+import type { Registry } from "../../coordination/registry.ts";
+import { coordinatorOf, sectorOf } from "../../coordination/topology.ts";
+import {
+  FRAME_BYTES,
+  FRAME_CREATED_F64,
+  FRAME_DEADLINE_F64,
+  FRAME_OPERATION_F64,
+  FRAME_RELEASE_F64,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import { SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
+import {
+  OPERATION_CLOSE_F64,
+  OPERATION_FLAGS,
+  OPERATION_GATE,
+  OPERATION_MAP,
+  OPERATION_READY_BY_F64,
+  OPERATION_REQUIRES_HIGH,
+  OPERATION_REQUIRES_LOW,
+  OPERATION_ROOT_F64,
+  OPERATION_WEIGHT_F64,
+  OperationFlag,
+  ROW_READY_ERROR,
+  rowFloats,
+} from "../../mailbox/operation-frame.ts";
+import { mapWords, SectorProgress } from "./sector-progress.ts";
+import type { ThreadView } from "../../thread/memory.ts";
+import type { Known } from "./attempts.ts";
+import type { TimerId } from "../../thread/timer-wheel.ts";
+
+/** An agent that makes a hedged attempt on behalf of a straggler. */
+export interface StandIn {
+  readonly straggler: number;
+  /** It was READY, and acts for the straggler too. */
+  acts: boolean;
+}
+
+/** One sector's part of an operation while this thread works on it, read from its frame in custody. */
+export class Part {
+  readonly slot: number;
+  readonly operation: number;
+  /** Number of the first attempt. */
+  readonly root: number;
+  readonly sector: number;
+  readonly coordinator: number;
+  readonly firstAgent: number;
+  readonly agents: number;
+  readonly priority: number;
+  readonly createdMs: number;
+  /** T; 0 means as soon as possible. */
+  readonly arrivalMs: number;
+  readonly deadlineMs: number;
+  /** When the sector sends its final report; 0 if there is no limit. */
+  readonly closeMs: number;
+  readonly readyBy: number;
+  readonly weight: number;
+  readonly flags: number;
+  readonly gate: number;
+  readonly requiresLow: number;
+  readonly requiresHigh: number;
+  readonly progress: SectorProgress;
+  /** Timing rows by agent (`operation-frame.ts`); undefined if they were not requested. */
+  readonly rows: Float32Array | undefined;
+  /** Floats per row. */
+  readonly stride: number;
+  /** Work outstanding at each agent when the message was sent to it. */
+  readonly loads: Float32Array | undefined;
+  /** Entries of this operation in mailboxes, running turns of it included. */
+  standing = 0;
+  /** Agents whose send time is still to come. */
+  scheduled = 0;
+  /** Agents whose outcome is pending. */
+  open = 0;
+  /** Agents that are READY and have not acted. */
+  holding = 0;
+  /** The payload's weight, cached by behavior. */
+  readonly weights: Map<object, number> = new Map();
+  /** The outcomes of all attempts; undefined while there is only one. */
+  known: Known | undefined;
+  /** Hedged attempts, by the bit of the agent that makes them. */
+  readonly standIns: Map<number, StandIn> = new Map();
+  /** Stragglers that have or had a hedged attempt. */
+  readonly helped: Set<number> = new Set();
+  /** The final report has been sent. */
+  closed = false;
+  /** The part was handed off or aborted, so this thread sends no final report. */
+  hasLeft = false;
+  /** Something has changed since the final report. */
+  late = false;
+  /** When this thread received it, ms of the mesh clock. */
+  takenMs = 0;
+  /** When its leads had their parts, ms of the mesh clock; 0 until then. */
+  plannedMs = 0;
+  closeTimer = 0;
+  arrivalTimer = 0;
+  /** Timers of its scheduled sends, including those that have fired. */
+  readonly releases: TimerId[] = [];
+  /** T has come, or there is none, so READY agents act. */
+  arrived: boolean;
+  standInTimer = 0;
+  /** The close time has passed; the part waits only for agents that were READY by then to act. */
+  isOverdue = false;
+  readonly #words: Int32Array;
+  readonly #waited: Int32Array;
+  /** Bitmap of agents that are done but are not reported as done. */
+  #leftOut: Int32Array | undefined;
+
+  /**
+   * Reads the frame in `slot` of the view's custody. For another thread's custody pass `committed`: the part is then a
+   * copy of the progress as of that cycle, without rows, which are not kept in custody.
+   */
+  constructor(view: Pick<ThreadView, "topology" | "custody">, slot: number, committed?: number) {
+    const { topology, custody } = view;
+    const { words, doubles } = custody;
+    const at = slot + SLOT_FRAME;
+    const double = (field: number): number => doubles[(at >>> 1) + field];
+    this.#words = words;
+    this.slot = slot;
+    this.operation = double(FRAME_OPERATION_F64);
+    this.root = double(OPERATION_ROOT_F64);
+    this.sector = sectorOf(topology, words[at + FRAME_TARGET]);
+    this.coordinator = coordinatorOf(topology, this.sector);
+    this.agents = topology.agentsPerSector;
+    this.firstAgent = this.sector * this.agents;
+    this.#waited = new Int32Array(mapWords(this.agents));
+    this.priority = framePriority(words[at + FRAME_TYPE]);
+    this.createdMs = double(FRAME_CREATED_F64);
+    this.arrivalMs = double(FRAME_RELEASE_F64);
+    this.deadlineMs = double(FRAME_DEADLINE_F64);
+    this.closeMs = double(OPERATION_CLOSE_F64);
+    this.readyBy = double(OPERATION_READY_BY_F64);
+    this.weight = double(OPERATION_WEIGHT_F64);
+    this.arrived = this.arrivalMs === 0;
+    this.flags = words[at + OPERATION_FLAGS];
+    this.gate = words[at + OPERATION_GATE];
+    this.requiresLow = words[at + OPERATION_REQUIRES_LOW];
+    this.requiresHigh = words[at + OPERATION_REQUIRES_HIGH];
+    const progressAt = slot + words[slot + SLOT_AUX];
+    const progress = new SectorProgress(words, doubles, progressAt, this.agents);
+    this.progress = committed === undefined ? progress : progress.asOf(committed);
+    this.stride = rowFloats(this.arrivalMs > 0);
+    if (this.has(OperationFlag.ROWS) && committed === undefined) {
+      this.rows = new Float32Array(this.agents * this.stride).fill(Number.NaN);
+      if (this.arrivalMs > 0) this.loads = new Float32Array(this.agents);
+    }
+  }
+
+  has(flag: number): boolean {
+    return (this.flags & flag) !== 0;
+  }
+
+  /** Whether agent `bit` of the sector is addressed. */
+  addresses(bit: number): boolean {
+    return (this.mapWord(bit >>> 5) & (1 << (bit & 31))) !== 0;
+  }
+
+  /** Word `index` of the map of agents addressed. */
+  mapWord(index: number): number {
+    return this.#words[this.slot + SLOT_FRAME + OPERATION_MAP + index];
+  }
+
+  /** Rechecks the required capabilities at the recipient: they may have changed since the orchestrator's check. */
+  suits({ capabilitiesLow, capabilitiesHigh }: Registry, agent: number): boolean {
+    return (
+      (this.requiresLow & ~capabilitiesLow[agent]) === 0 &&
+      (this.requiresHigh & ~capabilitiesHigh[agent]) === 0
+    );
+  }
+
+  /** Whether agent `bit` is READY and has yet to act. */
+  isHolding(bit: number): boolean {
+    return this.holding > 0 && this.progress.isHolding(bit);
+  }
+
+  /** Whether the agent's turn is, or would be, an `act`: its own or a straggler's. */
+  isActing(bit: number): boolean {
+    return this.standIns.get(bit)?.acts ?? this.isHolding(bit);
+  }
+
+  /** Whether the outcome of agent `bit` is pending. */
+  waitsFor(bit: number): boolean {
+    return (this.#waited[bit >>> 5] & (1 << (bit & 31))) !== 0;
+  }
+
+  waitFor(bit: number): void {
+    this.#waited[bit >>> 5] |= 1 << (bit & 31);
+    this.open++;
+  }
+
+  /** Stops waiting for agent `bit`: its outcome has arrived, or never will. */
+  waitNoMoreFor(bit: number): void {
+    this.#waited[bit >>> 5] &= ~(1 << (bit & 31));
+    this.open--;
+  }
+
+  /** Reports agent `bit` as not done: it finished too late, or was READY and never acts. */
+  leaveOut(bit: number): void {
+    this.#leftOut ??= new Int32Array(this.#waited.length);
+    this.#leftOut[bit >>> 5] |= 1 << (bit & 31);
+  }
+
+  get leavesOut(): boolean {
+    return this.#leftOut !== undefined;
+  }
+
+  isLeftOut(bit: number): boolean {
+    return ((this.#leftOut?.[bit >>> 5] ?? 0) & (1 << (bit & 31))) !== 0;
+  }
+
+  /** Word `index` of a progress bitmap as it is reported, without the agents that are left out. */
+  toldWord(map: number, index: number): number {
+    return this.progress.word(map, index) & ~(this.#leftOut?.[index] ?? 0);
+  }
+
+  /** Whether READY agents act: at T, or immediately if T has passed. */
+  get holds(): boolean {
+    return this.has(OperationFlag.HOLD);
+  }
+
+  /** True when nothing is left: no mailbox entry, no scheduled send and no holding agent. */
+  get over(): boolean {
+    return this.standing === 0 && this.scheduled === 0 && this.holding === 0;
+  }
+
+  /** Sets a column of an agent's row, if the part has rows. */
+  row(bit: number, column: number, value: number): void {
+    const { rows, stride } = this;
+    if (rows === undefined) return;
+    if (stride > 1) rows[bit * stride + column] = value;
+    else if (column === ROW_READY_ERROR) rows[bit] = value;
+  }
+
+  /** A column of an agent's row; NaN for an operation without a T. */
+  at(bit: number, column: number): number {
+    return this.rows === undefined || this.stride === 1
+      ? Number.NaN
+      : this.rows[bit * this.stride + column];
+  }
+}
+
+/** Bytes of an OPERATION frame for sectors of `agents` agents. */
+export function operationBytes(agents: number): number {
+  return FRAME_BYTES + (OPERATION_MAP - FRAME_BYTES / 4 + mapWords(agents)) * 4;
+}

@@ -1,0 +1,113 @@
+import { expect, test } from "vitest";
+import { createTopology } from "../../coordination/topology.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { Shape } from "../../mailbox/shapes.ts";
+import { cutOf, messageTo, snapshotOf } from "../../test/cut.ts";
+import { SMALL } from "../../test/mesh.ts";
+import type { CutGuards } from "../../api/mesh/cut.ts";
+import { joinCuts } from "./cut-join.ts";
+
+const { rows, agentsPerSector, leadBase, coordinatorBase, sectors, spawnBase } = createTopology(
+  SMALL.topology,
+);
+const SECOND = agentsPerSector;
+const OTHERS = Array.from({ length: sectors - 1 }, (_, i) => i + 1);
+
+/** Encodes with a table of shapes of its own, in which the keys have the order in which they first came. */
+function numbered(...values: readonly object[]): { shapes: Shape[]; bytes: Uint8Array[] } {
+  let shapes: Shape[] = [];
+  const codec = new PayloadCodec({
+    read: () => shapes,
+    replace: (next, extendsTable) => {
+      if (!extendsTable(shapes)) return false;
+      shapes = [...next];
+      return true;
+    },
+  });
+  const bytes = values.map((value) => {
+    const length = codec.encode(value);
+    return codec.bytes.slice(0, length);
+  });
+  return { shapes, bytes };
+}
+
+test("states and messages are readable by anybody, though each node numbers shapes in its own way", () => {
+  const one = numbered({ total: 1 }, { add: 2 });
+  const two = numbered({ add: 3 }, { total: 4 });
+  const joined = joinCuts([
+    {
+      cut: cutOf([{ agent: 0, bytes: one.bytes[0] }], [], 5, { shapes: one.shapes }),
+      sectors: [0],
+    },
+    {
+      cut: cutOf(
+        [{ agent: SECOND, bytes: two.bytes[1] }],
+        [{ ...messageTo(SECOND, 1, 0), payload: { bytes: two.bytes[0] } }],
+        7,
+        { shapes: two.shapes, epoch: 9 },
+      ),
+      sectors: OTHERS,
+    },
+  ]);
+  expect(joined.snapshots).toEqual([snapshotOf(0, { total: 1 }), snapshotOf(SECOND, { total: 4 })]);
+  expect(joined.messages).toEqual([messageTo(SECOND, 1, { add: 3 })]);
+  expect(joined).toMatchObject({
+    epoch: 9,
+    counts: { sent: 13, accepted: 13, handled: 12, inFlight: 1 },
+  });
+});
+
+test("the rows of a sector are those of the node that ran it", () => {
+  const column = (value: number): Uint8Array => new Uint8Array(rows * 2).fill(value);
+  const cut = (value: number) =>
+    cutOf([], [], 0, { registry: { rows, columns: { score: column(value) } } });
+  const { registry } = joinCuts([
+    { cut: cut(1), sectors: [0] },
+    { cut: cut(2), sectors: OTHERS },
+  ]);
+  const { score } = registry.columns;
+  const at = (row: number): number => score[row * 2 + 1];
+  expect([0, SECOND - 1, leadBase, coordinatorBase].map(at)).toEqual([1, 1, 1, 1]);
+  expect([SECOND, leadBase - 1, coordinatorBase - 1, coordinatorBase + 1].map(at)).toEqual([
+    2, 2, 2, 2,
+  ]);
+});
+
+test("what belongs to spawned children, whose places each node counts for itself, stays behind", () => {
+  const child = { kind: "child", child: spawnBase, parent: 0, module: 0, name: "x" } as const;
+  const timer = { agent: spawnBase, leftMs: 1, periodMs: 0, bytes: new Uint8Array() };
+  const joined = joinCuts([
+    {
+      cut: cutOf([snapshotOf(spawnBase, 1)], [messageTo(spawnBase, 1, 0)], 0, {
+        belongings: [child, { kind: "timer", ...timer }, { kind: "watch", watcher: 0, watched: 1 }],
+      }),
+      sectors: [0, ...OTHERS],
+    },
+  ]);
+  expect([joined.snapshots, joined.messages]).toEqual([[], []]);
+  expect(joined.belongings).toEqual([{ kind: "watch", watcher: 0, watched: 1 }]);
+});
+
+test("what is isolated or suspended at any node is so in the whole, each threat under an id of its own", () => {
+  const guards = (target: string, name: string): CutGuards => ({
+    circuits: [{ target, reason: "", probeInMs: 0 }],
+    threats: [
+      {
+        ...{ id: "threat-1", kind: "orchestrator_compromise", subject: name, state: "open" },
+        ...{ detectedMs: 0, evidence: [], responses: [] },
+      },
+    ],
+    suspended: [[name, "threat-1"]],
+  });
+  const part = (target: string, name: string) => ({
+    cut: cutOf([], [], 0, { guards: guards(target, name) }),
+    sectors: [],
+  });
+  const joined = joinCuts([part("sector-1", "ada"), part("sector-2", "bob")]).guards;
+  expect(joined?.circuits.map(({ target }) => target)).toEqual(["sector-1", "sector-2"]);
+  expect(joined?.suspended).toEqual([
+    ["ada", joined?.threats[0].id],
+    ["bob", joined?.threats[1].id],
+  ]);
+  expect(new Set(joined?.threats.map(({ id }) => id)).size).toBe(2);
+});

@@ -1,0 +1,195 @@
+import { arrivalBytes } from "../../coordination/arrival-columns.ts";
+import { moveArrivals } from "../../coordination/arrival-move.ts";
+import { runsOf } from "../../coordination/growth-plan.ts";
+import { createTopology, type Topology } from "../../coordination/topology.ts";
+import type { Belonging } from "../../mailbox/actor-resource.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { Shape } from "../../mailbox/shapes.ts";
+import { type Cut, type CutCounts, type CutMessage, checkCut } from "../../api/mesh/cut.ts";
+
+/** Initial size of the buffer for decoding payloads, bytes; it grows as needed. */
+const SCRATCH_BYTES = 4_096;
+
+/** One node's cut and the sectors that the node ran. The cut has nothing valid about other sectors. */
+export interface CutPart {
+  readonly cut: Cut;
+  readonly sectors: readonly number[];
+}
+
+/**
+ * Merges the cuts of frozen nodes into one cut of the whole mesh, from which a single process can start. Payloads are
+ * re-encoded with their keys, because each node numbers shapes differently. Spawned children, whose slots are per node,
+ * and operations in flight are left out.
+ */
+export function joinCuts(parts: readonly CutPart[]): Cut {
+  const [{ cut: first }] = parts;
+  const topology = createTopology(first.topology);
+  const own = parts.map((part) => partOf(part, topology));
+  const messages = own.flatMap((part) => part.messages);
+  const deadLetters = own.flatMap((part) => part.deadLetters ?? []).sort((a, b) => a.atMs - b.atMs);
+  const cut: Cut = {
+    ...first,
+    ...(deadLetters.length > 0 && { deadLetters }),
+    epoch: Math.max(...parts.map((part) => part.cut.epoch)),
+    shapes: [],
+    snapshots: own.flatMap((part) => part.snapshots).sort((a, b) => a.agent - b.agent),
+    messages,
+    belongings: own.flatMap((part) => part.belongings),
+    operations: [],
+    gathers: [],
+    registry: joinRows(parts, topology),
+    arrivals: { kind: first.arrivals.kind, shares: joinArrivals(parts, topology) },
+    ...joinGuards(parts),
+    counts: joinCounts(parts, messages.length),
+  };
+  checkCut(cut);
+  return cut;
+}
+
+/** The data of a node's agents, encoded without that node's shape table. */
+function partOf(
+  { cut }: CutPart,
+  { spawnBase }: Topology,
+): Pick<Cut, "snapshots" | "messages" | "belongings" | "deadLetters"> {
+  const readable = translator(cut.shapes);
+  return {
+    snapshots: cut.snapshots
+      .filter(({ agent }) => agent < spawnBase)
+      .map(({ agent, bytes }) => ({ agent, bytes: readable(bytes) })),
+    messages: cut.messages
+      .filter(({ target }) => target < spawnBase)
+      .map((message) => readableMessage(message, readable, spawnBase)),
+    deadLetters: (cut.deadLetters ?? []).map((letter) => {
+      try {
+        return readableMessage(letter, readable, spawnBase);
+      } catch {
+        // It may be a dead letter because it cannot be decoded.
+        return letter;
+      }
+    }),
+    belongings: cut.belongings
+      .filter((belonging) => !isOfChild(belonging, spawnBase))
+      .map((one) => (one.kind === "timer" ? { ...one, bytes: readable(one.bytes) } : one)),
+  };
+}
+
+function readableMessage<Message extends Pick<CutMessage, "payload" | "sender">>(
+  message: Message,
+  readable: (bytes: Uint8Array) => Uint8Array,
+  spawnBase: number,
+): Message {
+  const { payload, sender } = message;
+  return {
+    ...message,
+    sender: sender < spawnBase ? sender : -1,
+    payload:
+      payload !== undefined && "bytes" in payload ? { bytes: readable(payload.bytes) } : payload,
+  };
+}
+
+function isOfChild(belonging: Belonging, spawnBase: number): boolean {
+  if (belonging.kind === "child") return true;
+  return (belonging.kind === "watch" ? belonging.watcher : belonging.agent) >= spawnBase;
+}
+
+/** Returns a function that re-encodes payloads with their keys instead of these shapes' numbers. */
+function translator(shapes: readonly Shape[]): (bytes: Uint8Array) => Uint8Array {
+  const numbered = new PayloadCodec({ read: () => [...shapes], replace: () => false });
+  const plain = PayloadCodec.forwarding();
+  let scratch = new Uint8Array(SCRATCH_BYTES);
+  return (bytes) => {
+    if (bytes.length === 0) return bytes;
+    if (bytes.length > scratch.length) scratch = new Uint8Array((bytes.length + 3) & ~3);
+    scratch.set(bytes);
+    const value = numbered.decode(new Int32Array(scratch.buffer), scratch, 0, bytes.length);
+    const length = plain.encode(value);
+    return plain.bytes.slice(0, length);
+  };
+}
+
+/** Takes each sector's rows from the node that ran it, and all other rows from the first node. */
+function joinRows(parts: readonly CutPart[], topology: Topology): Cut["registry"] {
+  const { rows, columns } = parts[0].cut.registry;
+  const joined = Object.fromEntries(
+    Object.entries(columns).map(([name, column]) => [name, column.slice()]),
+  );
+  for (const { cut, sectors } of parts.slice(1)) {
+    const ranges = sectors.flatMap((sector) => rangesOf(sector, topology));
+    for (const [name, column] of Object.entries(cut.registry.columns)) {
+      const width = column.length / rows;
+      for (const [from, to] of ranges)
+        joined[name].set(column.subarray(from * width, to * width), from * width);
+    }
+  }
+  return { rows, columns: joined };
+}
+
+/** Rows of a sector: its agents, its leads, its coordinator. */
+function rangesOf(
+  sector: number,
+  { agentsPerSector, clustersPerSector, leadBase, coordinatorBase }: Topology,
+): readonly (readonly [from: number, to: number])[] {
+  const lead = leadBase + sector * clustersPerSector;
+  return [
+    [sector * agentsPerSector, (sector + 1) * agentsPerSector],
+    [lead, lead + clustersPerSector],
+    [coordinatorBase + sector, coordinatorBase + sector + 1],
+  ];
+}
+
+/** Each node's arrival estimates for its own agents, by ranges of consecutive sectors. */
+function joinArrivals(
+  parts: readonly CutPart[],
+  { agentsPerSector }: Topology,
+): Cut["arrivals"]["shares"] {
+  return parts.flatMap(({ cut, sectors }) =>
+    runsOf([...sectors].sort((a, b) => a - b)).map((run) => {
+      const [from, to] = [run.from * agentsPerSector, run.to * agentsPerSector];
+      const memory = new SharedArrayBuffer(arrivalBytes(to - from));
+      moveArrivals(cut.arrivals.shares, memory, from, to);
+      return { from, to, bytes: new Uint8Array(memory).slice() };
+    }),
+  );
+}
+
+/** The safeguards of all nodes. Threat ids are per node, so all but the first node's get its position as a suffix. */
+function joinGuards(parts: readonly CutPart[]): Pick<Cut, "guards"> {
+  const all = parts.flatMap(({ cut: { guards } }, place) => {
+    const idOf = (id: string): string => (place === 0 ? id : `${id}-${place + 1}`);
+    if (guards === undefined) return [];
+    return {
+      ...guards,
+      threats: guards.threats.map((threat) => ({ ...threat, id: idOf(threat.id) })),
+      suspended: guards.suspended.map(([name, id]) => [name, idOf(id)] as const),
+    };
+  });
+  if (all.length === 0) return {};
+  return {
+    guards: {
+      ...all[0],
+      circuits: all.flatMap(({ circuits }) => circuits),
+      threats: all.flatMap(({ threats }) => threats),
+      suspended: all.flatMap(({ suspended }) => suspended),
+    },
+  };
+}
+
+function joinCounts(parts: readonly CutPart[], inFlight: number): CutCounts {
+  const sum = (of: keyof CutCounts): number =>
+    parts.reduce((all, { cut }) => all + cut.counts[of], 0);
+  const [handled, expired, deadLettered] = [sum("handled"), sum("expired"), sum("deadLettered")];
+  const accepted = handled + expired + deadLettered + inFlight;
+  return {
+    // Messages between nodes were counted as sent twice, and none is in transit now.
+    sent: accepted,
+    accepted,
+    handled,
+    expired,
+    deadLettered,
+    inFlight,
+    conflicts: sum("conflicts"),
+    restarts: sum("restarts"),
+    redelivered: sum("redelivered"),
+    heartbeats: sum("heartbeats"),
+  };
+}

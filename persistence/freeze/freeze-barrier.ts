@@ -1,0 +1,154 @@
+import {
+  FRAME_DEADLINE_F64,
+  FRAME_SOURCE,
+  FRAME_TYPE,
+  FrameKind,
+  frameKind,
+} from "../../mailbox/frame.ts";
+import {
+  CONTROL_COMMAND,
+  CONTROL_FREEZE,
+  CONTROL_FROZEN,
+  CONTROL_QUIET,
+  CONTROL_STOOD_F64,
+  Command,
+  SLOT_FRAME,
+} from "../../mailbox/layout.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+
+/** Work that is postponed while the thread is frozen, and run in order when it resumes. */
+type Continuation = () => void;
+
+/**
+ * The freeze barrier of one thread. The thread reads main's command word at the start of each cycle, a boundary at
+ * which no turn is running and everything is committed. While frozen it runs no turns, fires no timers and releases
+ * nothing. It still drains its lanes, so that main finds all messages in custody, and answers main's requests. Sends of
+ * awaiting handlers wait in the outbox, and the ends of their turns wait here. On resuming, timers and message
+ * deadlines are postponed by the length of the freeze.
+ */
+export class Standstill {
+  readonly #dispatcher: Dispatcher;
+  /** Number of the current freeze; 0 while the thread runs. */
+  #number = 0;
+  /** The agents' timers, children and watches have been saved in custody. */
+  #kept = false;
+  /** The lanes hold frames that do not fit in custody. */
+  #stuck = false;
+  #waiting: Continuation[] = [];
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  get stands(): boolean {
+    return this.#number !== 0;
+  }
+
+  /** Applies main's command; true if this cycle is a frozen one. */
+  obey(): boolean {
+    const command = Atomics.load(this.#dispatcher.view.control, CONTROL_COMMAND);
+    if (command === Command.FREEZE) {
+      if (this.#number === 0) this.#stop();
+      return true;
+    }
+    if (this.#number !== 0) this.#go();
+    return false;
+  }
+
+  /** True when {@link obey} would change something, or the lanes have something that can be taken. */
+  get busy(): boolean {
+    const { control, lanes } = this.#dispatcher.view;
+    const command = Atomics.load(control, CONTROL_COMMAND);
+    if ((command === Command.FREEZE) !== this.stands) return true;
+    return this.stands && !lanes.empty && !this.#stuck;
+  }
+
+  /** One frozen cycle: drains the lanes, and reports to main when they are quiet. */
+  cycle(): boolean {
+    const dispatcher = this.#dispatcher;
+    const { lanes, control } = dispatcher.view;
+    let work = dispatcher.outbox.retry();
+    if (!lanes.empty) {
+      // Clear the flag first, so that main does not read custody while it changes.
+      Atomics.store(control, CONTROL_QUIET, 0);
+      const taken = dispatcher.drainLanes();
+      this.#stuck = taken === 0;
+      work += taken;
+    }
+    if (!this.#kept) {
+      this.#kept = true;
+      dispatcher.belongings.keep();
+      work++;
+    }
+    if (work > 0 || dispatcher.outbox.dirty) dispatcher.commit();
+    if (lanes.empty || this.#stuck)
+      Atomics.store(control, CONTROL_QUIET, lanes.empty ? this.#number : -this.#number);
+    return work > 0;
+  }
+
+  /** Runs `continuation` now, or after the thaw if the thread is frozen. */
+  whenGoing(continuation: Continuation): void {
+    if (this.#number === 0) continuation();
+    else this.#waiting.push(continuation);
+  }
+
+  #stop(): void {
+    const { view, wheel, releases, outbox, nowMs } = this.#dispatcher;
+    this.#dispatcher.commit();
+    outbox.hold();
+    wheel.stop(nowMs);
+    releases.stop(nowMs);
+    this.#stuck = false;
+    this.#kept = false;
+    this.#number = view.control[CONTROL_FREEZE];
+    Atomics.store(view.control, CONTROL_FROZEN, this.#number);
+  }
+
+  #go(): void {
+    const { view, wheel, releases, outbox, nowMs } = this.#dispatcher;
+    const stoodMs = view.controlDoubles[CONTROL_STOOD_F64];
+    this.#number = 0;
+    this.#dispatcher.belongings.letGo();
+    this.#shiftMessages(stoodMs);
+    this.#shiftTurns(stoodMs);
+    wheel.go(nowMs, true);
+    // T is a wall-clock time, so releases are not postponed.
+    releases.go(nowMs, false);
+    outbox.letGo(stoodMs);
+    Atomics.store(view.control, CONTROL_QUIET, 0);
+    Atomics.store(view.control, CONTROL_FROZEN, 0);
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const continuation of waiting) continuation();
+  }
+
+  #shiftMessages(stoodMs: number): void {
+    const { view, ledger } = this.#dispatcher;
+    const { words, doubles } = view.custody;
+    for (const slot of view.custody.survey(ledger.committed).messages) {
+      const at = slot + SLOT_FRAME;
+      const deadline = (at >>> 1) + FRAME_DEADLINE_F64;
+      const kind = frameKind(words[at + FRAME_TYPE]);
+      if (doubles[deadline] === 0) continue;
+      if (isPatient(kind, words[at + FRAME_SOURCE], view.topology.orchestrator))
+        doubles[deadline] += stoodMs;
+    }
+  }
+
+  /** Excludes the freeze from the duration of suspended turns. */
+  #shiftTurns(stoodMs: number): void {
+    const { registry, placement, thread } = this.#dispatcher.view;
+    for (let row = 0; row < registry.rows; row++) {
+      if (placement[row] === thread && registry.currentSinceMs[row] > 0)
+        registry.currentSinceMs[row] += stoodMs;
+    }
+  }
+}
+
+/**
+ * Whether a message's TTL pauses while the mesh is frozen. It does not for asks from outside or for operations, which
+ * end at the caller's timeout or at a wall-clock T.
+ */
+export function isPatient(kind: number, source: number, outside: number): boolean {
+  return kind !== FrameKind.OPERATION && !(kind === FrameKind.ASK && source === outside);
+}

@@ -1,0 +1,471 @@
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { addressOf } from "../../coordination/address.ts";
+import { isOver } from "../../coordination/agent-state.ts";
+import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import {
+  CONTROL_COMMAND,
+  CONTROL_CURRENT,
+  CONTROL_CYCLES,
+  CONTROL_FREEZE,
+  CONTROL_FROZEN,
+  CONTROL_QUIET,
+  CONTROL_SINCE_F64,
+  CONTROL_STATE,
+  CONTROL_STOOD_F64,
+  CONTROL_UNKEPT,
+  Command,
+  ThreadState,
+} from "../../mailbox/layout.ts";
+import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
+import type {
+  FreezeOptions,
+  FreezeResult,
+  Frozen,
+  LateWorker,
+  Preserved,
+  ThawResult,
+} from "../../api/mesh/freeze-api.ts";
+import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { Interventions } from "../../supervisors/healing/admin-actions.ts";
+import { frozenFile, mustBeFree, writeCut } from "./cut-file.ts";
+import { type MainsShare, takeCut } from "./cut-capture.ts";
+import { PausedParts, thawedTogether } from "./paused-parts.ts";
+
+/** How long a freeze or a thaw waits for the workers, ms. */
+const PATIENCE_MS = 10_000;
+/** Cycles that a paused thread needs before everything sent to it earlier is certain to be in its custody. */
+const QUIET_CYCLES = 2;
+const ALL = "all";
+
+interface Thread {
+  readonly thread: number;
+  readonly control: Int32Array;
+}
+
+/** The parts of the mesh that freezing uses. */
+export interface FreezerPorts {
+  readonly dispatcher: Dispatcher;
+  readonly interventions: Interventions;
+  /** Directory for persistent data; undefined when nothing is persisted. */
+  readonly dataDir: string | undefined;
+  readonly later: Later;
+  readonly mainsShare: () => MainsShare;
+  /** Throws while the whole mesh must stay frozen. */
+  readonly mayThaw: () => void;
+  readonly state: () => MeshStatus["state"];
+  readonly become: (state: "frozen" | "running") => void;
+  readonly listeners: MeshListeners;
+}
+
+/**
+ * Pauses the whole mesh between two messages, and resumes it. Main signals each thread through one control word, and
+ * the thread confirms through another. Main then reads the cut from their shared memory.
+ */
+export class Freezer {
+  readonly #ports: FreezerPorts;
+  readonly parts: PausedParts;
+  #number = 0;
+  #frozen: Frozen | undefined;
+  /** True while the whole mesh is being frozen or thawed. Another request is then refused rather than queued. */
+  #busy = false;
+  /** Set while the mesh is paused for a live cut. It resumes automatically unless a freeze arrives meanwhile. */
+  #passing: { isKept: boolean } | undefined;
+  /** True once the workers have been told to resume, after which their memory is no longer a cut. */
+  #isGoing = false;
+
+  constructor(ports: FreezerPorts) {
+    this.#ports = ports;
+    const { dispatcher, interventions } = ports;
+    this.parts = new PausedParts(dispatcher.view, interventions, () => this.#now());
+  }
+
+  /** What is frozen: the whole mesh first, then parts of it. */
+  get frozen(): readonly Frozen[] {
+    const { parts } = this;
+    return this.#frozen === undefined ? parts.list() : [this.#frozen, ...parts.list()];
+  }
+
+  /** Whether the whole mesh is paused, by a freeze or for a live cut. */
+  get standsStill(): boolean {
+    return this.#frozen !== undefined;
+  }
+
+  /** Whether the whole mesh was frozen on request. False during a pause for a live cut. */
+  get isFrozen(): boolean {
+    return this.#frozen !== undefined && this.#passing?.isKept !== false;
+  }
+
+  /** Throws MESH_FROZEN while the whole mesh is paused. */
+  mustGo(what: string): void {
+    const { sinceMs } = this.#frozen ?? {};
+    if (sinceMs === undefined) return;
+    const since = new Date(sinceMs).toISOString();
+    throw new MeshError("MESH_FROZEN", `${what}: the mesh is frozen since ${since}, thaw it first`);
+  }
+
+  async freeze(scope: string = ALL, options: FreezeOptions = {}): Promise<FreezeResult> {
+    const timeoutMs = options.timeoutMs ?? PATIENCE_MS;
+    if (!(timeoutMs >= 0)) throw new InvalidOptionError("timeoutMs", timeoutMs, "ms from 0 up");
+    if (typeof options.file === "string") await mustBeFree(options.file);
+    // A mesh that is paused for a live cut can be frozen whole without resuming first.
+    while (this.#passing !== undefined && (scope !== ALL || this.#isGoing)) await this.#look();
+    this.#mustBeFree("freeze");
+    if (this.isFrozen) this.mustGo("freeze");
+    // A part whose worker hangs must not keep the whole mesh from being frozen.
+    return scope === ALL
+      ? this.#alone(() => this.#freezeAll(options, timeoutMs))
+      : this.#freezePart(scope, options, timeoutMs);
+  }
+
+  /**
+   * Pauses this node as one of several. Messages from other nodes still enter its agents' custody, so the state is read
+   * later, by {@link settledCut}.
+   */
+  async stand(): Promise<FreezeResult> {
+    this.#mustBeFree("freeze");
+    if (this.isFrozen) this.mustGo("freeze");
+    return this.#alone(async () => {
+      const { barrierMs } = await this.#standStill(PATIENCE_MS);
+      return { ...this.#stands(), barrierMs, suspended: this.#countSuspended() };
+    });
+  }
+
+  async thaw(scope: string = ALL): Promise<ThawResult> {
+    while (this.#passing !== undefined) await this.#look();
+    this.#mustBeFree("thaw");
+    const { parts } = this;
+    if (scope !== ALL)
+      return this.#gone(await parts.thaw(scope, PATIENCE_MS, this.#frozen !== undefined));
+    this.#ports.mayThaw();
+    const whole = this.#frozen;
+    if (whole !== undefined)
+      return this.#alone(() => {
+        // Not awaited: the workers see the change when the mesh resumes.
+        void parts.thawAll(0);
+        return this.#thawAll(whole);
+      });
+    if (parts.list().length === 0)
+      throw new MeshError("MESH_NOT_FROZEN", "thaw: nothing is frozen");
+    const { agents } = parts;
+    return this.#gone(thawedTogether(await parts.thawAll(PATIENCE_MS), agents));
+  }
+
+  /** Emits the event for thawed parts. */
+  #gone(result: ThawResult): ThawResult {
+    this.#ports.listeners.emit("thawed", result);
+    return result;
+  }
+
+  /** Throws while the whole mesh must stay frozen. */
+  mayThaw(): void {
+    this.#ports.mayThaw();
+  }
+
+  /** The cut of a paused mesh. Throws MESH_NOT_FROZEN if the mesh is running. */
+  cut(): Cut {
+    const frozen = this.#frozen;
+    if (frozen === undefined)
+      throw new MeshError("MESH_NOT_FROZEN", "cut: only a frozen mesh has a state to take");
+    if (this.#isGoing) throw new MeshError("MESH_FREEZE_BUSY", "cut: the mesh is being thawed");
+    const late = this.#late();
+    if (late.length > 0) throw new MeshError("MESH_FREEZE_LATE", `cut: ${sentenceOf(late)}`);
+    return this.#take(frozen.sinceMs);
+  }
+
+  /** The cut of a paused mesh, once everything that main held for the agents is in their custody. */
+  async settledCut(): Promise<Cut> {
+    this.#ports.dispatcher.commit();
+    await this.#untilQuiet(this.#number, this.#now() + PATIENCE_MS);
+    return this.cut();
+  }
+
+  /** The number of timers and children that a cut cannot include. */
+  get unkept(): number {
+    return this.#threads().reduce((sum, { control }) => sum + control[CONTROL_UNKEPT], 0);
+  }
+
+  /** Takes a cut whether or not the mesh is frozen; see `Mesh.liveCut`. */
+  async liveCut(): Promise<LiveCut> {
+    while (this.#busy || this.#passing !== undefined) await this.#look();
+    this.#mustRun("cut");
+    if (this.#frozen !== undefined) return { cut: this.cut(), stoodMs: 0 };
+    mustBeWhole(this.parts.list());
+    const passing = { isKept: false };
+    this.#passing = passing;
+    try {
+      await this.#standStill(PATIENCE_MS);
+      if (!passing.isKept) this.#stands();
+      // `cut()` throws an error that names any late workers.
+      const cut = this.cut();
+      return { cut, stoodMs: await this.#passOn() };
+    } catch (error) {
+      await this.#passOn();
+      throw error;
+    } finally {
+      this.#passing = undefined;
+    }
+  }
+
+  /** Resumes the mesh after a live cut. Returns how long it was paused, ms, or 0 if it stays frozen. */
+  async #passOn(): Promise<number> {
+    if (this.#frozen === undefined || this.#passing?.isKept === true) return 0;
+    try {
+      this.#mustRun("thaw");
+      this.#ports.mayThaw();
+    } catch {
+      // The mesh is stopping, or a threat keeps it frozen.
+      return 0;
+    }
+    return (await this.#thawAll(this.#frozen)).stoodMs;
+  }
+
+  #mustRun(what: string): void {
+    const state = this.#ports.state();
+    if (state !== "running" && state !== "frozen")
+      throw new MeshError("MESH_NOT_RUNNING", `${what}: the mesh is ${state}`);
+  }
+
+  #mustBeFree(what: string): void {
+    this.#mustRun(what);
+    if (this.#busy)
+      throw new MeshError("MESH_FREEZE_BUSY", `${what}: a freeze or a thaw is under way`);
+  }
+
+  async #alone<T>(act: () => Promise<T>): Promise<T> {
+    this.#busy = true;
+    try {
+      return await act();
+    } finally {
+      this.#busy = false;
+    }
+  }
+
+  async #freezePart(
+    scope: string,
+    { file }: FreezeOptions,
+    timeoutMs: number,
+  ): Promise<FreezeResult> {
+    if (typeof file === "string")
+      throw new InvalidOptionError(
+        "file",
+        file,
+        "none: a part of a mesh goes on being sent to, so its state alone is none to start from",
+      );
+    const startMs = this.#now();
+    const { frozen, suspended } = await this.parts.pause(scope, startMs, timeoutMs);
+    const result = { ...frozen, suspended, barrierMs: this.#now() - startMs };
+    this.#ports.listeners.emit("frozen", frozen);
+    return result;
+  }
+
+  async #freezeAll(options: FreezeOptions, timeoutMs: number): Promise<FreezeResult> {
+    if (this.#passing !== undefined) this.#passing.isKept = true;
+    const { barrierMs, isQuiet } = await this.#standStill(timeoutMs);
+    const { sinceMs } = this.#frozen as Frozen;
+    if (!isQuiet) return { ...this.#stands(), barrierMs, suspended: this.#countSuspended() };
+    let preserved: Preserved;
+    try {
+      preserved = await this.#preserve(options.file, sinceMs);
+    } catch (cause) {
+      // Stay frozen, because a freeze is an emergency brake. The error says what is missing.
+      this.#stands();
+      const reason = (cause as Error).message;
+      throw new MeshError(
+        "MESH_NOT_PRESERVED",
+        `freeze: the mesh is frozen, but its state is not preserved: ${reason}`,
+        { cause },
+      );
+    }
+    const frozen = this.#stands(preserved.file);
+    return { ...frozen, barrierMs, suspended: this.#countSuspended(), preserved };
+  }
+
+  /** Pauses all workers, unless they are paused already, and waits until nothing is in transit between them. */
+  async #standStill(timeoutMs: number): Promise<{ barrierMs: number; isQuiet: boolean }> {
+    const startMs = this.#now();
+    if (this.#frozen === undefined) this.#order(startMs);
+    const number = this.#number;
+    const reached = await this.#until(timeoutMs, (control) => control[CONTROL_FROZEN] === number);
+    const barrierMs = this.#now() - startMs;
+    const isQuiet = reached && (await this.#untilQuiet(number, startMs + timeoutMs));
+    this.#frozen = { ...(this.#frozen as Frozen), late: isQuiet ? [] : this.#late() };
+    return { barrierMs, isQuiet };
+  }
+
+  #order(sinceMs: number): void {
+    const { dispatcher } = this.#ports;
+    const number = ++this.#number;
+    // Publish main's sends before the workers pause, or they would be in no thread's custody.
+    dispatcher.outbox.hold();
+    dispatcher.commit();
+    for (const { control } of this.#threads()) {
+      Atomics.store(control, CONTROL_FREEZE, number);
+      Atomics.store(control, CONTROL_COMMAND, Command.FREEZE);
+      ringDoorbell(control);
+    }
+    this.#frozen = { scope: ALL, sinceMs, agents: this.#countAgents(), late: [] };
+  }
+
+  #stands(file?: string): Frozen {
+    const frozen = { ...(this.#frozen as Frozen), ...(file !== undefined && { file }) };
+    this.#frozen = frozen;
+    if (this.#ports.state() === "running") this.#ports.become("frozen");
+    this.#ports.listeners.emit("frozen", frozen);
+    return frozen;
+  }
+
+  async #preserve(wanted: string | false | undefined, sinceMs: number): Promise<Preserved> {
+    const { dataDir } = this.#ports;
+    const file = wanted ?? (dataDir === undefined ? undefined : frozenFile(dataDir, sinceMs));
+    const cut = this.#take(sinceMs);
+    const { agents } = this.#ports.dispatcher.view.topology;
+    const saved = cut.snapshots.filter(({ agent }) => agent < agents).length;
+    const held = {
+      snapshots: cut.snapshots.length,
+      withoutSnapshot: Math.max(0, this.#countAgents() - saved),
+      messages: cut.messages.length,
+      timers: cut.belongings.filter(({ kind }) => kind === "timer").length,
+      children: cut.belongings.filter(({ kind }) => kind === "child").length,
+      unkept: this.unkept,
+      operations: cut.gathers.length,
+    };
+    if (file === undefined || file === false) return held;
+    const startMs = this.#now();
+    const bytes = await writeCut(file, cut);
+    return { ...held, file, bytes, writeMs: this.#now() - startMs };
+  }
+
+  #take(sinceMs: number): Cut {
+    const { dispatcher } = this.#ports;
+    const { plan, view } = dispatcher;
+    // Read the sectors' pending reports, which are the only record of a finished part.
+    while (!view.lanes.empty && dispatcher.drainLanes() > 0);
+    const cut = takeCut(plan, view, this.#ports.mainsShare(), sinceMs);
+    checkCut(cut);
+    return cut;
+  }
+
+  async #thawAll(whole: Frozen): Promise<ThawResult> {
+    const startMs = this.#now();
+    const { dispatcher, listeners } = this.#ports;
+    const stoodMs = startMs - whole.sinceMs;
+    this.#isGoing = true;
+    for (const { thread, control } of this.#threads()) {
+      controlDoublesOf(dispatcher.plan.memory.control, thread)[CONTROL_STOOD_F64] = stoodMs;
+      // A stop command given meanwhile must not be overwritten.
+      Atomics.compareExchange(control, CONTROL_COMMAND, Command.FREEZE, Command.RUN);
+      ringDoorbell(control);
+    }
+    await this.#until(PATIENCE_MS, (control) => control[CONTROL_FROZEN] === 0);
+    this.#isGoing = false;
+    this.#frozen = undefined;
+    dispatcher.nowMs = this.#now();
+    dispatcher.outbox.letGo(stoodMs);
+    dispatcher.nudge();
+    const thawMs = this.#now() - startMs;
+    const result: ThawResult = { scope: ALL, agents: whole.agents, stoodMs, thawMs };
+    if (this.#ports.state() === "frozen") this.#ports.become("running");
+    listeners.emit("thawed", result);
+    return result;
+  }
+
+  /** Waits until `isSo` is true of every worker; false on timeout. */
+  async #until(
+    timeoutMs: number,
+    isSo: (control: Int32Array, place: number) => boolean,
+  ): Promise<boolean> {
+    const endMs = this.#now() + timeoutMs;
+    const threads = this.#threads();
+    for (;;) {
+      if (threads.every(({ control }, place) => isSo(control, place))) return true;
+      if (this.#now() >= endMs) return false;
+      await this.#look();
+    }
+  }
+
+  /** Waits one polling interval. */
+  #look(): Promise<void> {
+    return new Promise((resolve) => void this.#ports.later(1, resolve));
+  }
+
+  /** With all workers paused, waits until each has taken in what the others sent, as far as capacity allows. */
+  #untilQuiet(number: number, endMs: number): Promise<boolean> {
+    const marks = this.#threads().map(({ control }) => control[CONTROL_CYCLES]);
+    const timeoutMs = Math.max(PATIENCE_MS / 10, endMs - this.#now());
+    return this.#until(timeoutMs, (control, place) => {
+      const cycles = (control[CONTROL_CYCLES] - marks[place]) | 0;
+      // A sleeping thread runs no cycles; each doorbell causes one.
+      if (cycles < QUIET_CYCLES) ringDoorbell(control);
+      return cycles >= QUIET_CYCLES && Math.abs(control[CONTROL_QUIET]) === number;
+    });
+  }
+
+  #late(): LateWorker[] {
+    const { plan, view } = this.#ports.dispatcher;
+    const late: LateWorker[] = [];
+    for (const { thread, control } of this.#threads()) {
+      if (Atomics.load(control, CONTROL_FROZEN) === this.#number) continue;
+      const current = Atomics.load(control, CONTROL_CURRENT);
+      const since = controlDoublesOf(plan.memory.control, thread)[CONTROL_SINCE_F64];
+      late.push({
+        worker: `worker-${thread}`,
+        ...(current > 0 && { address: addressOf(view.topology, current - 1) }),
+        sinceMs: Math.max(0, this.#now() - since),
+      });
+    }
+    return late;
+  }
+
+  /** Workers that have not ended or been given up. */
+  #threads(): Thread[] {
+    const { plan } = this.#ports.dispatcher;
+    const threads: Thread[] = [];
+    for (let thread = 1; thread < plan.threads; thread++)
+      threads.push({ thread, control: controlOf(plan.memory.control, thread) });
+    return threads.filter(({ control }) => control[CONTROL_STATE] !== ThreadState.STOPPED);
+  }
+
+  /** Includes agents that are restarting or whose worker is being replaced: they come back paused. */
+  #countAgents(): number {
+    const { registry, topology } = this.#ports.dispatcher.view;
+    let agents = 0;
+    for (let row = 0; row < topology.agents; row++) if (!isOver(registry.state[row])) agents++;
+    return agents;
+  }
+
+  #countSuspended(): number {
+    const { registry, topology } = this.#ports.dispatcher.view;
+    let suspended = 0;
+    for (let row = 0; row < topology.agents; row++)
+      if (registry.currentSinceMs[row] > 0) suspended++;
+    return suspended;
+  }
+
+  #now(): number {
+    return this.#ports.dispatcher.ports.clock.nowMs();
+  }
+}
+
+/** Throws MESH_FROZEN while a part is frozen separately, because resuming the whole mesh would resume it too. */
+export function mustBeWhole(frozen: readonly Frozen[]): void {
+  const part = frozen.find(({ scope }) => scope !== ALL);
+  if (part === undefined) return;
+  throw new MeshError(
+    "MESH_FROZEN",
+    `cut: ${part.scope} is frozen by itself and would go on with the mesh: thaw it first, or freeze all`,
+  );
+}
+
+/** Describes the late workers for an error message. */
+export function sentenceOf(late: readonly LateWorker[]): string {
+  return late
+    .map(({ worker, address, sinceMs }) => {
+      const who = address === undefined ? "" : `, held up by ${address}`;
+      return `${worker} has not come to a boundary for ${Math.round(sinceMs)} ms${who}`;
+    })
+    .join("; ");
+}

@@ -1,0 +1,135 @@
+/**
+ * Records the journal's extent in a separate file. A journal that has lost its end looks exactly like one with a torn
+ * write, so only a separate record can tell the two apart.
+ */
+import {
+  closeSync,
+  constants,
+  fdatasyncSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { MeshError } from "../../api/actor/errors.ts";
+import { syncFolder } from "../../platform/atomic-write.ts";
+import { JOURNAL_FOLDER } from "./journal-files.ts";
+import { type ReadJournal, segmentName } from "./journal-segments.ts";
+
+/** In the data directory and not in the journal's, so that the loss of that whole directory is noticed too. */
+const EXTENT_FILE = "extent.json";
+/** The file has a fixed length and is overwritten in place, which needs no free space and changes one sector. */
+const FILE_BYTES = 128;
+
+/** What is known to be on disk. The journal may have grown since; it has never shrunk. */
+export interface JournalExtent {
+  /** Numbers of the oldest and newest segment; 0 when there is none yet. */
+  readonly first: number;
+  readonly last: number;
+  /** Bytes of the newest segment: all of them after a clean stop, else its header. */
+  readonly bytes: number;
+}
+
+/**
+ * The record of one data directory.
+ *
+ * The newest segment's length is recorded only at a clean stop. After a crash, or for a journal that only 0.1.0 has
+ * written, bytes lost from its end cannot be told from a torn write.
+ */
+export class ExtentFile {
+  readonly #path: string;
+  readonly #folder: string;
+
+  constructor(dataDir: string) {
+    this.#path = join(dataDir, EXTENT_FILE);
+    this.#folder = join(dataDir, JOURNAL_FOLDER);
+  }
+
+  /** Records the extent of the journal with this id, and waits for the disk. False when that fails. */
+  write(id: number, extent: JournalExtent): boolean {
+    try {
+      // After a crash the system may still hold the end of the newest segment in memory only.
+      if (extent.last > 0) syncFolder(join(this.#folder, segmentName(extent.last)));
+      const text = `${JSON.stringify({ id, ...extent }).padEnd(FILE_BYTES - 1)}\n`;
+      const file = openSync(this.#path, constants.O_WRONLY | constants.O_CREAT, 0o600);
+      try {
+        if (writeSync(file, text, 0) < FILE_BYTES) return false;
+        fdatasyncSync(file);
+      } finally {
+        closeSync(file);
+      }
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Deletes the record, so that the next start takes the journal as it finds it. */
+  remove(): void {
+    rmSync(this.#path, { force: true });
+    syncFolder(dirname(this.#path));
+  }
+
+  /**
+   * Throws MESH_JOURNAL_CORRUPT when the journal lacks something that was on disk. `id` is the one in its
+   * entries, undefined when it has none.
+   */
+  check(read: ReadJournal, id: number | undefined): void {
+    const folder = this.#folder;
+    const recorded = this.#read();
+    if (recorded === undefined) {
+      // Without a record (0.1.0 wrote none), only a journal with no readable header is known to be damaged.
+      if (read.segments.length === 0 && read.stillborn !== undefined)
+        throw truncated(folder, `${read.stillborn} is empty or has no header`, undefined);
+      return;
+    }
+    // Another journal was put in its place, such as one that had been set aside.
+    if (id !== undefined && id !== recorded.id) return;
+    const loss = lossOf(read, recorded);
+    if (loss !== undefined)
+      throw truncated(folder, loss, read.segments.length > 0 ? this.#path : undefined);
+  }
+
+  /** Undefined when there is no record, or a full disk left it incomplete. */
+  #read(): (JournalExtent & { readonly id: number }) | undefined {
+    try {
+      const { id, first, last, bytes } = JSON.parse(readFileSync(this.#path, "utf8"));
+      return [id, first, last, bytes].every(Number.isSafeInteger)
+        ? { id, first, last, bytes }
+        : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+}
+
+function lossOf(
+  { segments, stillborn }: ReadJournal,
+  { first, last, bytes }: JournalExtent,
+): string | undefined {
+  if (last === 0) return undefined;
+  const name = segmentName(last);
+  const newest = segments.at(-1);
+  if (newest === undefined || newest.number < last)
+    return stillborn === name ? `${name} is empty or has no header` : `${name} is missing`;
+  // A version that keeps no record has run since. The newer segment's header says how long this one must be.
+  if (newest.number > last) return undefined;
+  if (newest.bytes < bytes)
+    return `${name} had ${bytes} bytes at the last clean stop, and only ${newest.bytes} can be read`;
+  return segments[0].number > first ? `${segmentName(first)} is missing` : undefined;
+}
+
+/** `record` is the file to delete in order to start with what is left; undefined when nothing is. */
+function truncated(folder: string, loss: string, record: string | undefined): MeshError {
+  const ways = [
+    "copy the journal's files back from a complete copy",
+    "restore a backup into a new directory (mesh-30k restore BACKUP --data DIR)",
+    ...(record === undefined ? [] : [`delete ${record} to start with what is left`]),
+    "or set the journal aside and start empty (start --fresh, or fresh: true)",
+  ];
+  return new MeshError(
+    "MESH_JOURNAL_CORRUPT",
+    `journal: ${folder} has lost data: ${loss}; nothing was changed. To recover, ${ways.join("; ")}`,
+  );
+}

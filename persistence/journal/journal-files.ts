@@ -1,0 +1,112 @@
+import {
+  closeSync,
+  fdatasyncSync,
+  fsyncSync,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  rmSync,
+  writeSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { replaceFile } from "../../platform/atomic-write.ts";
+
+/** The journal's subdirectory in a data directory. */
+export const JOURNAL_FOLDER = "journal";
+
+/** An append-only file. Every method throws the file system's errors. */
+export interface JournalFile {
+  /** Appends all of `bytes`. */
+  append(bytes: Uint8Array): void;
+  /** Returns when everything appended is on disk. */
+  sync(): void;
+  /** Truncates the file to `bytes`; the next append starts there. */
+  truncate(bytes: number): void;
+  close(): void;
+}
+
+/** Read access to a journal's files. */
+export interface JournalReader {
+  /** Names of the files in the directory. */
+  list(): readonly string[];
+  /** All bytes of a file, at the start of a new buffer. */
+  read(name: string): Uint8Array;
+}
+
+/** The file system port of the journal, for one directory. Synchronous, because the writer has a dedicated thread. */
+export interface JournalFiles extends JournalReader {
+  /** Creates a file, which must not exist yet. */
+  create(name: string): JournalFile;
+  remove(name: string): void;
+  /** Returns when the directory's entries are on disk. */
+  syncFolder(): void;
+}
+
+/** The additional operations that a multi-node mesh needs on the same directory. */
+export interface JournalFolder extends JournalFiles {
+  /** At most `length` bytes of a file, from `offset`; undefined when the file cannot be opened. */
+  part(name: string, offset: number, length: number): Uint8Array | undefined;
+  /** Replaces a file atomically. Returns when the new bytes are on disk. */
+  replace(name: string, bytes: Uint8Array): void;
+}
+
+/** Opens a journal directory on the real file system, creating it if necessary. */
+export function openJournalFiles(folder: string): JournalFolder {
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  // Sync the parent too, or a crash could lose the directory with everything in it.
+  syncPath(dirname(folder));
+  return {
+    list: () => readdirSync(folder),
+    read: (name) => new Uint8Array(readFileSync(join(folder, name))),
+    create: (name) => createFile(join(folder, name)),
+    remove: (name) => rmSync(join(folder, name)),
+    syncFolder: () => syncPath(folder),
+    part: (name, offset, length) => readPart(join(folder, name), offset, length),
+    replace: (name, bytes) => replaceFile(join(folder, name), bytes),
+  };
+}
+
+function readPart(path: string, offset: number, length: number): Uint8Array | undefined {
+  let file: number;
+  try {
+    file = openSync(path, "r");
+  } catch {
+    return undefined;
+  }
+  try {
+    const bytes = new Uint8Array(length);
+    return bytes.subarray(0, readSync(file, bytes, 0, length, offset));
+  } finally {
+    closeSync(file);
+  }
+}
+
+function createFile(path: string): JournalFile {
+  const file = openSync(path, "wx", 0o600);
+  let end = 0;
+  return {
+    append(bytes) {
+      for (let written = 0; written < bytes.length; )
+        written += writeSync(file, bytes, written, bytes.length - written, end + written);
+      end += bytes.length;
+    },
+    sync: () => fdatasyncSync(file),
+    truncate(bytes) {
+      ftruncateSync(file, bytes);
+      end = bytes;
+    },
+    close: () => closeSync(file),
+  };
+}
+
+function syncPath(path: string): void {
+  const folder = openSync(path, "r");
+  try {
+    fsyncSync(folder);
+  } finally {
+    closeSync(folder);
+  }
+}

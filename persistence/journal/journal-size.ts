@@ -1,0 +1,30 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { createTopology, type TopologySize, topologySize } from "../../coordination/topology.ts";
+import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
+import { recoverJournal } from "./journal-recovery.ts";
+import { segmentName, segmentNumbers } from "./journal-segments.ts";
+import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
+
+/**
+ * The size of the mesh that last ran in a data directory; undefined if there was none or it cannot be read. Read errors
+ * are reported later, when the mesh opens the journal.
+ */
+export function sizeOfJournal(dataDir: string): TopologySize | undefined {
+  const folder = join(dataDir, JOURNAL_FOLDER);
+  if (!existsSync(folder)) return undefined;
+  try {
+    return new PopulationFile(folder).size ?? sizeInSegments(folder);
+  } catch {
+    return undefined;
+  }
+}
+
+/** For a mesh without a population file, which had no growth reserve and never changed size. */
+function sizeInSegments(folder: string): TopologySize | undefined {
+  const files = openJournalFiles(folder);
+  // Every segment records the size, but the last one may be empty.
+  const newest = segmentNumbers(files.list()).slice(-2).map(segmentName);
+  const { mesh } = recoverJournal({ list: () => newest, read: files.read });
+  return mesh && topologySize(createTopology(mesh.topology));
+}

@@ -1,0 +1,67 @@
+import { FRAME_LENGTH, FRAME_TYPE } from "../../mailbox/frame.ts";
+import { readBatch, SEGMENT_BYTES, visitEntries } from "../../mailbox/journal-batch.ts";
+import { ENTRY_DATA, EntryKind, type EntryMemory } from "../../mailbox/journal-entry.ts";
+import type { JournalDraft } from "./batch-builder.ts";
+import type { JournalFiles } from "./journal-files.ts";
+import type { LiveEntries } from "./journal-live.ts";
+import { JournalCorruptError, readMemory, segmentName } from "./journal-segments.ts";
+
+/** Bytes rewritten per batch, so that new entries do not wait long. */
+const CHUNK_BYTES = 512 * 1024;
+
+/**
+ * Compacts the oldest segment: its live entries are appended to the journal again, a chunk per batch. Entries that only
+ * end something (finished messages, closed operations) are dropped, because no older segment remains.
+ */
+export class SegmentCleaning {
+  readonly number: number;
+  /** The segment's size. */
+  readonly bytes: number;
+  /** Bytes rewritten so far. */
+  rewritten = 0;
+  readonly #memory: EntryMemory;
+  readonly #words: number[] = [];
+  readonly #ordinals: number[] = [];
+  #next = 0;
+
+  constructor(files: JournalFiles, number: number, bytes: number) {
+    this.number = number;
+    this.bytes = bytes;
+    const name = segmentName(number);
+    this.#memory = readMemory(files, name);
+    for (let offset = SEGMENT_BYTES; offset < bytes; ) {
+      const batch = readBatch(this.#memory, offset, bytes);
+      if ("fault" in batch) throw new JournalCorruptError(name, offset, batch.fault);
+      visitEntries(this.#memory, batch, (word, ordinal) => {
+        this.#words.push(word);
+        this.#ordinals.push(ordinal);
+      });
+      offset += batch.bytes;
+    }
+  }
+
+  /** Adds the next chunk of live entries to the draft; true when it was the last. */
+  draft(draft: JournalDraft, live: LiveEntries<number>): boolean {
+    const { words, doubles } = this.#memory;
+    let bytes = 0;
+    for (; this.#next < this.#words.length && bytes < CHUNK_BYTES; this.#next++) {
+      const word = this.#words[this.#next];
+      if (live.kept(this.#memory, word) !== this.#ordinals[this.#next]) continue;
+      draft.add(this.#memory, word);
+      bytes += words[word + FRAME_LENGTH];
+      const kind = words[word + FRAME_TYPE] & 0xff;
+      const letter = kind === EntryKind.ACCEPT ? live.letterOf(doubles, word) : undefined;
+      if (letter !== undefined) draft.addDead(letter.mark);
+      if (kind !== EntryKind.OPENED) continue;
+      const operation = doubles[(word + ENTRY_DATA) >>> 1];
+      const outcomes = [...(live.operations.get(operation)?.outcomes ?? [])];
+      draft.addItems(
+        EntryKind.OUTCOMES,
+        outcomes.map(([agent, outcome]) => [operation, agent, outcome] as const),
+      );
+      bytes += outcomes.length * 16;
+    }
+    this.rewritten += bytes;
+    return this.#next === this.#words.length;
+  }
+}

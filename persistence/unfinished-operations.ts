@@ -1,0 +1,53 @@
+import type { Cut, CutGather } from "../api/mesh/cut.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { carriedOperations } from "./freeze/carried-operations.ts";
+import type { SectorShare } from "../operations/orchestrator/gather.ts";
+import type { OperationJournal, UnfinishedOperation } from "../operations/orchestrator/operation-journal.ts";
+import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
+
+/** Resumes operations that another process started, and logs their results. */
+export class UnfinishedOperations {
+  readonly #dispatcher: Dispatcher;
+  readonly #orchestrator: Orchestrator;
+  readonly #journal: OperationJournal | undefined;
+  /** Whether another node has the operation with this id; undefined on a single node. */
+  isElsewhere: ((messageId: string) => Promise<boolean>) | undefined;
+
+  constructor(
+    dispatcher: Dispatcher,
+    orchestrator: Orchestrator,
+    journal: OperationJournal | undefined,
+  ) {
+    this.#dispatcher = dispatcher;
+    this.#orchestrator = orchestrator;
+    this.#journal = journal;
+  }
+
+  /** Resumes the operations of the starting cut and of the journal. */
+  goOn(from: Cut | undefined, nowMs: number): void {
+    const { topology } = this.#dispatcher.view;
+    if (from !== undefined)
+      for (const { gather, shares } of carriedOperations(from, topology).operations)
+        this.carryOn(gather, shares, nowMs - from.takenMs);
+    this.#journal?.goOn(nowMs, (each) => this.#goOnWith(each));
+  }
+
+  /** Resumes a journaled operation, unless another node has already done so. */
+  async #goOnWith(journaled: UnfinishedOperation): Promise<void> {
+    if ((await this.isElsewhere?.(journaled.messageId)) === true)
+      this.#journal?.forget(journaled.operation);
+    else await this.#orchestrator.goOn(journaled);
+  }
+
+  /** Resumes an operation whose timestamps come from a clock that is `shiftMs` behind. */
+  carryOn(gather: CutGather, shares: ReadonlyMap<number, SectorShare>, shiftMs: number): void {
+    const { log } = this.#dispatcher.ports;
+    const { operation, kind } = gather;
+    log.info({ operation, kind, sectors: shares.size }, "operation goes on");
+    this.#orchestrator.carryOn(gather, shares, shiftMs).then(
+      ({ operationId, status, ready, addressed }) =>
+        log.info({ operation: operationId, kind, status, ready, addressed }, "operation ended"),
+      (error) => log.warn({ operation, error: String(error) }, "operation could not go on"),
+    );
+  }
+}

@@ -1,0 +1,130 @@
+/** Option validation for the built-in adapters. Each error names the field, its value and what was expected. */
+import { InvalidOptionError } from "../api/actor/errors.ts";
+import type { Secret } from "../api/mesh/agent-api.ts";
+
+/** Reads and validates the options of one adapter, such as `http` or `llm`, field by field. */
+export class KindOptions {
+  readonly #field: string;
+  readonly #options: Readonly<Record<string, unknown>>;
+
+  /** `known` lists the valid option names. Throws InvalidOptionError for any other. */
+  constructor(field: string, options: unknown, known: readonly string[]) {
+    this.#field = field;
+    if (typeof options !== "object" || options === null)
+      throw new InvalidOptionError(field, options, `an object with some of ${known.join(", ")}`);
+    this.#options = options as Readonly<Record<string, unknown>>;
+    const unknown = Object.keys(options).find((name) => !known.includes(name));
+    if (unknown !== undefined)
+      throw new InvalidOptionError(field, unknown, `members among ${known.join(", ")}`);
+  }
+
+  /** A number from `least` to `most`, defaulting to `standard`. Must be an integer unless `fractions` is set. */
+  number(name: string, standard: number, least: number, most: number, fractions = false): number {
+    const value = this.#options[name] ?? standard;
+    const isOne = typeof value === "number" && (fractions || Number.isInteger(value));
+    if (isOne && value >= least && value <= most) return value;
+    const expected = `a ${fractions ? "" : "whole "}number from ${least} to ${most}`;
+    throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
+  }
+
+  /** A boolean, false by default. */
+  flag(name: string): boolean {
+    const value = this.#options[name] ?? false;
+    if (typeof value === "boolean") return value;
+    throw new InvalidOptionError(`${this.#field}.${name}`, value, "true or false");
+  }
+
+  /** One of `words`, the first by default. */
+  oneOf<Word extends string>(name: string, words: readonly Word[]): Word {
+    const value = this.#options[name] ?? words[0];
+    if (words.includes(value as Word)) return value as Word;
+    throw new InvalidOptionError(`${this.#field}.${name}`, value, words.join(" or "));
+  }
+
+  /** A non-empty string; undefined if absent. */
+  text(name: string): string | undefined {
+    const value = this.#options[name];
+    if (value === undefined || (typeof value === "string" && value !== "")) return value;
+    throw new InvalidOptionError(`${this.#field}.${name}`, value, "text that is not empty");
+  }
+
+  /** A secret, given directly or as an environment variable; undefined if absent. */
+  secret(name: string): string | undefined {
+    return readSecret(`${this.#field}.${name}`, this.#options[name]);
+  }
+
+  /** An http or https URL; undefined if absent. */
+  url(name: string): string | undefined {
+    const value = this.text(name);
+    // Fill in template placeholders before validating the URL.
+    const filled = value?.replaceAll(/\{(?:address|sector|cluster|agent)\}/g, "1");
+    if (filled === undefined || /^https?:$/.test(protocolOf(filled))) return value;
+    const expected =
+      "an http or https URL; {address}, {sector}, {cluster}, {agent} may stand in it";
+    throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
+  }
+
+  /** A required http or https URL. */
+  required(name: string): string {
+    const value = this.url(name);
+    if (value !== undefined) return value;
+    throw new InvalidOptionError(`${this.#field}.${name}`, value, "where to POST");
+  }
+
+  /** A list of names, such as capabilities. */
+  names(name: string, standard: readonly string[]): readonly string[] {
+    const value = this.#options[name] ?? standard;
+    if (Array.isArray(value) && value.every((one) => typeof one === "string" && one !== ""))
+      return value;
+    throw new InvalidOptionError(`${this.#field}.${name}`, value, "a list of names");
+  }
+
+  /** A list of http or https origins, normalized; empty by default. */
+  origins(name: string): readonly string[] {
+    return this.names(name, []).map((value) => {
+      if (/^https?:$/.test(protocolOf(value))) return new URL(value).origin;
+      const expected = "origins such as https://api.example";
+      throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
+    });
+  }
+
+  /** HTTP headers by name, with their secrets resolved. */
+  headers(name: string): Readonly<Record<string, string>> {
+    const value = this.#options[name] ?? {};
+    if (typeof value !== "object" || value === null || Array.isArray(value))
+      throw new InvalidOptionError(`${this.#field}.${name}`, value, "headers by name");
+    return Object.fromEntries(
+      Object.entries(value).map(([header, secret]) => [
+        header,
+        readSecret(`${this.#field}.${name}.${header}`, secret) ?? "",
+      ]),
+    );
+  }
+
+  /** A reader for a nested options object; undefined if absent. */
+  within(name: string, known: readonly string[]): KindOptions | undefined {
+    const value = this.#options[name];
+    return value === undefined
+      ? undefined
+      : new KindOptions(`${this.#field}.${name}`, value, known);
+  }
+
+  /** The unvalidated value, for callers that check it themselves. */
+  raw(name: string): unknown {
+    return this.#options[name];
+  }
+}
+
+function readSecret(field: string, value: unknown): string | undefined {
+  if (value === undefined || (typeof value === "string" && value !== "")) return value;
+  const { env } = (value ?? {}) as Exclude<Secret, string>;
+  if (typeof env !== "string" || env === "")
+    throw new InvalidOptionError(field, typeof value, "text, or { env: NAME } of a variable");
+  const found = process.env[env];
+  if (found) return found;
+  throw new InvalidOptionError(field, `{ env: ${env} }`, "a variable that is set");
+}
+
+function protocolOf(url: string): string {
+  return URL.canParse(url) ? new URL(url).protocol : "";
+}

@@ -1,0 +1,13 @@
+import { GCProfiler } from "node:v8";
+import { expect, test } from "vitest";
+import { Litter } from "./minor-gc-trigger.ts";
+
+test("litter is collected while it is young, every few megabytes and not for each piece", () => {
+  const litter = new Litter();
+  const profiler = new GCProfiler();
+  profiler.start();
+  for (let piece = 0; piece < 600; piece++) litter.add(100 * 1024);
+  const young = profiler.stop().statistics.filter(({ gcType }) => gcType !== "MarkSweepCompact");
+  expect(young.length).toBeGreaterThanOrEqual(9);
+  expect(young.length).toBeLessThan(60);
+});

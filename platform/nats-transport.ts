@@ -1,0 +1,153 @@
+/** Opens NATS connections through the optional NATS client package. */
+import { readFileSync } from "node:fs";
+import { checkServerIdentity, type PeerCertificate } from "node:tls";
+import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
+import { loginOf, type NatsLogin, requiresTls, withoutLogin } from "./nats-login.ts";
+
+type Transport = typeof import("@nats-io/transport-node");
+
+/** Login and TLS settings for a server. */
+export interface NatsAccess extends NatsLogin {
+  /** Paths of PEM files. */
+  readonly tls?:
+    | {
+        readonly ca?: string | undefined;
+        readonly cert?: string | undefined;
+        readonly key?: string | undefined;
+      }
+    | undefined;
+}
+
+export type NatsConnection = Awaited<ReturnType<Transport["connect"]>>;
+type Authenticator = ReturnType<Transport["credsAuthenticator"]>;
+export type NatsConnectionOptions = Parameters<Transport["connect"]>[0] & object;
+
+/**
+ * Connects to one of `servers`, and reconnects indefinitely. Rejects with MESH_NO_NATS if the client is not installed,
+ * InvalidOptionError if a file in `access` is unreadable, or else the client's error. In errors, `field` names the
+ * options and `packages` what to install. A URL in `servers` may contain a login.
+ *
+ * With `access.tls` or a `tls://` URL every connection uses TLS, including reconnects and servers that a cluster
+ * announces. A server without TLS is sent nothing.
+ */
+export async function connectNats(
+  field: string,
+  packages: string,
+  servers: readonly string[],
+  access: NatsAccess,
+  options: NatsConnectionOptions,
+): Promise<NatsConnection> {
+  let transport: Transport;
+  try {
+    transport = await import("@nats-io/transport-node");
+  } catch (error) {
+    throw noClient(field, packages, error);
+  }
+  // The client ignores a URL's scheme.
+  const tls = access.tls ?? (requiresTls(servers) ? {} : undefined);
+  return transport.connect({
+    // The client would parse a numeric password in a URL as a port.
+    servers: servers.map(withoutLogin),
+    maxReconnectAttempts: -1,
+    pingInterval: 5_000,
+    ...options,
+    ...securityOf(field, { ...loginOf(servers, access), tls }, transport),
+  });
+}
+
+/** Throws MESH_NO_NATS if the client is not installed. */
+export function requireNatsClient(field: string, packages: string): void {
+  try {
+    import.meta.resolve("@nats-io/transport-node");
+  } catch (error) {
+    throw noClient(field, packages, error);
+  }
+}
+
+/** The MESH_NO_NATS error, which says which packages to install. */
+export function noClient(field: string, packages: string, cause: unknown): MeshError {
+  const sentence = `${field}: expected the packages of the NATS client, which are not there: npm install ${packages}`;
+  return new MeshError("MESH_NO_NATS", sentence, { cause });
+}
+
+function securityOf(
+  field: string,
+  { credentials, user, password, token, tls }: NatsAccess,
+  { credsAuthenticator }: Transport,
+): NatsConnectionOptions {
+  const guard = tls && handshakeGuard();
+  const authenticator = [
+    ...(guard === undefined ? [] : [guard.authenticator]),
+    ...(credentials === undefined
+      ? []
+      : [renewedLogin(`${field}.credentials`, credentials, credsAuthenticator)]),
+  ];
+  return {
+    authenticator,
+    ...(user !== undefined && { user }),
+    ...(password !== undefined && { pass: password }),
+    ...(token !== undefined && { token }),
+    ...(tls !== undefined && {
+      tls: {
+        ...guard?.tlsOptions,
+        ...(tls.ca !== undefined && { caFile: tls.ca }),
+        ...(tls.cert !== undefined && { certFile: tls.cert }),
+        ...(tls.key !== undefined && { keyFile: tls.key }),
+      },
+    }),
+  };
+}
+
+/**
+ * Refuses to log in unless a TLS handshake has just succeeded. The client's own check is not enough: a greeting with
+ * `"tls_available": 1` passes it, yet only `true` starts the handshake.
+ */
+function handshakeGuard(): { readonly tlsOptions: object; readonly authenticator: Authenticator } {
+  let isVerified = false;
+  return {
+    tlsOptions: {
+      checkServerIdentity(host: string, certificate: PeerCertificate): Error | undefined {
+        const error = checkServerIdentity(host, certificate);
+        isVerified = error === undefined;
+        return error;
+      },
+    },
+    authenticator() {
+      if (!isVerified) throw new Error("TLS is required, and the server did not start it");
+      isVerified = false;
+    },
+  };
+}
+
+/** Rereads the credentials file on each connection, so that expiring credentials can be rotated in place. */
+function renewedLogin(
+  field: string,
+  path: string,
+  authenticatorOf: Transport["credsAuthenticator"],
+): Authenticator {
+  let last = authenticatorOf(readFile(field, path));
+  return (nonce) => {
+    try {
+      const next = authenticatorOf(readFile(field, path));
+      const login = next(nonce);
+      last = next;
+      return login;
+    } catch {
+      // Throwing would close the client permanently. The file may be half written, and the next attempt rereads it.
+      return last(nonce);
+    }
+  };
+}
+
+function readFile(field: string, path: string): Uint8Array {
+  try {
+    return new Uint8Array(readFileSync(path));
+  } catch (error) {
+    throw new InvalidOptionError(field, path, `a file that can be read (${wordsOf(error)})`);
+  }
+}
+
+/** The message of a thrown value. */
+export function wordsOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,157 @@
+import { resolve as resolvePath } from "node:path";
+import { pathToFileURL } from "node:url";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { addressOf } from "../../coordination/address.ts";
+import {
+  IMPEDANCE_CLASSES,
+  type ImpedanceClass,
+  impedanceClassName,
+} from "../../coordination/impedance-class.ts";
+import type { Topology } from "../../coordination/topology.ts";
+import type { AgentSource, AgentsByClass } from "../../api/mesh/agent-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+
+/** Built-in agent kinds; `adapters/` has a module for each. */
+const KINDS: readonly string[] = ["a2a", "http", "human", "llm", "nats", "trace"];
+
+/** The keys of {@link AgentsByClass}. */
+const CLASSES: ReadonlySet<string> = new Set([
+  ...IMPEDANCE_CLASSES.map(({ name }) => name),
+  "default",
+]);
+
+const EXPECTED =
+  `the URL or path of a module, ${KINDS.map((kind) => `{ ${kind}: … }`).join(", ")}, { module: … }, ` +
+  "one of these by class, or a function from address to one";
+
+/** The distinct modules of a mesh, their options, and the module of each agent. */
+export interface AgentModules {
+  readonly modules: readonly string[];
+  /** By module. */
+  readonly moduleOptions: readonly unknown[];
+  /** Module index by agent; undefined when there is only one module. */
+  readonly moduleOf: Uint16Array | undefined;
+}
+
+interface Module {
+  readonly url: string;
+  readonly options: unknown;
+}
+
+/** Parses the `agent` option. Throws InvalidOptionError when it names no module. */
+export function readModules(options: MeshOptions, topology: Topology): AgentModules {
+  const { agent, agentOptions } = options;
+  if (isSource(agent)) {
+    const { url, options: own } = moduleOf(agent, options);
+    return { modules: [url], moduleOptions: [own], moduleOf: undefined };
+  }
+  const sourceOf = typeof agent === "function" ? agent : byClass(agent, topology);
+  const places = new Map<string, number>();
+  const modules: Module[] = [];
+  const placeOf = new Uint16Array(topology.agents);
+  for (let index = 0; index < topology.agents; index++) {
+    const source = sourceOf(
+      addressOf(topology, index),
+      impedanceClassName(topology.classOf[index]),
+    );
+    const module = moduleOf(source, options);
+    // Plain paths can number thousands and all share `agentOptions`, so the URL alone is the key.
+    const key = module.options === agentOptions ? module.url : keyOf(module);
+    let place = places.get(key);
+    if (place === undefined) {
+      place = modules.push(module) - 1;
+      if (place > 0xffff)
+        throw new InvalidOptionError("agent", module.url, "at most 65,536 distinct modules");
+      places.set(key, place);
+    }
+    placeOf[index] = place;
+  }
+  return {
+    modules: modules.map(({ url }) => url),
+    moduleOptions: modules.map(({ options: own }) => own),
+    moduleOf: placeOf,
+  };
+}
+
+function keyOf({ url, options }: Module): string {
+  return `${url} ${JSON.stringify(options)}`;
+}
+
+type SourceOf = (address: string, impedanceClass: ImpedanceClass) => AgentSource;
+
+/** Turns a map by class into a function. The map must cover every class in the mesh. */
+function byClass(agents: AgentsByClass, topology: Topology): SourceOf {
+  if (typeof agents !== "object" || agents === null || Object.keys(agents).length === 0)
+    throw new InvalidOptionError("agent", agents, EXPECTED);
+  const unknown = Object.keys(agents).find((name) => !CLASSES.has(name));
+  if (unknown !== undefined)
+    throw new InvalidOptionError(
+      "agent",
+      unknown,
+      `${EXPECTED}; a class is one of ${[...CLASSES].join(", ")}`,
+    );
+  for (const [index, { name }] of IMPEDANCE_CLASSES.entries()) {
+    if ((agents[name] ?? agents.default) === undefined && topology.classOf.includes(index))
+      throw new InvalidOptionError(
+        `agent.${name}`,
+        undefined,
+        "agents of this class, which the mesh has, or a `default`",
+      );
+  }
+  return (_address, name) => (agents[name] ?? agents.default) as AgentSource;
+}
+
+function isSource(agent: MeshOptions["agent"]): agent is AgentSource {
+  if (typeof agent === "string" || agent instanceof URL) return true;
+  if (typeof agent !== "object" || agent === null) return false;
+  return "module" in agent || KINDS.some((kind) => kind in agent);
+}
+
+function moduleOf(source: AgentSource, meshOptions: MeshOptions): Module {
+  if (typeof source === "string" || source instanceof URL)
+    return { url: moduleUrl(source), options: meshOptions.agentOptions };
+  if (!isSource(source)) throw new InvalidOptionError("agent", source, EXPECTED);
+  if ("isolation" in source) {
+    const { dataDir, maxPayloadBytes, values } = meshOptions;
+    const mesh = { dataDir: dataDir && resolvePath(dataDir), maxPayloadBytes, values };
+    const module = moduleUrl(source.module);
+    return { url: kindUrl("isolated"), options: { ...source, module, mesh } };
+  }
+  const { options, ...named } = source as { options?: unknown } & Record<string, unknown>;
+  const [kind, ...more] = Object.keys(named);
+  if (more.length > 0 || (options !== undefined && kind !== "module"))
+    throw new InvalidOptionError("agent", Object.keys(source).join(", "), `one kind: ${EXPECTED}`);
+  if (kind === "module") return { url: moduleUrl(named.module as string | URL), options };
+  return { url: kindUrl(kind), options: named[kind] };
+}
+
+/** The URL of a built-in kind's module. It is not imported, because adapters load on demand. */
+function kindUrl(kind: string): string {
+  // Workers load the same form as this file: the built package or the source.
+  const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
+  const module = `../../adapters/${kind}/${kind}-agent.${extension}`;
+  return new URL(module, import.meta.url).href;
+}
+
+/** Whether a module is a user's file rather than a built-in kind. */
+export function isUsersFile(url: string): boolean {
+  return url.startsWith("file:") && !isReadyMade(url);
+}
+
+/** Whether a module is built into the package. */
+export function isReadyMade(url: string): boolean {
+  return [...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
+}
+
+/** Whether a module is a built-in kind whose agents may be people, or replay people's timing. */
+export function canBePeople(url: string): boolean {
+  return url === kindUrl("human") || url === kindUrl("trace");
+}
+
+function moduleUrl(agent: string | URL): string {
+  if (agent instanceof URL) return agent.href;
+  if (typeof agent !== "string" || agent === "") {
+    throw new InvalidOptionError("agent", agent, "the URL or path of a module");
+  }
+  return /^(file|data|node|https?):/.test(agent) ? agent : pathToFileURL(resolvePath(agent)).href;
+}

@@ -1,0 +1,79 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { type PlacedChild, placeIndices } from "../../coordination/placement.ts";
+import type { Topology } from "../../coordination/topology.ts";
+import { rowOf } from "../../mailbox/actor-resource.ts";
+import { FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
+import { FRAME_BYTES } from "../../mailbox/frame.ts";
+import { CUSTODY_CHUNK_BYTES, SLOT_HEADER_BYTES } from "../../mailbox/layout.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
+
+/** Maximum custody size of one thread, bytes. */
+export const MAX_CUSTODY_BYTES: number = 1024 ** 3;
+/** Restored data gets twice its size: a new snapshot is written before the old one is freed, and messages need room. */
+const HEADROOM = 2;
+/**
+ * Share of the maximum custody that restored data may fill. This leaves an eighth for messages, plus the urgent
+ * reserve.
+ */
+const MOST_RESTORED = 3 / 4;
+
+/** The settings that determine how much of a cut each worker restores. */
+interface Workers {
+  readonly topology: Topology;
+  readonly workers: number;
+  readonly custodyBytes: number;
+}
+
+/**
+ * Bytes of custody for each thread of a mesh that starts from `cut`: `custodyBytes`, or more where the restored states
+ * and messages would leave too little room for new messages. InvalidOptionError when they exceed a `custodyBytes` that
+ * the user chose (`isChosen`), or leave no room in the largest custody.
+ */
+export function custodyBytesFor(
+  { topology, workers, custodyBytes }: Workers,
+  isChosen: boolean,
+  cut: Cut | undefined,
+  children: readonly PlacedChild[] | undefined,
+): number {
+  if (cut === undefined) return custodyBytes;
+  const restored = mostRestoredBytes(cut, placeIndices(topology, workers, children));
+  const mebibytes = Math.ceil(restored / 1024 ** 2);
+  const held = `the stored states and messages of one worker take ${mebibytes} MiB`;
+  if (restored > MOST_RESTORED * MAX_CUSTODY_BYTES)
+    throw new InvalidOptionError(
+      "workers",
+      workers,
+      `more: ${held}, and custodyBytes is at most 1 GiB`,
+    );
+  if (isChosen && restored > custodyBytes)
+    throw new InvalidOptionError(
+      "custodyBytes",
+      custodyBytes,
+      `more, or none so that it grows as needed: ${held}`,
+    );
+  return Math.min(MAX_CUSTODY_BYTES, Math.max(custodyBytes, HEADROOM * restored));
+}
+
+/** Custody bytes needed by the thread that restores most. Slot sizes are powers of two, one size per chunk. */
+function mostRestoredBytes(cut: Cut, threadOf: Uint8Array): number {
+  const threads = new Map<number, Map<number, number>>();
+  const add = (agent: number, payloadBytes: number): void => {
+    const bySize = threads.get(threadOf[agent]) ?? new Map<number, number>();
+    threads.set(threadOf[agent], bySize);
+    const size = 2 ** (32 - Math.clz32(SLOT_HEADER_BYTES + FRAME_BYTES + payloadBytes - 1));
+    bySize.set(size, (bySize.get(size) ?? 0) + size);
+  };
+  for (const { agent, bytes } of cut.snapshots) add(agent, bytes.length);
+  for (const { target, payload, firstName } of cut.messages) {
+    const bytes = payload !== undefined && "bytes" in payload ? payload.bytes.length : 0;
+    add(target, bytes + (firstName === undefined ? 0 : FIRST_NAME_BYTES));
+  }
+  for (const { whose, bytes } of cut.belongings.map(rowOf)) add(whose, bytes.length);
+  let most = 0;
+  for (const bySize of threads.values()) {
+    let chunks = 0;
+    for (const bytes of bySize.values()) chunks += Math.ceil(bytes / CUSTODY_CHUNK_BYTES);
+    most = Math.max(most, chunks * CUSTODY_CHUNK_BYTES);
+  }
+  return most;
+}

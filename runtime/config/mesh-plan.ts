@@ -1,0 +1,70 @@
+import { createRegistry } from "../../coordination/registry.ts";
+import type { TopologyOptions } from "../../coordination/topology.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";
+import { custodyBytesFor } from "./custody-size.ts";
+import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "../../thread/memory.ts";
+import type { Settings } from "./options.ts";
+import { markPrograms } from "./programs.ts";
+
+/** What main read from the agent modules. */
+export interface ModuleFacts {
+  readonly capabilities: readonly string[];
+  /** By module: the memory that its agents share across threads. */
+  readonly memory: readonly SharedArrayBuffer[];
+}
+
+/** Builds the plan that every thread receives, and allocates the shared memory. */
+export function planMesh(
+  settings: Settings,
+  options: MeshOptions,
+  modules: ModuleFacts,
+  journal: JournalPlan | undefined,
+  trust?: TrustPlan,
+): MeshPlan {
+  const threads = settings.workers + 1;
+  const lanes = planLanes(threads, settings.maxPayloadBytes);
+  const children = options.from?.belongings.flatMap((each) =>
+    each.kind === "child" ? [{ child: each.child, parent: each.parent }] : [],
+  );
+  const plan: MeshPlan = {
+    // Classes are assigned once, here, so that a replacement worker does not spend time on it.
+    topology: { ...topologyFrom(options), classOf: settings.topology.classOf },
+    threads,
+    lanes,
+    bounds: settings.bounds,
+    maxPayloadBytes: settings.maxPayloadBytes,
+    maxDeliveries: settings.maxDeliveries,
+    heartbeatMs: settings.heartbeatMs,
+    supervision: settings.supervision,
+    restart: settings.restart,
+    modules: settings.modules,
+    ...(settings.moduleOf === undefined ? {} : { moduleOf: settings.moduleOf }),
+    moduleOptions: settings.moduleOptions,
+    moduleMemory: modules.memory,
+    capabilities: modules.capabilities,
+    ...(children !== undefined && { children }),
+    seed: settings.seed,
+    values: settings.values,
+    hasNodes: options.nodes !== undefined,
+    predictor: settings.predictor,
+    ...(journal !== undefined && { journal }),
+    ...(trust !== undefined && { trust }),
+    memory: createMemory(
+      settings.topology,
+      threads,
+      lanes,
+      custodyBytesFor(settings, options.custodyBytes !== undefined, options.from, children),
+      settings.predictor,
+      children,
+    ),
+  };
+  const registry = createRegistry(plan.memory.registry, settings.topology.rows);
+  markPrograms(registry, settings, options.agent, topologyFrom(options));
+  return plan;
+}
+
+/** The topology from the options, or else from the cut that the mesh starts from. */
+export function topologyFrom({ topology, from }: MeshOptions): TopologyOptions {
+  return topology ?? from?.topology ?? {};
+}

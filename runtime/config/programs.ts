@@ -1,0 +1,34 @@
+import { PEOPLE } from "../../coordination/impedance-class.ts";
+import type { Registry } from "../../coordination/registry.ts";
+import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { type AgentModules, canBePeople } from "./agent-modules.ts";
+
+/**
+ * Sets `registry.isProgram` for the agents that are not people, whatever label the default class mix gives them.
+ * CLASS_F_HUMAN still means a person where the user chose it: through `topology.classes`, with the `human` or `trace`
+ * kind, or by giving that class a module of its own.
+ */
+export function markPrograms(
+  registry: Registry,
+  { topology, modules, moduleOf }: AgentModules & { readonly topology: Topology },
+  agent: MeshOptions["agent"],
+  given: TopologyOptions,
+): void {
+  if (given.classes !== undefined || given.classOf !== undefined) return;
+  const placeOf = (row: number): number => moduleOf?.[row] ?? 0;
+  const ofMachines = new Set<string>();
+  for (let row = 0; row < topology.agents; row++)
+    if (topology.classOf[row] !== PEOPLE) ofMachines.add(modules[placeOf(row)]);
+  const byClass = choosesByClass(agent);
+  const isProgram = modules.map((url) => !canBePeople(url) && (!byClass || ofMachines.has(url)));
+  for (let row = 0; row < topology.agents; row++)
+    if (isProgram[placeOf(row)]) registry.isProgram[row] = 1;
+  // A spawned child inherits its parent's label.
+  registry.isProgram.fill(1, topology.spawnBase);
+}
+
+function choosesByClass(agent: MeshOptions["agent"]): boolean {
+  if (typeof agent === "function") return agent.length >= 2;
+  return typeof agent === "object" && "CLASS_F_HUMAN" in agent;
+}

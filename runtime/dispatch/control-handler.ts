@@ -1,0 +1,335 @@
+import { inspect } from "node:util";
+import { addressOf } from "../../coordination/address.ts";
+import { OFFLINE, staysDown } from "../../coordination/agent-state.ts";
+import { rowOfRef } from "../../coordination/child-ref.ts";
+import type { Topology } from "../../coordination/topology.ts";
+import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
+import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { EMPTY } from "../../mailbox/mailboxes.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import type { FailureClass } from "../../supervisors/failure-classes.ts";
+import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
+import type { AbortRequest } from "../../actors/messaging/aborts.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+import { outsideAsk } from "../../actors/messaging/inbox.ts";
+import { OperatorRestarts, type RestartRequest } from "../../supervisors/operator-restarts.ts";
+import { type HealRequest, Treatments } from "../../supervisors/healing/repair-handler.ts";
+
+/** A call of one of a behavior's read-only hooks. */
+export type Look =
+  | { readonly hook: "branch"; readonly context: unknown; readonly message: unknown }
+  | { readonly hook: "resend"; readonly messageId: string }
+  | { readonly hook: "provenance"; readonly value: unknown };
+
+/** The snapshot of an agent. */
+export type SavedState = readonly [agent: number, snapshot: unknown];
+
+/** Moves agents to or from this node. */
+interface MoveRequest {
+  readonly verb: "move-in" | "move-out";
+  readonly from: number;
+  readonly to: number;
+  /** The states they start with: this thread's earlier ones, those of a cut, those handed off to it, or none. */
+  readonly states: "own" | "cut" | "given" | "none";
+}
+
+/** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */
+interface StatesRequest {
+  readonly verb: "states";
+  readonly from: number;
+  readonly to: number;
+  readonly isLast: boolean;
+}
+
+/** A control request from main to a shard, or from one thread to another. */
+export type Request =
+  | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
+  | { readonly verb: "inspect" }
+  | RestartRequest
+  | AbortRequest
+  | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
+  | MoveRequest
+  | StatesRequest
+  | {
+      readonly verb: "adopt";
+      readonly from: number;
+      readonly to: number;
+      readonly states: readonly SavedState[];
+    }
+  | { readonly verb: "withdraw"; readonly asks: readonly number[] }
+  | { readonly verb: "kill" | "share-context" }
+  | { readonly verb: "pause" | "resume"; readonly from: number; readonly to: number }
+  | { readonly verb: "look"; readonly look: Look }
+  | { readonly verb: "clock" }
+  | { readonly verb: "disable"; readonly low: number; readonly high: number }
+  | { readonly verb: "quarantine"; readonly reason: string; readonly failure: FailureClass }
+  | { readonly verb: "give-up" }
+  | ({ readonly verb: "heal" } & HealRequest)
+  | { readonly verb: "renew" | "deputise"; readonly thread: number };
+
+/** A shard's description of one of its agents, as text. */
+export interface InspectReply {
+  readonly state: string;
+  readonly children: readonly string[];
+  /** The message of the current turn. */
+  readonly message?: string;
+  readonly waitsFor?: string;
+  /** What the last turn was waiting for when it timed out. */
+  readonly waitedFor?: string;
+  /** The next message in its mailbox. */
+  readonly head?: string;
+}
+
+/** Longest text of a message that is shown. */
+const MAX_MESSAGE_TEXT = 1024;
+/** Longest text of a state that is shown. */
+const MAX_STATE_TEXT = 8192;
+
+/** Agents may only watch, unwatch and abort their own asks; all other requests must come from main. */
+function isOwnBusiness(request: Request, asker: number, topology: Topology): boolean {
+  if (request.verb === "abort") return true;
+  if (request.verb !== "watch" && request.verb !== "unwatch") return false;
+  return rowOfRef(topology, request.watcher) === asker;
+}
+
+/** Carries out CONTROL requests; they travel on the urgent lane and are answered at once, between turns. */
+export class Requests {
+  readonly #dispatcher: Dispatcher;
+  readonly #treatments: Treatments;
+  readonly #restarts: OperatorRestarts;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    this.#treatments = new Treatments(dispatcher);
+    this.#restarts = new OperatorRestarts(dispatcher);
+  }
+
+  onControl(ring: FrameMemory, word: number): void {
+    const { inbox, outbox, ports, view } = this.#dispatcher;
+    const target = ring.words[word + FRAME_TARGET];
+    const asker = ring.words[word + FRAME_SOURCE];
+    const id = ring.doubles[(word >>> 1) + FRAME_OPERATION_F64];
+    try {
+      const request = inbox.decodeAt(ring.words, ring.bytes, word) as Request;
+      if (
+        asker !== view.topology.orchestrator &&
+        !isOwnBusiness(request, asker, this.#dispatcher.view.topology)
+      )
+        throw new Error(`the agent at ${asker} may not order ${request.verb}`);
+      const answer = this.#carryOut(target, request, asker);
+      if (id === 0) return;
+      if (answer instanceof Promise) {
+        answer
+          .catch((error: unknown) => ({ error: String(error) }))
+          .then((value) => {
+            outbox.replyControl(target, asker, id, value);
+            this.#dispatcher.nudge();
+          });
+      } else {
+        outbox.replyControl(target, asker, id, answer);
+      }
+    } catch (error) {
+      ports.log.error({ target, error: String(error) }, "a control request failed");
+      if (id !== 0) outbox.replyControl(target, asker, id, { error: String(error) });
+    }
+  }
+
+  #carryOut(target: number, request: Request, asker: number): unknown {
+    const { agents, turns } = this.#dispatcher;
+    switch (request.verb) {
+      case "watch":
+        agents.watches.watch(request.watcher, request.watched);
+        return undefined;
+      case "unwatch":
+        agents.watches.unwatch(request.watcher, request.watched);
+        return undefined;
+      case "abort":
+        this.#dispatcher.aborts.receive(asker, target, request);
+        return undefined;
+      case "renew":
+        agents.watches.renew(request.thread);
+        return undefined;
+      case "deputise":
+        this.#dispatcher.deputies.assume(request.thread);
+        return undefined;
+      case "heal":
+        return this.#treatments.heal(request);
+      case "share-context":
+        return this.#treatments.share(target);
+      case "give-up":
+        return { adopted: this.#giveUp(target) };
+      case "inspect":
+        return this.#inspect(target);
+      case "restart":
+      case "restart-keeping-state":
+      case "undo-restart":
+        return this.#restarts.carryOut(request);
+      case "join":
+        return this.#join(request.from, request.to);
+      case "leave":
+        for (let agent = request.from; agent < request.to; agent++) agents.leave(agent);
+        return {};
+      case "move-in":
+        return this.#moveIn(request);
+      case "move-out":
+        this.#dispatcher.operations.leave(sectorOf(this.#dispatcher.view.topology, request.from));
+        for (let agent = request.from; agent < request.to; agent++) agents.leave(agent, OFFLINE);
+        return {};
+      case "states":
+        for (let agent = request.from; request.isLast && agent < request.to; agent++)
+          agents.halt(agent);
+        return { states: agents.checkpoints.statesOf(request.from, request.to) };
+      case "adopt":
+        return agents.checkpoints.adoptStates(request.from, request.to, request.states);
+      case "withdraw":
+        return this.#withdraw(target, new Set(request.asks));
+      case "pause":
+        return { suspended: this.#countSuspended(request.from, request.to) };
+      case "resume":
+        for (let agent = request.from; agent < request.to; agent++) turns.wake(agent);
+        return {};
+      case "look":
+        return this.#look(target, request.look);
+      case "clock":
+        return { reading: this.#dispatcher.heart.clockReading(target) ?? null };
+      case "disable": {
+        const { registry } = this.#dispatcher.view;
+        registry.capabilitiesLow[target] &= ~request.low;
+        registry.capabilitiesHigh[target] &= ~request.high;
+        return { disabled: true };
+      }
+      case "kill":
+        return this.#kill(target);
+      case "quarantine":
+        agents.failures.quarantine(target, request.reason, request.failure);
+        return undefined;
+      default:
+        request satisfies never;
+        throw new Error(`unknown request ${inspect(request)}`);
+    }
+  }
+
+  /** Killing a role removes only its holder; another one takes over. */
+  #kill(target: number): { killed: string } {
+    const { agents, roles, view } = this.#dispatcher;
+    const { topology } = view;
+    const kind = kindOf(topology, target);
+    if (kind === "lead") roles.loseLead(clusterOf(topology, target), BY_OPERATOR);
+    else if (kind === "coordinator") roles.loseCoordinator(sectorOf(topology, target), BY_OPERATOR);
+    else agents.failures.kill(target);
+    return { killed: addressOf(topology, target) };
+  }
+
+  /** Has another lead of the sector adopt the cluster, at the request of the breakers or an operator. */
+  #giveUp(lead: number): boolean {
+    const { roles, view } = this.#dispatcher;
+    const cluster = clusterOf(view.topology, lead);
+    return view.seats.adopterOf(cluster) >= 0 || roles.adopt(cluster, "given up by order");
+  }
+
+  /** Only suspended turns can be open here, because requests are handled between turns. */
+  #countSuspended(from: number, to: number): number {
+    let suspended = 0;
+    for (let agent = from; agent < to; agent++)
+      if (this.#dispatcher.agents.cellOf(agent)?.busy === true) suspended++;
+    return suspended;
+  }
+
+  /** Calls a read-only hook on the current state, between turns. */
+  #look(agent: number, look: Look): { readonly found: unknown } | { readonly hookless: true } {
+    const cell = this.#dispatcher.agents.cellOf(agent);
+    if (cell?.alive !== true) return { hookless: true };
+    const { behavior, state } = cell;
+    switch (look.hook) {
+      case "branch":
+        if (behavior.branch === undefined) return { hookless: true };
+        return { found: behavior.branch(state, look.context, look.message) };
+      case "resend":
+        if (behavior.resend === undefined) return { hookless: true };
+        return { found: behavior.resend(state, look.messageId) };
+      case "provenance":
+        if (behavior.provenance === undefined) return { hookless: true };
+        return { found: behavior.provenance(state, look.value) };
+      default:
+        look satisfies never;
+        throw new Error(`unknown hook ${inspect(look)}`);
+    }
+  }
+
+  /** Withdraws these asks: removes them from the mailbox, and ends a turn that is handling one of them. */
+  #withdraw(agent: number, asks: ReadonlySet<number>): unknown {
+    const { agents, inbox, view } = this.#dispatcher;
+    const slot = agents.cellOf(agent)?.slot ?? 0;
+    const running = slot === 0 ? 0 : outsideAsk(view, slot);
+    inbox.withdraw(agent, new Set([...asks].filter((ask) => ask !== running)));
+    if (!asks.has(running)) return { released: false };
+    const ready = agents.renew(agent);
+    return ready === undefined ? { released: true } : ready.then(() => ({ released: true }));
+  }
+
+  #join(from: number, to: number): unknown {
+    const starting: Promise<void>[] = [];
+    for (let agent = from; agent < to; agent++) {
+      const ready = this.#dispatcher.agents.join(agent);
+      if (ready !== undefined) starting.push(ready);
+    }
+    return starting.length === 0 ? {} : Promise.all(starting).then(() => ({}));
+  }
+
+  /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
+  #moveIn({ from, to, states }: MoveRequest): unknown {
+    const { agents, view, belongings } = this.#dispatcher;
+    const starting: Promise<void>[] = [];
+    if (states !== "cut") belongings.forget(from, to);
+    for (let agent = from; agent < to; agent++) {
+      if (states === "none" && agents.cellOf(agent)?.alive !== true)
+        agents.checkpoints.forget(agent);
+      // It was down in the cut, or was isolated for a threat on its previous node.
+      if (staysDown(view.registry, agent)) continue;
+      const ready = states === "cut" ? agents.begin(agent) : agents.join(agent);
+      if (ready !== undefined) starting.push(ready);
+    }
+    const { heart } = this.#dispatcher;
+    const begun = (): object => {
+      heart.refresh(clusterOf(view.topology, from));
+      return {};
+    };
+    return starting.length === 0 ? begun() : Promise.all(starting).then(begun);
+  }
+
+  #inspect(agent: number): InspectReply {
+    const { agents, view } = this.#dispatcher;
+    const cell = agents.cellOf(agent);
+    const children = agents.childrenOf(agent).map((child) => addressOf(view.topology, child));
+    const head = this.#dispatcher.mailboxes.peek(agent);
+    return {
+      state: printed(cell?.state, MAX_STATE_TEXT),
+      children,
+      ...(cell !== undefined && cell.slot !== 0 && { message: this.#messageIn(cell.slot) }),
+      ...(cell?.extras?.waitsFor !== undefined && { waitsFor: cell.extras.waitsFor }),
+      ...(cell?.extras?.waitedFor !== undefined && { waitedFor: cell.extras.waitedFor }),
+      ...(head !== EMPTY && { head: this.#messageIn(head) }),
+    };
+  }
+
+  #messageIn(slot: number): string {
+    const { words, bytes } = this.#dispatcher.view.custody;
+    try {
+      const message = this.#dispatcher.inbox.decodeAt(words, bytes, slot + SLOT_FRAME);
+      return printed(message, MAX_MESSAGE_TEXT);
+    } catch (error) {
+      return `(cannot be read: ${error instanceof Error ? error.message : String(error)})`;
+    }
+  }
+}
+
+function printed(value: unknown, limit: number): string {
+  const text = inspect(value, {
+    depth: 3,
+    maxArrayLength: 20,
+    maxStringLength: 500,
+    breakLength: 100,
+  });
+  return text.slice(0, limit);
+}

@@ -1,0 +1,218 @@
+import { addressOf } from "../../coordination/address.ts";
+import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/agent-state.ts";
+import { FLAG_LOST } from "../../coordination/registry.ts";
+import {
+  FRAME_SEQUENCE_F64,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+} from "../../mailbox/frame.ts";
+import {
+  CONTROL_CURRENT_SLOT,
+  Count,
+  SLOT_DEATHS,
+  SLOT_FRAME,
+  SLOT_LANE,
+  SLOT_POSITION,
+} from "../../mailbox/layout.ts";
+import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+import { SuspectReplay } from "./suspect-replay.ts";
+
+/** How the previous incarnation of a thread ended. */
+export interface Death {
+  /** The thread was killed on request, so no message is to blame. */
+  readonly blameless: boolean;
+  /** Index + 1 of the agent whose turn or `init` ran at that moment; 0 for none. */
+  readonly current: number;
+}
+
+/** The recovered messages of a dead thread, to be delivered once its agents are up again. */
+export interface Estate {
+  /** Puts the surviving messages into the mailboxes, in their order. */
+  redeliver(): void;
+}
+
+/**
+ * Recovers from the thread's previous incarnation, whose exit main has seen: completes or discards its last
+ * publication, rebuilds custody as of its last committed cycle, and finds the messages that may have killed it. Does
+ * nothing for the first incarnation.
+ */
+export function succeed(dispatcher: Dispatcher, death: Death): Estate {
+  const { view, ledger, agents, journal } = dispatcher;
+  const { committed } = ledger;
+  // Before the lanes: no agent may act on a message that the journal does not have.
+  journal?.recover(committed);
+  view.lanes.recoverProducer(committed);
+  view.custody.nextRank = ledger.counts[Count.NEXT_RANK];
+  const found = view.custody.recover(committed);
+  takeOverLanes(dispatcher, found.messages);
+  countAccepted(dispatcher, found.messages);
+  const suspects = death.blameless
+    ? new Set<number>()
+    : findSuspects(dispatcher, found.messages, death.current);
+  const poison = poisonAmong(dispatcher, suspects);
+  dispatcher.belongings.adopt(found.belongings);
+  dispatcher.sends.keep(found.messages);
+  resetRows(dispatcher);
+  dispatcher.outbox.adopt(found.outgoing);
+  agents.checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
+  return {
+    redeliver: () => redeliver(dispatcher, found.messages, suspects, poison, death.current - 1),
+  };
+}
+
+/** Frees the snapshots of children that died with the thread, or the next child in their row would find them. */
+function statesOfTheLiving(
+  dispatcher: Dispatcher,
+  checkpoints: ReadonlyMap<number, number>,
+): ReadonlyMap<number, number> {
+  const { topology } = dispatcher.view;
+  const living = new Map<number, number>();
+  for (const [agent, slot] of checkpoints) {
+    if (agent < topology.spawnBase || dispatcher.belongings.brings(agent)) living.set(agent, slot);
+    else dispatcher.giveBack(slot);
+  }
+  return living;
+}
+
+/** Resets this thread's rows to nothing queued or running. Agents that had ended stay ended. */
+function resetRows(dispatcher: Dispatcher): void {
+  const { registry, placement, topology, thread } = dispatcher.view;
+  for (let row = 0; row < topology.rows; row++) {
+    if (placement[row] !== thread) continue;
+    registry.queueDepth[row] = 0;
+    registry.queueBytes[row] = 0;
+    registry.currentSinceMs[row] = 0;
+    registry.waitsOn[row] = -1;
+    const state = registry.state[row];
+    if (state === NOT_STARTED || isOver(state)) continue;
+    if (row < topology.spawnBase || dispatcher.belongings.brings(row)) {
+      registry.state[row] = OFFLINE;
+      continue;
+    }
+    // A spawned child that was not saved is lost with its parent's state; the parent may spawn another. The flag tells
+    // current and future watchers so, and outlives this thread too.
+    registry.state[row] = STOPPED;
+    registry.flags[row] |= FLAG_LOST;
+  }
+}
+
+/** A frame that reached custody must not be read from its lane again, even if the lane's position was not updated. */
+function takeOverLanes(dispatcher: Dispatcher, messages: readonly number[]): void {
+  const { words } = dispatcher.view.custody;
+  for (const [index, lane] of dispatcher.view.lanes.incoming.entries()) {
+    let accepted = lane.ring.accepted;
+    for (const slot of messages) {
+      if (words[slot + SLOT_LANE] !== lane.id) continue;
+      const position = words[slot + SLOT_POSITION];
+      if (((position - accepted) | 0) > 0) accepted = position;
+    }
+    dispatcher.resumeLane(index, accepted);
+  }
+}
+
+/** Counts the messages that were accepted after the last commit. */
+function countAccepted(dispatcher: Dispatcher, messages: readonly number[]): void {
+  const { view, ledger } = dispatcher;
+  const counted = ledger.counts[Count.NEXT_RANK];
+  for (const slot of messages) {
+    if (view.custody.rankOf(slot) >= counted) ledger.counts[Count.ACCEPTED]++;
+  }
+  ledger.counts[Count.IN_FLIGHT] = messages.length;
+}
+
+/**
+ * The message whose turn, or a consequence of it, was running when the thread died; if none was, the messages of all
+ * suspended turns. Each one's death count rises now, whether or not this thread lives to deliver it.
+ */
+function findSuspects(
+  dispatcher: Dispatcher,
+  messages: readonly number[],
+  current: number,
+): ReadonlySet<number> {
+  const { view } = dispatcher;
+  const { words, doubles } = view.custody;
+  const running = view.control[CONTROL_CURRENT_SLOT];
+  const suspects = new Set<number>();
+  for (const slot of messages) {
+    const agent = words[slot + SLOT_FRAME + FRAME_TARGET];
+    const sequence = doubles[((slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64] % 2 ** 32;
+    const suspended =
+      view.registry.currentSinceMs[agent] > 0 && view.registry.currentMessage[agent] === sequence;
+    if (current === 0 ? !suspended : slot !== running) continue;
+    suspects.add(slot);
+    words[slot + SLOT_DEATHS]++;
+  }
+  return suspects;
+}
+
+/**
+ * The suspects that are not delivered again. Of several that have reached `maxDeliveries` only the one whose turn began
+ * last is: they were replayed one after another ({@link SuspectReplay}). At twice that many deaths all are, so that the
+ * deaths end even if that was the wrong one.
+ */
+function poisonAmong(
+  { view, plan }: Dispatcher,
+  suspects: ReadonlySet<number>,
+): ReadonlySet<number> {
+  const { words } = view.custody;
+  const { maxDeliveries } = plan;
+  const due = [...suspects].filter((slot) => words[slot + SLOT_DEATHS] >= maxDeliveries);
+  if (due.length < 2 || maxDeliveries === 1) return new Set(due);
+  const sinceMs = (slot: number): number =>
+    view.registry.currentSinceMs[words[slot + SLOT_FRAME + FRAME_TARGET]];
+  const latest = due.reduce((a, b) => (sinceMs(b) > sinceMs(a) ? b : a));
+  return new Set(
+    due.filter((slot) => slot === latest || words[slot + SLOT_DEATHS] >= 2 * maxDeliveries),
+  );
+}
+
+function redeliver(
+  dispatcher: Dispatcher,
+  messages: readonly number[],
+  suspects: ReadonlySet<number>,
+  poison: ReadonlySet<number>,
+  culprit: number,
+): void {
+  const { view, ledger, plan, inbox, burials, operations, ports } = dispatcher;
+  const { words } = view.custody;
+  const lastChance = [...suspects]
+    .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
+    .map((slot) => words[slot + SLOT_FRAME + FRAME_TARGET]);
+  if (lastChance.length > 1) new SuspectReplay(dispatcher, lastChance).start();
+  for (const slot of messages) {
+    const at = slot + SLOT_FRAME;
+    words[at + FRAME_TYPE] |= FrameFlag.REDELIVERED << 16;
+    const isOperation = frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION;
+    if (isOperation) operations.slots.recover(slot, ledger.committed);
+    if (suspects.has(slot)) {
+      const deaths = words[slot + SLOT_DEATHS];
+      const agent = isOperation ? culprit : words[at + FRAME_TARGET];
+      const address = addressOf(view.topology, agent);
+      ports.log.warn({ actor: address, deaths }, "worker died while this agent had a turn");
+      if (poison.has(slot)) {
+        if (!isOperation) {
+          burials.bury(slot, DeadLetterCode.POISON);
+          continue;
+        }
+        // Exclude only the agent that crashes on it; its siblings still get the operation.
+        operations.slots.exclude(slot, agent);
+      }
+    }
+    if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.VOLATILE) !== 0) {
+      burials.bury(slot, DeadLetterCode.VOLATILE);
+      continue;
+    }
+    ledger.counts[Count.REDELIVERED]++;
+    if (isOperation) {
+      operations.begin(slot);
+    } else if (!dispatcher.agents.holdForRestore(slot)) {
+      inbox.deliver(slot);
+    }
+  }
+  dispatcher.touch();
+}

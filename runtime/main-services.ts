@@ -1,0 +1,525 @@
+import type { Behavior } from "../api/actor/behavior.ts";
+import type { TellOptions } from "../api/actor/context.ts";
+import type { Clock, Log } from "../api/actor/ports.ts";
+import { REJECTED, type Receipt } from "../api/actor/receipt.ts";
+import type { Target } from "../api/actor/ref.ts";
+import type { BreakerSettings } from "../coordination/breaker-tree.ts";
+import { bitsOf, type CapabilityTable } from "../coordination/capability.ts";
+import { tagOf } from "../coordination/child-ref.ts";
+import type { Kpis } from "../coordination/kpis.ts";
+import type { OperationKind } from "../coordination/operation-record.ts";
+import { RouteTable } from "../coordination/routes.ts";
+import type { GlobalStats } from "../coordination/summary.ts";
+import { controlOf } from "../mailbox/lanes.ts";
+import { CONTROL_EPOCH } from "../mailbox/layout.ts";
+import type { ConflictLog } from "../api/mesh/conflict-log.ts";
+import type { Cut } from "../api/mesh/cut.ts";
+import type { MeshStatus } from "../api/mesh/mesh-api.ts";
+import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
+import type { OperatorOptions } from "../api/mesh/mode-api.ts";
+import { ConflictFacets } from "../conflicts/conflict-facade.ts";
+import { MainDeadLetterHost } from "./dead-letter-host.ts";
+import { isEnclosing } from "../actors/messaging/capability-guard.ts";
+import { resolve } from "../actors/cell.ts";
+import { Dispatcher } from "./dispatch/dispatcher.ts";
+import type { ShardIncident } from "../supervisors/supervision-tree.ts";
+import type { MainSink } from "../actors/messaging/main-sink.ts";
+import { ShardRequests } from "../actors/messaging/control-sender.ts";
+import { Entrance } from "./ingress.ts";
+import { restoreCut } from "../persistence/freeze/cut-restorer.ts";
+import { Freezer } from "../persistence/freeze/freezer.ts";
+import { Population } from "../supervisors/scaling/population.ts";
+import { Scaling } from "../supervisors/scaling/scaling.ts";
+import { countIsolated } from "../inspection/agent-counts.ts";
+import { DeadLetterOffice } from "../inspection/dead-letters.ts";
+import { Incidents } from "../inspection/incidents.ts";
+import { MessageTraces } from "../inspection/message-traces.ts";
+import { StatusReader } from "../inspection/status.ts";
+import type { RunningJournal } from "../persistence/journal/journal.ts";
+import { seededRandom } from "../platform/clock.ts";
+import { warnOfConversion } from "../platform/conversion-warning.ts";
+import type { Later } from "../platform/scheduler.ts";
+import { MeshReader } from "./mesh-reader.ts";
+import { NodeSide } from "../nodes/gateway/node-endpoint.ts";
+import { isolatedIn } from "../nodes/services/handover.ts";
+import { type DelegationPorts, Delegations } from "../operations/tasks/delegations.ts";
+import type { Ended } from "../operations/orchestrator/ended.ts";
+import { Forecasts } from "../operations/orchestrator/forecasts.ts";
+import { Gathers } from "../operations/orchestrator/scatter-gather.ts";
+import { LiveMesh } from "../operations/history/live.ts";
+import { MeshRoutes } from "../operations/orchestrator/mesh-routes.ts";
+import { MeshTasks } from "../operations/tasks/mesh-tasks.ts";
+import { missedQuorumOf } from "../operations/orchestrator/missed-quorum.ts";
+import { OperationHistory } from "../operations/history/operation-history.ts";
+import { OperationJournal } from "../operations/orchestrator/operation-journal.ts";
+import { OperationSpans } from "../operations/history/operation-spans.ts";
+import { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
+import { PastOperations } from "../operations/history/past-operations.ts";
+import { Resends } from "../operations/orchestrator/resends.ts";
+import { Scorekeeper } from "../operations/orchestrator/kpi-recorder.ts";
+import { Selector } from "../operations/orchestrator/selection.ts";
+import { TaskOutlook } from "../operations/tasks/task-forecaster.ts";
+import { approvalFrom, preserverIn } from "./approvals.ts";
+import { type MeshPlan, viewMemory } from "../thread/memory.ts";
+import type { StorePlan } from "../conflicts/store/store-plan.ts";
+import type { FailureWatch } from "../supervisors/safeguards/failure-classifier.ts";
+import { healCircuits } from "../supervisors/healing/heal-circuits.ts";
+import { Interventions } from "../supervisors/healing/admin-actions.ts";
+import { Safeguards } from "../supervisors/safeguards/safeguards.ts";
+import { UsualActsFile } from "../supervisors/safeguards/operator-baseline-file.ts";
+import type { Session } from "../trust/lanes/trust-plan.ts";
+import { UnfinishedOperations } from "../persistence/unfinished-operations.ts";
+import { WorkerLosses } from "../supervisors/worker-supervisor.ts";
+
+/** Hosts the shards: a pool of worker threads, or the simulator. */
+export interface WorkerHost {
+  /** Times the worker of `thread` was replaced. */
+  restartsOf(thread: number): number;
+  /** Terminates a worker deliberately; no agent is blamed. */
+  kill(thread: number, reason: string): void;
+  /** Restarts a worker that failed to start; false when it is in any other state. */
+  revive(thread: number): boolean;
+  /** Terminates a worker; its successor takes over and identifies the agent at fault. */
+  replace(thread: number, reason: string): void;
+}
+
+/** The dependencies of the main thread's services. */
+export interface HeadquartersPorts {
+  readonly plan: MeshPlan;
+  readonly capabilities: CapabilityTable;
+  readonly clock: Clock;
+  readonly later: Later;
+  readonly log: Log;
+  readonly workers: WorkerHost;
+  /** Opens main's signing session; undefined when signing is off. */
+  readonly openSession?: ((epoch: number) => Session) | undefined;
+  /** Directory for persistent data; undefined when nothing is persisted. */
+  readonly dataDir?: string | undefined;
+  /** A database for the conflict log, shared by several nodes. */
+  readonly store?: StorePlan | undefined;
+  /** Circuit breaker thresholds; omitted ones take their defaults. */
+  readonly breakers?: Partial<BreakerSettings>;
+  readonly operators?: OperatorOptions | undefined;
+  /** Opens the conflict log. By default it is in the data directory, or in memory without one. */
+  readonly openConflictLog?: (() => Promise<ConflictLog>) | undefined;
+  /** The journal; undefined when nothing is persisted. */
+  readonly journal?: RunningJournal | undefined;
+  /** Behaviors by module. Main reads their settings but runs no agents. */
+  readonly behaviors?: readonly Behavior[];
+  /** A cut to resume from. */
+  readonly from?: Cut | undefined;
+  /** The mesh shares its sectors with other nodes, and starts with none of them. */
+  readonly hasNodes?: boolean;
+}
+
+/**
+ * Assembles the main thread's services: dispatcher, orchestrator, delegations, dead letters and KPIs. It uses no
+ * threads, timers or event loop directly: `mesh.ts` passes in the real ones, and the simulator its own.
+ */
+export class Headquarters {
+  readonly dispatcher: Dispatcher;
+  readonly gathers: Gathers;
+  readonly selector: Selector;
+  readonly route: MeshRoutes;
+  readonly orchestrator: Orchestrator;
+  readonly unfinished: UnfinishedOperations;
+  readonly delegations: Delegations;
+  readonly scores: Scorekeeper;
+  readonly live: LiveMesh;
+  readonly history: OperationHistory;
+  readonly past: PastOperations;
+  readonly office: DeadLetterOffice;
+  readonly incidents: Incidents;
+  readonly losses: WorkerLosses;
+  readonly reader: MeshReader;
+  readonly interventions: Interventions;
+  readonly freezer: Freezer;
+  /** Freezes the whole mesh, on all nodes if there are several. */
+  standstill: Pick<Freezer, "freeze" | "thaw" | "cut" | "liveCut" | "isFrozen">;
+  readonly scale: Scaling;
+  readonly tasks: MeshTasks;
+  readonly conflicts: ConflictFacets;
+  readonly guards: Safeguards;
+  /** The endpoint for other nodes; undefined on a single node. */
+  readonly nodes: NodeSide | undefined;
+  /** Entry point for outside work, subject to the operating mode. */
+  readonly entrance: Entrance;
+  readonly listeners: MeshListeners = new MeshListeners();
+  readonly statusReader: StatusReader;
+  /** True once main's duty cycle has stopped. */
+  halted = false;
+  readonly #clock: Clock;
+  readonly requests: ShardRequests;
+  readonly #resends: Resends;
+  #state: MeshStatus["state"] = "starting";
+  /** The cut to resume from; cleared once its operations have been resumed. */
+  #from: Cut | undefined;
+  /** The cut that this node starts from together with other nodes. */
+  readonly sharedCut: Cut | undefined;
+
+  constructor(outside: HeadquartersPorts) {
+    const { plan, capabilities, clock, later, log, workers, from, journal } = outside;
+    this.#clock = clock;
+    this.#from = from;
+    const isShared = outside.hasNodes === true && journal?.cut === undefined;
+    if (isShared) this.sharedCut = from;
+    if (from !== undefined) restoreCut(plan, from, clock.nowMs(), isShared);
+    // Main has a single incarnation. Ids start with the epoch, and 0 is not a valid id.
+    const epoch = ++controlOf(plan.memory.control, 0)[CONTROL_EPOCH];
+    const view = viewMemory(plan, 0, epoch);
+    const random = seededRandom(plan.seed);
+    const session = outside.openSession?.(epoch);
+    const warn = (text: string): void => warnOfConversion(plan, text);
+    const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
+    const dispatcher = new Dispatcher(plan, view, main);
+    this.dispatcher = dispatcher;
+    this.requests = new ShardRequests(dispatcher, () => this.halted);
+    this.gathers = new Gathers(dispatcher);
+    this.nodes = outside.hasNodes === true ? this.#nodeSide(outside) : undefined;
+    this.#resends = new Resends(dispatcher, this.gathers);
+    this.selector = new Selector(view.topology, view.registry, capabilities, view.routes);
+    const routes = new RouteTable(view.routes, view.topology);
+    this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());
+    // With several nodes, the routes come from the shared configuration instead.
+    if (from !== undefined && !isShared) this.route.adopt(from.routes);
+    const ports = {
+      dispatcher,
+      forecasts: new Forecasts(plan, view, outside.behaviors ?? []),
+      random,
+      later,
+      isRunning: () => this.isRunning,
+      selector: this.selector,
+      contradicted: (liars: Parameters<FailureWatch["contradicted"]>[0]) =>
+        this.guards.failures.contradicted(liars),
+    };
+    this.scores = new Scorekeeper(clock.nowMs());
+    this.live = new LiveMesh(view, this.gathers, this.scores, clock);
+    this.history = new OperationHistory(view, this.gathers, clock);
+    this.past = this.#watchOperations(outside);
+    this.listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
+    const scoreAnswers: DelegationPorts["scoreAnswers"] = (kind, answers, elapsedMs) =>
+      this.scores.answers(kind, answers, clock.nowMs(), elapsedMs);
+    this.delegations = new Delegations({ ...ports, scoreAnswers });
+    const operations = journal && new OperationJournal(dispatcher, journal);
+    this.orchestrator = new Orchestrator({
+      ...ports,
+      journal: operations,
+      isRunning: () => this.#mayOperate(),
+      standsStill: () => this.isRunning && this.freezer.standsStill,
+      admit: (wish, work) => this.guards.modes.run(wish, work),
+      gathers: this.gathers,
+      ended: (gather) => {
+        this.guards.failures.gathered(gather);
+        this.#resends.ended(gather);
+      },
+      capabilityBits: (names) => bitsOf(capabilities, names),
+      score: (kind, attempts, othersSkipped) => this.#score(kind, attempts, othersSkipped),
+      scoreAnswers,
+    });
+    this.unfinished = new UnfinishedOperations(dispatcher, this.orchestrator, operations);
+    this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
+    this.office = new DeadLetterOffice(new MainDeadLetterHost(this));
+    if (!isShared) this.office.restore(from?.deadLetters ?? [], false);
+    this.statusReader = new StatusReader(plan, view, workers, clock);
+    this.losses = new WorkerLosses({
+      dispatcher,
+      incidents: this.incidents,
+      listeners: this.listeners,
+      redelivered: (thread) => this.statusReader.redelivered(thread),
+      replace: (thread, reason) => workers.replace(thread, reason),
+    });
+    this.reader = new MeshReader(view, capabilities, this.selector, this.statusReader);
+    this.interventions = this.#intervene(outside);
+    this.freezer = this.#freezing(outside);
+    this.standstill = this.freezer;
+    this.scale = this.#scaling(outside, routes);
+    this.tasks = this.#meshTasks(outside, ports.forecasts);
+    this.conflicts = this.#facetsOfConflicts(outside);
+    this.guards = this.#safeguards(outside, routes);
+    if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
+    const { selector, orchestrator, gathers, delegations } = this;
+    const parts = { modes: this.guards.modes, spans: dispatcher.spans };
+    this.entrance = new Entrance({ ...parts, selector, orchestrator, gathers, delegations });
+  }
+
+  traces(): MessageTraces {
+    return new MessageTraces(this.dispatcher.view, {
+      operation: async (id, options) => this.history.trace(id, options),
+      history: (limit) => this.past.list(limit),
+    });
+  }
+
+  /** Must run after `live` is created, because it reads each operation's result from there. */
+  #watchOperations({ store }: HeadquartersPorts): PastOperations {
+    const { spans, view } = this.dispatcher;
+    const past = new PastOperations(this.live, () => this.conflicts, store !== undefined);
+    this.gathers.watch(past);
+    this.gathers.watch(new OperationSpans(spans, view.topology));
+    return past;
+  }
+
+  #nodeSide(outside: HeadquartersPorts): NodeSide {
+    const { dispatcher, gathers, requests } = this;
+    const onPopulation = (): void => this.scale.population.learned();
+    return new NodeSide({ ...outside, dispatcher, gathers, requests, onPopulation });
+  }
+
+  #meshTasks({ capabilities, later }: HeadquartersPorts, forecasts: Forecasts): MeshTasks {
+    const { dispatcher, selector, delegations, requests } = this;
+    const { view } = dispatcher;
+    const { book } = delegations;
+    const outAt = (agent: number): number => delegations.outAt(agent);
+    const outlook = new TaskOutlook({ view, selector, forecasts, capabilities, outAt });
+    return new MeshTasks({ dispatcher, book, outlook, capabilities, requests, later });
+  }
+
+  #freezing({ dataDir, later }: HeadquartersPorts): Freezer {
+    return new Freezer({
+      dispatcher: this.dispatcher,
+      interventions: this.interventions,
+      dataDir,
+      later,
+      mayThaw: () => this.guards.threats.mayThaw(),
+      mainsShare: () => ({
+        routes: this.route.list(),
+        gathers: this.gathers.carried(),
+        guards: this.guards.carried(),
+        deadLetters: this.office.records(),
+      }),
+      state: () => this.#state,
+      become: (state) => this.become(state),
+      listeners: this.listeners,
+    });
+  }
+
+  #scaling({ from, journal, later }: HeadquartersPorts, routes: RouteTable): Scaling {
+    const { dispatcher, freezer, gathers, requests } = this;
+    const isRunning = (): boolean => this.isRunning;
+    const population = new Population({
+      view: dispatcher.view,
+      routes,
+      file: journal?.population,
+      isOfCut: from !== undefined && journal?.cut === undefined,
+      changed: () => this.selector.forgetEveryone(),
+      later,
+      isRunning,
+    });
+    return new Scaling({
+      dispatcher,
+      population,
+      requests,
+      later,
+      mustGo: (what) => freezer.mustGo(what),
+      isFrozen: () => freezer.standsStill,
+      isRunning,
+      inFlight: () => this.statusReader.inFlight(),
+      oldestOperationMs: () => gathers.oldestMs,
+    });
+  }
+
+  /** Administrative actions on agents, roles and workers. */
+  #intervene({ capabilities, workers }: HeadquartersPorts): Interventions {
+    return new Interventions({
+      dispatcher: this.dispatcher,
+      status: this.statusReader,
+      capabilities,
+      isHalted: () => this.halted,
+      pool: workers,
+      workers: () => this.status().workers,
+      deadLetters: this.office,
+      circuits: () => healCircuits(this.guards.circuits),
+      recovered: (endedMs, ms, scope) => this.scores.recovered(endedMs, ms, scope),
+      mustGo: (what) => this.freezer.mustGo(what),
+    });
+  }
+
+  #safeguards(outside: HeadquartersPorts, routes: RouteTable): Safeguards {
+    return new Safeguards({
+      dispatcher: this.dispatcher,
+      routes,
+      log: outside.log,
+      listeners: this.listeners,
+      onIncident: (incident) => this.incidents.add(incident),
+      breakers: outside.breakers ?? {},
+      later: outside.later,
+      freeze: () => this.standstill.freeze(),
+      standsStill: () => this.standstill.isFrozen,
+      isRunning: () => this.isRunning,
+      replace: (thread, reason) => outside.workers.kill(thread, reason),
+      usual: outside.dataDir === undefined ? undefined : new UsualActsFile(outside.dataDir),
+      operators: {
+        approve: (request) => approvalFrom(this.conflicts.inbox, request),
+        // Without a data directory the state cannot be preserved, and the mode reports that.
+        ...(outside.dataDir !== undefined && { preserve: preserverIn(outside.dataDir, this) }),
+        ...outside.operators,
+      },
+    });
+  }
+
+  #facetsOfConflicts(outside: HeadquartersPorts): ConflictFacets {
+    const { dataDir, store, clock, later, log, capabilities, openConflictLog: openLog } = outside;
+    const { dispatcher, interventions } = this;
+    return new ConflictFacets({
+      dataDir,
+      store,
+      later,
+      openLog,
+      view: dispatcher.view,
+      nowMs: () => clock.nowMs(),
+      incidents: this.incidents,
+      lines: log,
+      mayBegin: (priority) => this.#state === "running" && this.guards.modes.letsBegin(priority),
+      holds: this.route,
+      capabilities,
+      request: (target, request, timeoutMs) => interventions.request(target, request, timeoutMs),
+      signal: (target, signal) => {
+        dispatcher.nowMs = clock.nowMs();
+        dispatcher.outbox.signal(dispatcher.view.topology.orchestrator, target, signal);
+        dispatcher.nudge();
+      },
+      tell: (to, message, priority) => this.tell(to, message, { priority, durable: !!dataDir }),
+      resend: (operation, agent, promised) => {
+        dispatcher.nowMs = clock.nowMs();
+        return this.#resends.again(operation, agent, promised);
+      },
+      delegate: (task, options) => this.delegations.delegate(task, options),
+    });
+  }
+
+  /** Counts an operation that has ended, and reports it if it missed its quorum. */
+  #score(kind: OperationKind, attempts: readonly Ended[], othersSkipped: number): void {
+    this.scores.operation(kind, attempts, othersSkipped);
+    const missed = missedQuorumOf(kind, attempts);
+    if (missed !== undefined) this.listeners.emit("quorumMissed", missed);
+  }
+
+  #sink(): MainSink {
+    return {
+      onReport: (ring, word) => this.gathers.onReport(ring, word),
+      onResponse: (agent, operation, trinary, value) =>
+        this.gathers.onResponse(agent, operation, trinary, value),
+      onIncidents: (incidents) => {
+        for (const incident of incidents as readonly ShardIncident[])
+          this.incidents.add(this.guards.take(incident));
+      },
+      onSilence: (agent, waitedMs) => this.guards.failures.silent(agent, waitedMs),
+      onDeadLetter: (...letter) => this.office.receive(...letter),
+      onConflict: (agent, news) => {
+        this.scale.conflicted(agent);
+        this.conflicts.receive(agent, news);
+      },
+    };
+  }
+
+  /** Resumes the unfinished operations of the starting cut and of the journal. */
+  goOn(): void {
+    const from = this.#from;
+    this.#from = undefined;
+    const isFirst = this.sharedCut === undefined || this.guards.modes.leads();
+    this.unfinished.goOn(isFirst ? from : undefined, this.#clock.nowMs());
+    if (this.sharedCut === undefined) return;
+    this.#guardAsIn(this.sharedCut);
+    // Only one node restores them; otherwise each letter could be replayed once per node.
+    if (isFirst) this.office.restore(this.sharedCut.deadLetters ?? [], true);
+  }
+
+  /**
+   * Restores the cut's safeguards. Each node opens its own circuit breakers. The orchestrator's node takes the threats,
+   * except isolations, which come from the shared configuration.
+   */
+  #guardAsIn(cut: Cut): void {
+    const { guards } = cut;
+    if (guards === undefined) return;
+    const leads = this.guards.modes.leads();
+    const isOurs = (target: string): boolean => {
+      const sector = this.nodes?.sectorOf(target) ?? -1;
+      return sector < 0 ? leads : this.nodes?.isHere(sector) === true;
+    };
+    const circuits = guards.circuits.filter(({ target }) => isOurs(target));
+    const isolated = isolatedIn(cut).map(({ subject }) => subject);
+    const threats = guards.threats.filter(({ subject }) => leads && !isolated.includes(subject));
+    this.guards.adopt({ circuits, threats, suspended: leads ? guards.suspended : [] });
+  }
+
+  get state(): MeshStatus["state"] {
+    return this.#state;
+  }
+
+  /** Whether the mesh accepts commands: true until it begins to stop. */
+  get isRunning(): boolean {
+    return this.#state !== "stopping" && this.#state !== "stopped";
+  }
+
+  #mayOperate(): boolean {
+    if (this.isRunning) this.freezer.mustGo("operation");
+    return this.#state === "running" || this.#state === "starting";
+  }
+
+  become(state: MeshStatus["state"]): void {
+    this.#state = state;
+    this.listeners.emit("state", state);
+    if (state === "running") this.conflicts.goOn();
+  }
+
+  /** Periodic housekeeping; called about once a second. */
+  tick(): void {
+    this.office.tick();
+    this.conflicts.tick();
+    const { agents, messages } = this.statusReader.read(this.#state, this.stats());
+    this.scores.tick(this.#clock.nowMs(), agents.active / agents.total, messages.conflicts);
+    const [background, normal, high] = messages.shed;
+    const { total } = this.office.summary();
+    const dropped = total["mailbox-full"] + total["dropped-oldest"];
+    const traffic = { sent: messages.sent, shed: background + normal + high, dropped };
+    if (this.#state !== "running") return;
+    this.statusReader.look();
+    const active = Math.min(agents.total, agents.active + (this.nodes?.inTransit() ?? 0));
+    this.guards.tick(active, agents.total, traffic);
+  }
+
+  stats(): GlobalStats {
+    return this.reader.stats(this.#clock.nowMs());
+  }
+
+  status(): MeshStatus {
+    const status = this.statusReader.read(this.#state, this.stats());
+    const lastCascadeMs = this.scores.sinceCascadeMs(this.#clock.nowMs());
+    const isolatedAgents = countIsolated(this.dispatcher.view);
+    return {
+      ...status,
+      mode: this.guards.modes.mode,
+      ...(isolatedAgents > 0 && { isolatedAgents }),
+      conflictsLastHour: this.scores.conflictsLastHour(status.messages.conflicts),
+      ...(lastCascadeMs !== undefined && { lastCascadeMs }),
+      ...(this.freezer.frozen.length > 0 && { frozen: this.freezer.frozen }),
+      store: this.conflicts.storeStatus(),
+      ...(!this.guards.threats.isClear && { threats: this.guards.threats.status() }),
+    };
+  }
+
+  kpis(): Kpis {
+    return this.scores.kpis(this.#clock.nowMs());
+  }
+
+  /** Sends a message from outside the mesh. */
+  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
+    if (!this.isRunning || !this.guards.modes.admits(options?.priority ?? 1)) return REJECTED;
+    const { dispatcher } = this;
+    dispatcher.nowMs = this.#clock.nowMs();
+    const { orchestrator } = dispatcher.view.topology;
+    const index = resolve(dispatcher, target);
+    const way = isEnclosing(options) ? dispatcher.admittance : dispatcher.outbox;
+    const receipt = dispatcher.spans.telling(index, () =>
+      way.tell(
+        orchestrator,
+        index,
+        message,
+        options as TellOptions,
+        undefined,
+        tagOf(dispatcher.view.topology, target),
+      ),
+    );
+    dispatcher.nudge();
+    return receipt;
+  }
+}

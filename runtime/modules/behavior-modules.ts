@@ -1,0 +1,128 @@
+import { isMainThread } from "node:worker_threads";
+import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Topology } from "../../coordination/topology.ts";
+import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
+import { type Breeds, breedKey, type Origin } from "../../actors/resource-snapshots.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { enableSourceMaps, loadErrorText } from "../../platform/load-error.ts";
+import { createLog } from "../../platform/log.ts";
+import { exportsOf } from "../../platform/module-exports.ts";
+import { loadTypeScript } from "../../platform/source-loader.ts";
+import type { AgentModules } from "../config/agent-modules.ts";
+
+/** Creates a thread's behaviors. Rejects with MeshError when a module cannot be imported or has no behavior. */
+export async function loadBehaviors(
+  { modules, moduleOptions }: Omit<AgentModules, "moduleOf">,
+  hostOf: (place: number) => AgentHost,
+): Promise<readonly Behavior[]> {
+  return Promise.all(
+    modules.map((url, place) => loadBehavior(url, moduleOptions[place], hostOf(place))),
+  );
+}
+
+/** A module as main sees it: its exports, its behavior's settings and its shared memory. */
+export interface MainModule {
+  readonly module: AgentModule;
+  readonly behavior: Behavior;
+  readonly shared: SharedArrayBuffer;
+}
+
+/** Loads a module for a thread that runs no agent: `configure` is not called. */
+export async function readBehavior(
+  url: string,
+  options: unknown,
+  topology: Topology,
+  threads: number,
+): Promise<MainModule> {
+  const module = await importModule(url);
+  const shared = new SharedArrayBuffer(module.sharedBytes?.(options, topology, threads) ?? 0);
+  const call = (): Promise<never> => Promise.reject(new MeshError("MESH_NO_DESK", NO_DESK));
+  // Silent, because the agents log the same lines on their own threads.
+  const log = createLog({ level: "silent", file: undefined, thread: "main" });
+  const host = { thread: 0, topology, clock: systemClock, log, shared, call };
+  return { module, behavior: behaviorOf(url, module, options, host), shared };
+}
+
+const NO_DESK = "main runs no agents, and answers none of its own calls";
+
+/** Imports and configures a module, and creates its behavior. */
+export async function loadBehavior(
+  url: string,
+  options: unknown,
+  host: AgentHost,
+): Promise<Behavior> {
+  const module = await importModule(url);
+  try {
+    await module.configure?.(options);
+  } catch (cause) {
+    if (cause instanceof MeshError) throw cause;
+    const reason = loadErrorText(cause);
+    throw new MeshError("MESH_AGENT_MODULE", `agent: configure of ${url} threw: ${reason}`, {
+      cause,
+    });
+  }
+  return behaviorOf(url, module, options, host);
+}
+
+/** Catalogs every behavior that the modules export, so that a child can be recreated on another thread. */
+export async function loadBreeds(urls: readonly string[]): Promise<Breeds> {
+  const origins = new Map<Behavior, Origin>();
+  const behaviors = new Map<string, Behavior>();
+  for (const [module, url] of urls.entries()) {
+    for (const [name, value] of Object.entries(await importModule(url))) {
+      if (!isBehavior(value)) continue;
+      behaviors.set(breedKey({ module, name }), value);
+      // A behavior that several modules export can be loaded from any of them.
+      if (!origins.has(value)) origins.set(value, { module, name });
+    }
+  }
+  return { origins, behaviors };
+}
+
+/** Preloads modules. Import errors are ignored here; {@link loadBehaviors} reports them. */
+export async function importAhead(urls: readonly string[]): Promise<void> {
+  await Promise.allSettled(urls.map(importModule));
+}
+
+async function importModule(url: string): Promise<AgentModule> {
+  // Not on main, where the host program decides how its stack traces look.
+  if (!isMainThread) enableSourceMaps();
+  try {
+    if (/\.[mc]?ts$/.test(new URL(url).pathname)) await loadTypeScript();
+    return exportsOf(await import(url)) as AgentModule;
+  } catch (cause) {
+    throw new MeshError(
+      "MESH_AGENT_MODULE",
+      `agent: cannot import ${url}: ${loadErrorText(cause)}${cureOf(cause)}`,
+      { cause },
+    );
+  }
+}
+
+/** Node's errors for `import`, `export` and `import.meta` in a file that it treats as CommonJS. */
+const ES_SYNTAX = /outside a module$|^Unexpected token 'export'$/;
+
+/** A hint for an ES module inside a CommonJS package, which is what `npm init` creates. */
+function cureOf(cause: unknown): string {
+  if (!(cause instanceof SyntaxError) || !ES_SYNTAX.test(cause.message)) return "";
+  return '; its package.json does not say "type": "module": npm pkg set type=module';
+}
+
+function behaviorOf(url: string, module: AgentModule, options: unknown, host: AgentHost): Behavior {
+  const behavior = module.createAgent?.(options, host) ?? module.default;
+  if (!isBehavior(behavior)) {
+    throw new MeshError(
+      "MESH_AGENT_MODULE",
+      `agent: expected ${url} to export a behavior by default (defineAgent({ init, receive }))`,
+    );
+  }
+  // A module need not use `defineAgent`.
+  checkOnFailure(behavior);
+  return behavior;
+}
+
+function isBehavior(value: unknown): value is Behavior {
+  const { init, receive } = (value ?? {}) as Partial<Behavior>;
+  return typeof init === "function" && typeof receive === "function";
+}

@@ -1,0 +1,85 @@
+/**
+ * What main needs to know of the agent modules before the workers start. A user's module is read on a short-lived
+ * thread: on main, its timers and sockets would keep the process alive after the mesh has stopped, and importing the
+ * program's own file would wait for its top-level await, which waits for the mesh.
+ */
+import { realpathSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { TopologyOptions } from "../../coordination/topology.ts";
+import { isReadyMade } from "../config/agent-modules.ts";
+import type { Settings } from "../config/options.ts";
+import { type MainModule, readBehavior } from "./behavior-modules.ts";
+import { type ModuleOutline, tryModules } from "./reload-preflight.ts";
+
+/** If the program's own file has not finished evaluating after this long, it is awaiting the mesh, ms. */
+const PROGRAM_MS = 2_000;
+
+/** The modules by index. Rejects with MeshError when one cannot be loaded or has no behavior. */
+export async function surveyModules(
+  { modules, moduleOptions, topology, workers }: Settings,
+  shape: TopologyOptions,
+  signal?: AbortSignal,
+): Promise<readonly MainModule[]> {
+  const threads = workers + 1;
+  const all = modules.map((url, place) => ({ url, options: moduleOptions[place] }));
+  const users = all.filter(({ url }) => !isReadyMade(url));
+  const outlines =
+    users.length === 0
+      ? []
+      : await tryModules({ modules: users, topology: shape, threads }, signal);
+  const outlineOf = new Map(users.map((module, i) => [module, outlines[i]]));
+  return Promise.all(
+    all.map((module) => {
+      const { url, options } = module;
+      const outline = outlineOf.get(module);
+      if (outline === undefined) return readBehavior(url, options, topology, threads);
+      const hook = outline.attends ? "attend" : outline.hooks.find((name) => name === "weigh");
+      const isProgram = isProgramFile(url);
+      // An OpenTelemetry SDK belongs to its thread, so main has to import a module that registers one.
+      if (hook === undefined && (isProgram || !outline.registersTelemetry)) return standIn(outline);
+      const read = readBehavior(url, options, topology, threads);
+      return isProgram ? unlessAwaiting(read, url, hook) : read;
+    }),
+  );
+}
+
+/** A stub with the outline's settings. Its hooks are present but throw, because they run on workers only. */
+function standIn({ settings, hooks, sharedBytes }: ModuleOutline): MainModule {
+  const elsewhere = (name: string) => (): never => {
+    throw new Error(`the hook ${name} of an agent cannot run on the main thread`);
+  };
+  const behavior = {
+    ...settings,
+    ...Object.fromEntries(hooks.map((name) => [name, elsewhere(name)])),
+  };
+  return {
+    module: {},
+    behavior: behavior as unknown as Behavior,
+    shared: new SharedArrayBuffer(sharedBytes),
+  };
+}
+
+function isProgramFile(url: string): boolean {
+  try {
+    return realpathSync(fileURLToPath(url)) === realpathSync(process.argv[1]);
+  } catch {
+    // The module or the program is not a file.
+    return false;
+  }
+}
+
+function unlessAwaiting(
+  read: Promise<MainModule>,
+  url: string,
+  hook?: string,
+): Promise<MainModule> {
+  return new Promise((resolve, reject) => {
+    const text =
+      `agent: ${url} is the program itself and has \`${hook}\`, which the main thread cannot import during its ` +
+      "top-level await; move the agent to its own file, or call createMesh from an async function";
+    const timer = setTimeout(() => reject(new MeshError("MESH_AGENT_MODULE", text)), PROGRAM_MS);
+    read.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}

@@ -1,0 +1,65 @@
+/** The thread on which a module is loaded first, so that its side effects reach no other thread. */
+import { parentPort, workerData } from "node:worker_threads";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { describeError } from "../../api/actor/error-details.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { createTopology } from "../../coordination/topology.ts";
+import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import { openTelemetry } from "../../platform/telemetry.ts";
+import { readBehavior } from "./behavior-modules.ts";
+import type { ModuleOutline, Trial, TrialAnswer } from "./reload-preflight.ts";
+
+async function load({ modules, topology: shape, threads }: Trial): Promise<TrialAnswer> {
+  try {
+    const topology = createTopology(shape);
+    const hadTelemetry = (await openTelemetry()) !== undefined;
+    const loaded = await Promise.all(
+      modules.map(({ url, options }) => readBehavior(url, options, topology, threads)),
+    );
+    // Let an unhandled rejection in the module end the thread.
+    await turnOfEventLoop();
+    const registersTelemetry = !hadTelemetry && (await openTelemetry()) !== undefined;
+    const outlines = loaded.map(({ module, behavior, shared }) => ({
+      ...membersOf(behavior),
+      sharedBytes: shared.byteLength,
+      attends: module.attend !== undefined,
+      registersTelemetry,
+    }));
+    return { outlines };
+  } catch (thrown) {
+    const field = thrown instanceof InvalidOptionError ? thrown.field : undefined;
+    const message = thrown instanceof MeshError ? thrown.message : undefined;
+    return { error: describeError(thrown), message, field };
+  }
+}
+
+/** A behavior's settings and hooks, including those inherited from its class. */
+function membersOf(behavior: Behavior): Pick<ModuleOutline, "settings" | "hooks"> {
+  const names = new Set<string>();
+  for (
+    let each = behavior;
+    each !== null && each !== Object.prototype;
+    each = Object.getPrototypeOf(each)
+  )
+    for (const name of Object.getOwnPropertyNames(each)) names.add(name);
+  names.delete("constructor");
+  const settings: Record<string, unknown> = {};
+  const hooks: string[] = [];
+  for (const name of names) {
+    const value: unknown = Reflect.get(behavior, name);
+    if (typeof value === "function") hooks.push(name);
+    else if (isCloneable(value)) settings[name] = value;
+  }
+  return { settings, hooks };
+}
+
+function isCloneable(value: unknown): boolean {
+  try {
+    structuredClone(value);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+parentPort?.postMessage({ meshTrial: await load(workerData.meshTrial as Trial) });

@@ -1,0 +1,103 @@
+import { fileURLToPath } from "node:url";
+import { formatError } from "../../api/actor/error-details.ts";
+import { indexOfAddress } from "../../coordination/address.ts";
+import { sectorsOfShard } from "../../coordination/placement.ts";
+import type { Topology } from "../../coordination/topology.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { MeshPlan } from "../../thread/memory.ts";
+
+/** Subscriptions to a mesh's failures; each returns an unsubscribe function. */
+export interface Failures {
+  readonly onIncident: (listener: (incident: Incident) => void) => () => void;
+  /** Reports workers that were lost other than by a deliberate kill. */
+  readonly onLost: (listener: (thread: number, reason: string) => void) => () => void;
+}
+
+/** Watches a new module version for its first failure, in one of its agents or in a worker that runs it. */
+export class VersionWatch {
+  readonly #place: number;
+  readonly #plan: MeshPlan;
+  readonly #topology: Topology;
+  /** Threads that run the new version. */
+  readonly #changed = new Set<number>();
+  readonly #failed: Promise<string>;
+  readonly #ends: readonly (() => void)[];
+
+  /** `onFailure` is called synchronously, before a lost worker has a successor. */
+  constructor(
+    place: number,
+    url: string,
+    plan: MeshPlan,
+    topology: Topology,
+    { onIncident, onLost }: Failures,
+    onFailure: () => void,
+  ) {
+    this.#place = place;
+    this.#plan = plan;
+    this.#topology = topology;
+    let fail = (_why: string): void => {};
+    this.#failed = new Promise((resolve) => {
+      fail = (why) => {
+        onFailure();
+        resolve(why);
+      };
+    });
+    this.#ends = [
+      onIncident((incident) => {
+        if (this.#isOfIts(incident) || isStrayIn(url, incident))
+          fail(`${incident.subject}: ${incident.error}`);
+      }),
+      onLost((thread, reason) => {
+        if (!this.#runsAt(thread)) return;
+        // A worker that had not switched died with the old version, and its successor starts with the new one.
+        if (this.#changed.has(thread)) fail(`worker-${thread} was lost: ${reason}`);
+        this.#changed.add(thread);
+      }),
+    ];
+  }
+
+  /** Records that a thread has switched versions. */
+  changed(thread: number): void {
+    this.#changed.add(thread);
+  }
+
+  /** The first failure within `windowMs` from now; undefined when there is none. */
+  async first(windowMs: number): Promise<string | undefined> {
+    let timer: NodeJS.Timeout | undefined;
+    const over = new Promise<undefined>((resolve) => {
+      timer = setTimeout(resolve, windowMs, undefined);
+    });
+    const why = await Promise.race([this.#failed, over]);
+    clearTimeout(timer);
+    return why;
+  }
+
+  close(): void {
+    for (const end of this.#ends) end();
+  }
+
+  #isOfIts({ subject, class: failure, decision }: Incident): boolean {
+    const hasFailed =
+      failure === "AGENT_CRASH" || decision === "replace-worker" || decision === "rollback";
+    if (!hasFailed) return false;
+    const agent = indexOfAddress(this.#topology, subject);
+    if (agent < 0 || agent >= this.#topology.agents) return false;
+    return (this.#plan.moduleOf?.[agent] ?? 0) === this.#place;
+  }
+
+  /** Whether the thread has agents of the module. */
+  #runsAt(thread: number): boolean {
+    const { moduleOf, threads } = this.#plan;
+    if (moduleOf === undefined) return true;
+    const { sectors, agentsPerSector } = this.#topology;
+    const { from, to } = sectorsOfShard(sectors, threads - 1, thread);
+    return moduleOf.subarray(from * agentsPerSector, to * agentsPerSector).includes(this.#place);
+  }
+}
+
+/** Whether the incident is an unhandled error whose stack names this version's file. */
+function isStrayIn(url: string, { decision, exception }: Incident): boolean {
+  if (decision !== "continue" || exception === undefined) return false;
+  const trace = formatError(exception);
+  return trace.includes(url) || trace.includes(fileURLToPath(url));
+}

@@ -1,0 +1,39 @@
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { AgentDesk } from "../../api/mesh/agent-api.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { MainModule } from "../modules/behavior-modules.ts";
+
+/** The main-thread services of the agent modules, one per module. They are open while the mesh runs. */
+export class AgentDesks {
+  /** The services by module. Calls that agents make before they open wait for this promise. */
+  readonly opened: Promise<readonly AgentDesk[]>;
+  readonly #modules: readonly MainModule[];
+  readonly #options: readonly unknown[];
+  readonly #log: Log;
+  readonly #clock: Clock;
+  #desks: readonly AgentDesk[] = [];
+  #open: (desks: readonly AgentDesk[]) => void = () => {};
+
+  constructor(modules: readonly MainModule[], options: readonly unknown[], log: Log, clock: Clock) {
+    this.#log = log;
+    this.#clock = clock;
+    this.#modules = modules;
+    this.#options = options;
+    this.opened = new Promise((resolve) => {
+      this.#open = resolve;
+    });
+  }
+
+  open(mesh: Mesh): void {
+    const host = { log: this.#log, clock: this.#clock };
+    this.#desks = this.#modules.map(
+      ({ module, shared }, place) =>
+        module.attend?.(mesh, this.#options[place], { ...host, module: place, shared }) ?? {},
+    );
+    this.#open(this.#desks);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#desks.map((desk) => desk.close?.()));
+  }
+}

@@ -1,0 +1,254 @@
+import type { Behavior } from "../../api/actor/behavior.ts";
+import type { Clock } from "../../api/actor/ports.ts";
+import { lieDown } from "../../mailbox/doorbell.ts";
+import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { Dispatcher } from "../dispatch/dispatcher.ts";
+import { Estate } from "../../operations/sector/custody-reader.ts";
+import type { MainSink } from "../../actors/messaging/main-sink.ts";
+import { seededRandom, systemClock } from "../../platform/clock.ts";
+import { afterMicrotasks } from "../../platform/scheduler.ts";
+import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
+import { Gathers } from "../../operations/orchestrator/scatter-gather.ts";
+import { barePlan } from "../config/bare-plan.ts";
+import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
+import { CAST, LINES } from "./warmup-behaviors.ts";
+import { bootShard } from "./shard-boot.ts";
+
+/** Number of timed operations after which V8 has compiled their code path. */
+const OPERATIONS = 40;
+/** Number of takeovers after which V8 has compiled the recovery path, up to the answers of all agents. */
+const SUCCESSIONS = 12;
+/** Earlier takeovers with only a few agents. They exercise every branch before anything is compiled. */
+const WALKS = 10;
+/** Sectors per worker. The second worker never runs; it exists so that some agents are on another thread. */
+const SECTORS = 2;
+const WORKERS = 2;
+const CLUSTERS = 5;
+const AGENTS_A_CLUSTER = 30;
+const SPAWNS = 100;
+/** Times that each cluster's summary is refreshed per takeover. */
+const FOLDS = 3;
+const CUSTODY_BYTES = 4 * 1024 * 1024;
+
+/** In virtual time: the step per cycle, the lead time and the duration of an operation. */
+const STEP_MS = 1.25;
+const ARRIVAL_MS = 200;
+const OPERATION_MS = 400;
+/** Messages waiting per agent in a takeover with a backlog: more than a queue's initial capacity. */
+const MANY = 5;
+
+/** Real time for which the warm-up may block the thread, ms. */
+const SLICE_MS = 1;
+/** Microtask turns that a handler needs to resume after its timer. */
+const SETTLE_TURNS = 4;
+
+const silent = { debug() {}, info() {}, warn() {}, error() {} };
+const answerNothing = (): Promise<unknown> => Promise.resolve();
+const deaf: MainSink = {
+  onReport() {},
+  onResponse() {},
+  onIncidents() {},
+  onDeadLetter() {},
+  onConflict() {},
+};
+
+/**
+ * Warms up the JIT on a new thread. Without it, the first operation takes three times as long as the second, and
+ * thousands of agents miss T. The thread builds a small in-memory mesh with a virtual clock and runs operations on it,
+ * a millisecond at a time, until `isOver` reports real work. With `takesOver` it also repeats crash recovery, so that a
+ * real recovery does not wait for the compiler.
+ *
+ * Optimized code is valid only for the object shapes it has seen. That is why this takes `plan`, the plan of the
+ * thread's real mesh, and uses many kinds of agents and messages. Resolves to the number of READY answers in the last
+ * mesh that it built.
+ */
+export async function rehearse(
+  plan: MeshPlan,
+  isOver: () => boolean,
+  takesOver = false,
+): Promise<number> {
+  let sinceMs = systemClock.nowMs();
+  /** Yields the thread when the time slice is used up; true when the warm-up should end. */
+  const pause = async (): Promise<boolean> => {
+    if (systemClock.nowMs() - sinceMs < SLICE_MS) return false;
+    await new Promise(setImmediate);
+    sinceMs = systemClock.nowMs();
+    return isOver();
+  };
+  if (takesOver) {
+    const few = new Stage(plan, 1, pause);
+    for (let i = 0; i < WALKS; i++)
+      if ((await few.takeOver(MANY)) || (await few.ask(ARRIVAL_MS))) return few.readyCount;
+  }
+  const stage = new Stage(plan, AGENTS_A_CLUSTER, pause);
+  for (let i = 0; takesOver && i < SUCCESSIONS; i++)
+    if (await stage.takeOver(i === 0 ? MANY : 1)) return stage.readyCount;
+  await stage.succeed(CAST[0]);
+  for (let i = 0; i < OPERATIONS; i++) if (await stage.ask(ARRIVAL_MS)) break;
+  return stage.readyCount;
+}
+
+/** The main dispatcher and one worker of the warm-up mesh. */
+class Stage {
+  /** A realistic time with a fraction: code optimized for integers would deoptimize on the first real time. */
+  readonly clock = { ms: Math.floor(systemClock.nowMs()) + 0.5 };
+  /** READY answers, summed over all operations. */
+  readyCount = 0;
+  readonly #plan: MeshPlan;
+  readonly #gathers: Gathers;
+  readonly #pause: () => Promise<boolean>;
+  readonly #everybody: Int32Array;
+  readonly #main: Dispatcher;
+  #shard: Dispatcher | undefined;
+  #epoch = 0;
+
+  constructor(like: MeshPlan, agentsPerCluster: number, pause: () => Promise<boolean>) {
+    const topology = {
+      sectors: SECTORS * WORKERS,
+      clustersPerSector: CLUSTERS,
+      agentsPerCluster,
+      spawnCapacity: SPAWNS,
+      classes: { CLASS_A_EDGE: 1 },
+    };
+    this.#pause = pause;
+    const agents = SECTORS * CLUSTERS * agentsPerCluster;
+    this.#everybody = Int32Array.from({ length: agents }, (_, agent) => agent);
+    this.#plan = laidOutLike(like, barePlan(topology, WORKERS, CUSTODY_BYTES));
+    const onReport: MainSink["onReport"] = (ring, word) => this.#gathers.onReport(ring, word);
+    const [clock, random] = [this.#clock, seededRandom(1)];
+    const ports = { clock, random, log: silent, sink: { ...deaf, onReport } };
+    this.#main = new Dispatcher(this.#plan, viewMemory(this.#plan, 0, 1), ports);
+    this.#gathers = new Gathers(this.#main);
+  }
+
+  /** Starts the worker's next incarnation and makes its agents ready. */
+  async succeed(behavior: Behavior): Promise<void> {
+    const view = viewMemory(this.#plan, 1, ++this.#epoch);
+    view.control[CONTROL_EPOCH] = this.#epoch;
+    const clock = this.#epoch % 2 === 0 ? this.#clock : this.#otherClock;
+    const [random, call] = [seededRandom(1), answerNothing];
+    // Same field order as in `shard.ts`, so that the object shape matches.
+    const ports = {
+      clock,
+      random,
+      log: silent,
+      call,
+      session: undefined,
+      warn() {},
+      overhear: undefined,
+      afterMicrotasks,
+    };
+    this.#shard = new Dispatcher(this.#plan, view, ports);
+    await bootShard(this.#shard, [behavior], { blameless: true, current: 0 });
+  }
+
+  /** Exercises a takeover: a backlog, an operation, then more messages. True when the warm-up should end. */
+  async takeOver(told: number): Promise<boolean> {
+    this.#tellAll(told);
+    // Read the custody, as main does for a lost worker.
+    new Estate(this.#plan, this.#main.view.topology, 1).parts();
+    await this.succeed(CAST[this.#epoch % CAST.length]);
+    // Make every other agent look long-running and slower than its baseline.
+    const { registry } = this.#main.view;
+    for (let agent = 0; agent < this.#everybody.length; agent += 2) {
+      registry.handled[agent] = 1_000;
+      registry.baselineScore[agent] = 1e-3;
+    }
+    // A real worker sends the heartbeats of thousands of agents before any turn runs.
+    for (let i = 0; i < SECTORS * CLUSTERS * FOLDS; i++)
+      this.#shard?.heart.refresh(i % (SECTORS * CLUSTERS));
+    if (await this.ask(0)) return true;
+    this.#tellAll(told);
+    // Move the messages into custody without running any turn.
+    while ((this.#shard?.drainLanes() ?? 0) > 0) this.#main.cycle();
+    return false;
+  }
+
+  /** Asks all agents to be READY in `inMs`, or as soon as possible for 0. True when the warm-up should end. */
+  async ask(inMs: number): Promise<boolean> {
+    let isDone = false;
+    const gathers = this.#gathers;
+    const plan = planAt(this.clock.ms, inMs);
+    gathers.scatter(gathers.nextOperation(), plan, gathers.sharesOf(this.#everybody), {
+      onEnd: (gather) => {
+        isDone = true;
+        this.readyCount += gather.counts.ready;
+      },
+    });
+    while (!isDone) {
+      await this.#step();
+      if (await this.#pause()) return true;
+    }
+    return false;
+  }
+
+  /** Sends `told` messages from main to each agent. */
+  #tellAll(told: number): void {
+    const { outbox, view } = this.#main;
+    const { orchestrator } = view.topology;
+    for (let i = 0; i < told; i++)
+      for (const agent of this.#everybody)
+        outbox.tell(orchestrator, agent, LINES[(agent + i) % LINES.length], undefined, undefined);
+    this.#main.cycle();
+  }
+
+  /** Advances virtual time by one step. */
+  async #step(): Promise<void> {
+    this.clock.ms += STEP_MS;
+    this.#main.cycle();
+    // Mark main as sleeping, as when idle, so that the wake-up path runs too.
+    lieDown(this.#main.view.control);
+    this.#shard?.cycle();
+    for (let turn = 0; turn < SETTLE_TURNS; turn++) await undefined;
+  }
+
+  get #clock(): Clock {
+    return { nowMs: () => this.clock.ms };
+  }
+
+  /** The same time through a second clock. Code optimized for one clock would deoptimize on the real one. */
+  get #otherClock(): Clock {
+    const { clock } = this;
+    return {
+      nowMs() {
+        return clock.ms;
+      },
+    };
+  }
+}
+
+/** Copies `plan` with the field order of `model`, the thread's real plan, so that the object shapes match. */
+function laidOutLike(model: MeshPlan, plan: MeshPlan): MeshPlan {
+  const fields = Object.keys(model).map((name) => [name, plan[name as keyof MeshPlan]]);
+  return structuredClone(Object.fromEntries(fields));
+}
+
+/** The plan of an operation like `sync`: all READY by T, then act. Without a T, READY as soon as possible. */
+function planAt(nowMs: number, inMs: number): GatherPlan {
+  return {
+    payload: { type: "sync" },
+    facts: {
+      messageId: "mjk2p1xc-4f21-1099511627777",
+      correlationId: "mjk2p1xc",
+      causationId: "",
+      strategy: "broadcast",
+      verb: "sync",
+      ttlMs: OPERATION_MS,
+      payloadWeight: 1,
+      requiresCapabilities: [],
+      trinaryExpectation: 1,
+    },
+    root: undefined,
+    createdMs: nowMs,
+    arrivalMs: inMs === 0 ? 0 : nowMs + inMs,
+    closeMs: nowMs + OPERATION_MS,
+    deadlineMs: nowMs + OPERATION_MS,
+    readyBy: 0.95,
+    priority: 1,
+    flags: OperationFlag.ROWS | (inMs === 0 ? 0 : OperationFlag.HOLD),
+    threshold: 0,
+    requiresLow: 0,
+    requiresHigh: 0,
+  };
+}

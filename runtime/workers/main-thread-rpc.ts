@@ -1,0 +1,86 @@
+/**
+ * RPC from agents on a worker to their module's main-thread service. Calls are at-most-once and use the port that
+ * closes when the thread exits: the caller dies with its thread, and later replies are dropped.
+ */
+import type { MessagePort } from "node:worker_threads";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { AgentDesk } from "../../api/mesh/agent-api.ts";
+
+/** A request from a worker. */
+interface Call {
+  readonly kind: "call";
+  readonly id: number;
+  /** The module's index, or {@link MAIN_DESK} for the mesh's own service. */
+  readonly module: number;
+  readonly request: unknown;
+}
+
+/** Main's reply. An error loses its class between threads, so it is sent as a code and a message. */
+interface Reply {
+  readonly kind: "reply";
+  readonly id: number;
+  readonly value?: unknown;
+  readonly error?: { readonly code: string; readonly sentence: string };
+}
+
+/** The module index that addresses the mesh's own service. */
+export const MAIN_DESK = -1;
+
+interface Waiter {
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: Error) => void;
+}
+
+/** The worker's end. Pending calls are bounded by their callers: open turns and their stashes. */
+export class DeskLine {
+  readonly #port: MessagePort;
+  readonly #waiting = new Map<number, Waiter>();
+  #lastId = 0;
+
+  constructor(port: MessagePort) {
+    this.#port = port;
+    port.on("message", (reply: Reply) => {
+      if (reply.kind === "reply") this.#hear(reply);
+    });
+    // A pending call must not keep the thread alive.
+    port.unref();
+  }
+
+  call(module: number, request: unknown): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const id = ++this.#lastId;
+      this.#port.postMessage({ kind: "call", id, module, request } satisfies Call);
+      this.#waiting.set(id, { resolve, reject });
+    });
+  }
+
+  #hear({ id, value, error }: Reply): void {
+    const waiter = this.#waiting.get(id);
+    this.#waiting.delete(id);
+    if (error === undefined) waiter?.resolve(value);
+    else waiter?.reject(new MeshError(error.code, error.sentence));
+  }
+}
+
+/** Main's end: answers the calls of one incarnation of a thread, once the services are open. */
+export function serveDesks(
+  port: MessagePort,
+  desks: Promise<readonly AgentDesk[]>,
+  own: AgentDesk = {},
+): void {
+  port.on("message", async ({ kind, id, module, request }: Call) => {
+    if (kind !== "call") return;
+    let reply: Reply;
+    try {
+      const desk = module === MAIN_DESK ? own : (await desks)[module];
+      if (desk?.call === undefined)
+        throw new MeshError("MESH_NO_DESK", `module ${module} has nobody on main to call`);
+      reply = { kind: "reply", id, value: await desk.call(request) };
+    } catch (error) {
+      const { code = "MESH_DESK", message } = error as MeshError;
+      reply = { kind: "reply", id, error: { code, sentence: message } };
+    }
+    port.postMessage(reply);
+  });
+  port.unref();
+}

@@ -1,0 +1,190 @@
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import { addressOf, indexOfAddress } from "../../coordination/address.ts";
+import { VACANT_SEAT } from "../../coordination/agent-state.ts";
+import type { CapabilityTable } from "../../coordination/capability.ts";
+import { clusterOf, sectorOf } from "../../coordination/topology.ts";
+import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
+import { BY_OPERATOR, type Incident } from "../../api/mesh/incident-api.ts";
+import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { RestartOptions, RestartResult } from "../../api/mesh/restart-api.ts";
+import type { CoordinatorReport, LeadReport, Roles } from "../../api/mesh/roles-api.ts";
+import { resolve } from "../../actors/cell.ts";
+import { MeshRoles } from "../mesh-roles.ts";
+import type { RestartReply } from "../operator-restarts.ts";
+import type { InspectReply, Request } from "../../runtime/dispatch/control-handler.ts";
+import { REQUEST_MS, ShardRequests } from "../../actors/messaging/control-sender.ts";
+import type { StatusReader } from "../../inspection/status.ts";
+import { selectRange } from "../../operations/orchestrator/selection.ts";
+import { Healer, type HealPorts } from "./healer.ts";
+
+/** How long `inspect` waits for the agent's shard to print its state, ms. */
+const INSPECT_MS = 250;
+
+/** The parts of the mesh that administrative actions use. */
+export interface InterventionPorts extends Omit<HealPorts, "requests"> {
+  readonly status: StatusReader;
+  readonly capabilities: CapabilityTable;
+  readonly isHalted: () => boolean;
+  /** Throws while the mesh is frozen. */
+  readonly mustGo: (what: string) => void;
+}
+
+/** An operator's actions on individual actors and workers: inspect, restart, kill and heal. */
+export class Interventions {
+  readonly #ports: InterventionPorts;
+
+  readonly roles: Roles;
+  readonly #requests: ShardRequests;
+  readonly #healer: Healer;
+  #restarts = 0;
+
+  constructor(ports: InterventionPorts) {
+    this.#ports = ports;
+    this.#requests = new ShardRequests(ports.dispatcher, ports.isHalted);
+    this.roles = new MeshRoles(ports.dispatcher, this.#requests);
+    this.#healer = new Healer({ ...ports, requests: this.#requests });
+  }
+
+  async heal(target: string, options: HealOptions | undefined): Promise<HealResult> {
+    if (options?.dryRun !== true) this.#ports.mustGo("heal");
+    return this.#healer.heal(target, options);
+  }
+
+  /** The registry's data for an address. */
+  rowsOf(address: string, incidents: readonly Incident[]): Omit<Inspection, "state"> {
+    const { dispatcher, status, capabilities } = this.#ports;
+    const index = indexOfAddress(dispatcher.view.topology, address);
+    if (index < 0)
+      throw new UnknownActorError(address, "an address such as sector-1/cluster-1/agent-1");
+    return status.inspect(index, capabilities, incidents);
+  }
+
+  async inspect(address: string, incidents: readonly Incident[]): Promise<Inspection> {
+    const { dispatcher, status, isHalted } = this.#ports;
+    const rows = this.rowsOf(address, incidents);
+    const { kind } = rows;
+    const index = indexOfAddress(dispatcher.view.topology, address);
+    const base = { ...rows, ...this.#rolesOf(index) };
+    if (kind !== "agent" && kind !== "spawned")
+      return {
+        ...base,
+        state: { unavailable: `${kind}s are run by the mesh and keep no user state` },
+      };
+    if (isHalted()) return { ...base, state: { unavailable: "the mesh has stopped" } };
+    const reply = await this.look(index);
+    const worker = status.workerOf(index);
+    return {
+      ...base,
+      state:
+        reply === undefined
+          ? { unavailable: `${worker} does not answer: it is blocked or restarting` }
+          : { value: reply.state },
+    };
+  }
+
+  /** The shard's report on an agent; undefined when it does not answer within `INSPECT_MS`. */
+  async look(index: number): Promise<InspectReply | undefined> {
+    return (await this.request(index, { verb: "inspect" }, INSPECT_MS)) as InspectReply | undefined;
+  }
+
+  #rolesOf(index: number): { lead?: LeadReport; coordinator?: CoordinatorReport } {
+    const { topology } = this.#ports.dispatcher.view;
+    if (sectorOf(topology, index) < 0) return {};
+    const address = addressOf(topology, index);
+    const coordinator = this.roles.coordinator(address);
+    if (clusterOf(topology, index) < 0) return { coordinator };
+    return { lead: this.roles.lead(address), coordinator };
+  }
+
+  /** See `Mesh.restart`. */
+  async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
+    const { dispatcher, status, mustGo } = this.#ports;
+    const order = restartOrder(options);
+    mustGo("restart");
+    const resetId = `reset-${Math.round(dispatcher.ports.clock.nowMs()).toString(36)}-${++this.#restarts}`;
+    let restarted = 0;
+    let statesReset: number | undefined;
+    const unknown = new Set<string>();
+    for (const range of selectRange(dispatcher.view.topology, address)) {
+      const request = { ...order, ...range, resetId };
+      const reply = (await this.request(range.from, request, REQUEST_MS)) as
+        | RestartReply
+        | undefined;
+      if (reply === undefined) {
+        const undo = order.verb === "restart" ? `; the reset id is ${resetId}` : "";
+        throw new MeshError(
+          "MESH_NO_ANSWER",
+          `${status.workerOf(range.from)} did not restart ${address} within 10 s${undo}`,
+        );
+      }
+      if (reply.isUnknown) unknown.add(status.workerOf(range.from));
+      restarted += reply.restarted;
+      if (reply.statesReset !== undefined) statesReset = (statesReset ?? 0) + reply.statesReset;
+    }
+    if (unknown.size > 0) {
+      throw new MeshError(
+        "MESH_NO_RESET",
+        `restore: no states of ${JSON.stringify(options.restore)} are kept on ${[...unknown].join(", ")}: ` +
+          `the id is wrong, or the copies are gone. ${restarted} states were brought back; use a backup for the rest`,
+      );
+    }
+    return {
+      restarted,
+      ...(statesReset !== undefined && { statesReset }),
+      ...((statesReset ?? 0) > 0 && { resetId }),
+      ...(order.verb === "undo-restart" && { statesRestored: restarted }),
+    };
+  }
+
+  async kill(target: string): Promise<void> {
+    const { dispatcher, status, pool, mustGo } = this.#ports;
+    const worker = /^worker-(\d+)$/.exec(target);
+    if (worker !== null) {
+      const thread = Number(worker[1]);
+      const { threads } = dispatcher.plan;
+      if (thread < 1 || thread >= threads)
+        throw new UnknownActorError(target, `worker-1 to worker-${threads - 1}`);
+      pool.kill(thread, BY_OPERATOR);
+      return;
+    }
+    mustGo("kill");
+    const index = this.#holderOf(target) ?? resolve(dispatcher, target);
+    if (dispatcher.view.registry.state[index] === VACANT_SEAT)
+      throw new UnknownActorError(target, "an agent: this place is vacant");
+    const reply = await this.request(index, { verb: "kill" }, REQUEST_MS);
+    if (reply === undefined)
+      throw new MeshError(
+        "MESH_NO_ANSWER",
+        `${status.workerOf(index)} did not answer; kill the worker instead`,
+      );
+  }
+
+  /** Sends a request to the shard of `target`; undefined when it does not answer in time. */
+  request(target: number, request: Request, timeoutMs: number): Promise<unknown> {
+    return this.#requests.ask(target, request, timeoutMs);
+  }
+
+  /** Index of a lead or coordinator by the address of its cluster or sector; undefined for any other address. */
+  #holderOf(address: string): number | undefined {
+    const { topology } = this.#ports.dispatcher.view;
+    const index = indexOfAddress(topology, address);
+    return index >= topology.leadBase && index < topology.orchestrator ? index : undefined;
+  }
+}
+
+type RestartOrder =
+  | { readonly verb: "restart" | "restart-keeping-state" }
+  | { readonly verb: "undo-restart"; readonly restore: string };
+
+/** Strict, because an option that is misspelt and ignored would reset stored states. */
+function restartOrder({ keepState = false, restore, ...rest }: RestartOptions): RestartOrder {
+  const [other] = Object.keys(rest);
+  if (other !== undefined) throw new InvalidOptionError("options", other, "keepState or restore");
+  if (typeof keepState !== "boolean")
+    throw new InvalidOptionError("keepState", keepState, "true or false");
+  if (restore === undefined) return { verb: keepState ? "restart-keeping-state" : "restart" };
+  if (typeof restore !== "string")
+    throw new InvalidOptionError("restore", restore, "the resetId of an earlier restart");
+  if (keepState) throw new InvalidOptionError("keepState", keepState, "it or restore, not both");
+  return { verb: "undo-restart", restore };
+}

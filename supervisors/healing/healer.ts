@@ -1,0 +1,298 @@
+import { addressOf, clusterAddress } from "../../coordination/address.ts";
+import { clusterOf } from "../../coordination/topology.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
+import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
+import { REQUEST_MS, type ShardRequests } from "../../actors/messaging/control-sender.ts";
+import type { Treated } from "./repair-handler.ts";
+import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
+import type { ShardPool } from "../../runtime/workers/shard-pool.ts";
+import { ContextDonors } from "./context-donors.ts";
+import {
+  type Diagnosis,
+  Examination,
+  type ExaminationPorts,
+  type HealScope,
+} from "./diagnostics.ts";
+
+/** Maximum findings, and maximum failures, listed in a result. */
+export const MAX_LISTED = 1000;
+/** Time that a worker has to come back, ms. */
+const WORKER_MS = 30_000;
+/** Time that an agent has to answer a probe, ms. */
+const PROBE_MS = 2000;
+/** Maximum agents per request, so that the reply fits in the smallest payload. Also limits concurrent probes. */
+const AT_ONCE = 64;
+const LOOK_MS = 10;
+
+/** The parts of the mesh that healing uses. */
+export interface HealPorts extends ExaminationPorts {
+  readonly requests: ShardRequests;
+  readonly pool: Pick<ShardPool, "kill" | "replace" | "revive">;
+  /** Records that a part of the mesh recovered after `ms`. */
+  readonly recovered: (endedMs: number, ms: number, scope: "agent" | "cluster" | "sector") => void;
+}
+
+/** The progress of one heal. */
+interface Course {
+  readonly scope: HealScope;
+  readonly startMs: number;
+  restarted: number;
+  replaced: number;
+  readonly workers: string[];
+  /** The number of agents given a context, by its source. */
+  readonly contexts: Map<string, number>;
+  readonly broughtHome: string[];
+  readonly circuits: string[];
+  readonly failed: Map<string, string>;
+  /** Agents that must answer a probe afterwards. */
+  readonly treated: number[];
+}
+
+/**
+ * Repairs a part of the mesh: reports its plan, carries it out and verifies the result. Heals run one at a time,
+ * because two would restart the same agents twice.
+ */
+export class Healer {
+  readonly #ports: HealPorts;
+  readonly #examination: Examination;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(ports: HealPorts) {
+    this.#ports = ports;
+    this.#examination = new Examination(ports);
+  }
+
+  heal(target: string, options: HealOptions = {}): Promise<HealResult> {
+    const healing = this.#last.then(() => this.#heal(target, options));
+    this.#last = healing.catch(() => {});
+    return healing;
+  }
+
+  async #heal(target: string, options: HealOptions): Promise<HealResult> {
+    const { clock } = this.#ports.dispatcher.ports;
+    const scope = this.#examination.scopeOf(target);
+    const course = beginCourse(scope, clock.nowMs());
+    const diagnosis = this.#examination.diagnose(scope);
+    options.onPlan?.(diagnosis.findings.slice(0, MAX_LISTED));
+    if (options.dryRun !== true && diagnosis.findings.length > 0) {
+      await this.#act(course, diagnosis);
+      await this.#verify(course);
+    }
+    const elapsedMs = clock.nowMs() - course.startMs;
+    const isSick = diagnosis.findings.some(({ remedy }) => remedy !== "none");
+    const healthy = options.dryRun === true ? !isSick : course.failed.size === 0;
+    if (isSick && healthy) this.#ports.recovered(clock.nowMs(), elapsedMs, scopeKind(scope.target));
+    return {
+      target: scope.target,
+      dryRun: options.dryRun === true,
+      plan: diagnosis.findings.slice(0, MAX_LISTED),
+      found: diagnosis.findings.length,
+      restarted: course.restarted,
+      replaced: course.replaced,
+      workers: course.workers,
+      contexts: [...course.contexts].map(([from, agents]) => ({ from, agents })),
+      broughtHome: course.broughtHome,
+      circuits: course.circuits,
+      failed: [...course.failed].slice(0, MAX_LISTED).map(([subject, why]) => ({ subject, why })),
+      healthy,
+      elapsedMs,
+    };
+  }
+
+  async #act(course: Course, diagnosis: Diagnosis): Promise<void> {
+    await this.#healWorkers(course, diagnosis);
+    // Diagnose again: agents of the replaced workers have either recovered or show up now.
+    const { sick } =
+      diagnosis.replace.length + diagnosis.awaited.length === 0
+        ? diagnosis
+        : this.#examination.diagnose(course.scope);
+    const { dispatcher, requests } = this.#ports;
+    const donors = new ContextDonors(dispatcher, requests);
+    for (const range of sick) await this.#healRange(course, range, donors);
+  }
+
+  async #healWorkers(course: Course, { replace, awaited }: Diagnosis): Promise<void> {
+    for (const thread of replace) {
+      if (!this.#ports.pool.revive(thread)) await this.#replace(thread);
+      course.workers.push(`worker-${thread}`);
+    }
+    for (const thread of [...replace, ...awaited]) {
+      if (!(await this.#isBack(thread, course)))
+        course.failed.set(`worker-${thread}`, `is not back within ${WORKER_MS / 1000} s`);
+    }
+  }
+
+  async #replace(thread: number): Promise<void> {
+    this.#ports.pool.replace(thread, "replaced by heal");
+    // Until the exit is noticed, the control words are still those of the old worker.
+    await this.#until(() => this.#stateOf(thread) !== ThreadState.RUNNING, REQUEST_MS);
+  }
+
+  /**
+   * Whether a worker is running turns again, or has been given up. It must answer twice: the message that blocked it is
+   * redelivered until it becomes a dead letter, and one answer may slip in before it blocks again.
+   */
+  async #isBack(thread: number, { scope: { ranges }, workers }: Course): Promise<boolean> {
+    const { dispatcher, requests } = this.#ports;
+    const { clock } = dispatcher.ports;
+    const endMs = clock.nowMs() + WORKER_MS;
+    const run = ranges.find(({ from }) => dispatcher.view.placement[from] === thread);
+    const isSettled = (): boolean => {
+      const state = this.#stateOf(thread);
+      return state === ThreadState.RUNNING || state === ThreadState.STOPPED;
+    };
+    for (let answers = 0; answers < 2; ) {
+      if (!(await this.#until(isSettled, endMs - clock.nowMs()))) return false;
+      if (run === undefined || this.#stateOf(thread) === ThreadState.STOPPED) return true;
+      const answer = await requests.ask(run.from, { verb: "clock" }, PROBE_MS);
+      answers = answer === undefined ? 0 : answers + 1;
+      if (answer === undefined && clock.nowMs() > endMs) return false;
+      if (answer === undefined && this.#examination.isBlocked(thread)) {
+        await this.#replace(thread);
+        if (!workers.includes(`worker-${thread}`)) workers.push(`worker-${thread}`);
+      }
+    }
+    return true;
+  }
+
+  #stateOf(thread: number): number {
+    return Atomics.load(
+      controlOf(this.#ports.dispatcher.plan.memory.control, thread),
+      CONTROL_STATE,
+    );
+  }
+
+  async #until(isSo: () => boolean, withinMs: number): Promise<boolean> {
+    const { clock } = this.#ports.dispatcher.ports;
+    const endMs = clock.nowMs() + withinMs;
+    while (!isSo()) {
+      if (clock.nowMs() > endMs) return false;
+      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    }
+    return true;
+  }
+
+  /** Heals the agents of one cluster, module by module. */
+  async #healRange(course: Course, { from, to }: AgentRange, donors: ContextDonors): Promise<void> {
+    for (let first = from; first < to; first += AT_ONCE) {
+      const end = Math.min(to, first + AT_ONCE);
+      for (const [module, agent] of this.#modulesOf(first, end))
+        await this.#treat(course, { from: first, to: end }, module, agent, donors);
+    }
+  }
+
+  /** Modules of the agents of a range, each with one of its agents. */
+  #modulesOf(from: number, to: number): ReadonlyMap<number, number> {
+    const { moduleOf } = this.#ports.dispatcher.plan;
+    const modules = new Map<number, number>();
+    for (let agent = from; agent < to; agent++) {
+      const module = moduleOf?.[agent] ?? 0;
+      if (!modules.has(module)) modules.set(module, agent);
+    }
+    return modules;
+  }
+
+  async #treat(
+    course: Course,
+    { from, to }: AgentRange,
+    module: number,
+    agent: number,
+    donors: ContextDonors,
+  ): Promise<void> {
+    const { requests, dispatcher } = this.#ports;
+    const { topology } = dispatcher.view;
+    const loan = await donors.loanFor(agent);
+    const shared = loan && { shared: { context: loan.context, hash: loan.hash } };
+    const request = { verb: "heal" as const, from, to, module, ...shared };
+    const subject = clusterAddress(topology, clusterOf(topology, from));
+    let treated: Treated | undefined;
+    try {
+      treated = (await requests.ask(from, request, REQUEST_MS)) as Treated | undefined;
+    } catch (error) {
+      // This includes a context too large for a message: no agent is restarted without the context it needs.
+      course.failed.set(subject, `could not be healed: ${String(error)}`);
+      return;
+    }
+    if (treated === undefined) {
+      course.failed.set(subject, `did nothing within ${REQUEST_MS / 1000} s`);
+      return;
+    }
+    course.restarted += treated.restarted.length;
+    course.replaced += treated.replaced.length;
+    for (const place of [...treated.restarted, ...treated.replaced])
+      course.treated.push(from + place);
+    if (treated.broughtHome) course.broughtHome.push(subject);
+    if (loan === undefined) return;
+    const { informed, misinformed } = treated;
+    if (informed.length > 0)
+      course.contexts.set(loan.from, (course.contexts.get(loan.from) ?? 0) + informed.length);
+    for (const place of misinformed)
+      course.failed.set(
+        addressOf(topology, from + place),
+        `has not taken the context of ${loan.from}`,
+      );
+  }
+
+  /** Checks that every repaired agent takes a turn and that the problems are gone, and only then restores traffic. */
+  async #verify(course: Course): Promise<void> {
+    const { requests, dispatcher } = this.#ports;
+    const { topology } = dispatcher.view;
+    for (let first = 0; first < course.treated.length; first += AT_ONCE) {
+      const batch = course.treated.slice(first, first + AT_ONCE);
+      const answers = await Promise.all(batch.map((agent) => requests.probe(agent, PROBE_MS)));
+      for (const [i, isWell] of answers.entries())
+        if (!isWell) course.failed.set(addressOf(topology, batch[i]), "does not answer");
+    }
+    const { findings, circuits, left } = this.#examination.diagnose(course.scope);
+    for (const { subject, problem, remedy } of findings) {
+      // Findings without a remedy and open breakers do not count as failures here.
+      if (remedy === "none" || problem === "circuit-open" || course.failed.has(subject)) continue;
+      course.failed.set(subject, `is still ${problem}`);
+    }
+    await this.#letTrafficBack(course, circuits);
+    // Added last, so that these do not keep the other breakers from closing.
+    for (const { address, why } of left) course.failed.set(address, why);
+  }
+
+  /** Closes the breakers with no failure at or below them. The others keep isolating what is broken. */
+  async #letTrafficBack(course: Course, circuits: readonly string[]): Promise<void> {
+    const failed = [...course.failed.keys()];
+    for (const circuit of circuits) {
+      if (failed.some((subject) => this.#isWithin(circuit, subject))) {
+        if (!course.failed.has(circuit)) course.failed.set(circuit, "its circuit stays open");
+        continue;
+      }
+      await this.#ports.circuits()?.reset(circuit);
+      course.circuits.push(circuit);
+    }
+  }
+
+  /** Whether a failed subject is at or below a breaker, or is the worker that runs the breaker's agents. */
+  #isWithin(circuit: string, subject: string): boolean {
+    if (circuit === "orchestrator" || subject === circuit) return true;
+    if (!subject.startsWith("worker-")) return subject.startsWith(`${circuit}/`);
+    const { topology, placement } = this.#ports.dispatcher.view;
+    return subject === `worker-${placement[selectRange(topology, circuit)[0].from]}`;
+  }
+}
+
+function beginCourse(scope: HealScope, startMs: number): Course {
+  return {
+    scope,
+    startMs,
+    restarted: 0,
+    replaced: 0,
+    workers: [],
+    contexts: new Map(),
+    broughtHome: [],
+    circuits: [],
+    failed: new Map(),
+    treated: [],
+  };
+}
+
+function scopeKind(target: string): "agent" | "cluster" | "sector" {
+  if (!target.startsWith("sector-")) return "sector";
+  return target.includes("/agent-") ? "agent" : target.includes("/cluster-") ? "cluster" : "sector";
+}

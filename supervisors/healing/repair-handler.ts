@@ -1,0 +1,151 @@
+import { isDeepStrictEqual } from "node:util";
+import { serialize } from "node:v8";
+import {
+  ACTIVE,
+  DEGRADED,
+  QUARANTINED,
+  STARTING,
+  VACANT_SEAT,
+} from "../../coordination/agent-state.ts";
+import { clusterOf } from "../../coordination/topology.ts";
+import type { AgentCell } from "../../actors/cell.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { digestOf } from "../../actors/messaging/shared-payloads.ts";
+
+/** A context copied from a healthy agent for agents that have lost theirs. */
+export interface SharedContext {
+  readonly context: unknown;
+  /** Hash of the context as a receiver decodes it. */
+  readonly hash: number;
+}
+
+/** Why no context can be shared: the agent has none right now, or its module does not support it. */
+export interface NoContext {
+  readonly none: "now" | "ever";
+}
+
+/** Main's request to heal the agents [from, to) of one cluster that belong to one behavior module. */
+export interface HealRequest {
+  readonly from: number;
+  readonly to: number;
+  readonly module: number;
+  readonly shared?: SharedContext;
+}
+
+/** The repairs made, as agent indices relative to `from`. */
+export interface Treated {
+  readonly restarted: readonly number[];
+  readonly replaced: readonly number[];
+  readonly informed: readonly number[];
+  /** Restarted or replaced agents whose context differs from the shared one. */
+  readonly misinformed: readonly number[];
+  readonly broughtHome: boolean;
+}
+
+type Places = Record<"restarted" | "replaced" | "informed" | "misinformed", number[]>;
+
+/** Repairs the agents of this thread that main names, and shares their contexts. */
+export class Treatments {
+  readonly #dispatcher: Dispatcher;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /**
+   * Restarts every agent of the range that is not up, with a clean failure record, and ends its cluster's adoption.
+   * Resolves when each `init` has settled; the caller must check whether it succeeded.
+   */
+  async heal(request: HealRequest): Promise<Treated> {
+    const { view, plan, agents, roles } = this.#dispatcher;
+    const { from, to, module, shared } = request;
+    const { state } = view.registry;
+    const treated: Places = { restarted: [], replaced: [], informed: [], misinformed: [] };
+    const starting: Promise<void>[] = [];
+    for (let agent = from; agent < to; agent++) {
+      if ((plan.moduleOf?.[agent] ?? 0) !== module || isUp(state[agent])) continue;
+      if (state[agent] === VACANT_SEAT) continue;
+      (state[agent] === QUARANTINED ? treated.replaced : treated.restarted).push(agent - from);
+      agents.failures.forgive(agent);
+      const expectedHash = view.registry.contextHash[agent];
+      // The context that it loads or adopts now becomes the reference.
+      agents.contexts.forget(agent);
+      const ready = agents.restart(agent);
+      // This runs before its first turn: requests are handled between turns, and it follows `init` directly.
+      const inform = (): void => this.#inform(agent, shared, expectedHash, agent - from, treated);
+      if (ready === undefined) inform();
+      else starting.push(ready.then(inform));
+    }
+    const broughtHome = roles.bringHome(clusterOf(view.topology, from));
+    await Promise.all(starting);
+    return { ...treated, broughtHome };
+  }
+
+  /** Returns a copy of an agent's context, or why there is none. */
+  share(agent: number): SharedContext | NoContext {
+    const { agents, view, answers } = this.#dispatcher;
+    const cell = agents.cellOf(agent);
+    const { context: contextOf, adoptContext } = cell?.behavior ?? {};
+    if (cell !== undefined && (contextOf === undefined || adoptContext === undefined))
+      return { none: "ever" };
+    // In the middle of a turn, the state may be half changed.
+    if (cell?.alive !== true || cell.busy || view.registry.state[agent] !== ACTIVE)
+      return { none: "now" };
+    const context = answers.copyOf(cell.behavior.context?.(cell.state));
+    if (context === undefined) return { none: "now" };
+    return { context, hash: hashOf(context) };
+  }
+
+  #inform(
+    agent: number,
+    shared: SharedContext | undefined,
+    expectedHash: number,
+    place: number,
+    treated: Places,
+  ): void {
+    const { agents, view } = this.#dispatcher;
+    const cell = agents.cellOf(agent);
+    if (shared === undefined || cell?.behavior.adoptContext === undefined || !cell.alive) return;
+    try {
+      const outcome = this.#adopt(cell, shared);
+      if (outcome !== "kept") treated[outcome].push(place);
+      // It keeps its own context, which is a problem only if that is not the one it should have.
+      else if (expectedHash !== 0 && view.registry.contextHash[agent] !== expectedHash)
+        treated.misinformed.push(place);
+    } catch (error) {
+      agents.fail(cell, error);
+      treated.misinformed.push(place);
+    }
+  }
+
+  /**
+   * `misinformed` if the agent's resulting context differs from the given one; `kept` if adopting it would have
+   * overwritten stored state, and was undone.
+   */
+  #adopt(cell: AgentCell, { context, hash }: SharedContext): "informed" | "misinformed" | "kept" {
+    const { answers, agents } = this.#dispatcher;
+    const { behavior } = cell;
+    const isRestored = agents.checkpoints.has(cell.self);
+    const snapshot = (): unknown => answers.copyOf(behavior.snapshot?.(cell.state));
+    const stored = isRestored ? snapshot() : undefined;
+    // Each agent gets its own copy.
+    cell.state = behavior.adoptContext?.(cell.state, answers.copyOf(context), cell.context);
+    if (isRestored && !isDeepStrictEqual(snapshot(), stored)) {
+      agents.reloadState(cell);
+      return "kept";
+    }
+    const held = hashOf(answers.copyOf(behavior.context?.(cell.state)));
+    agents.contexts.forget(cell.self);
+    if (behavior.snapshot !== undefined) agents.checkpoint(cell, false);
+    return held === hash ? "informed" : "misinformed";
+  }
+}
+
+function isUp(state: number): boolean {
+  return state === ACTIVE || state === DEGRADED || state === STARTING;
+}
+
+/** Low word of the SHA-256 of a value that has been encoded and decoded. */
+function hashOf(context: unknown): number {
+  return digestOf(serialize(context))[0] >>> 0;
+}

@@ -1,0 +1,228 @@
+import type { Probe } from "../api/actor/behavior.ts";
+import { ACTIVE } from "../coordination/agent-state.ts";
+import { foldCluster, foldSector } from "../coordination/aggregate.ts";
+import { ClockOffset, type ClockReading } from "../coordination/clock-offset.ts";
+import { storeHeartbeat } from "../coordination/heartbeat.ts";
+import { MODES } from "../coordination/operating-mode.ts";
+import { FRAME_CREATED_F64, FRAME_SOURCE } from "../mailbox/frame.ts";
+import {
+  HEARTBEAT_ROW,
+  HEARTBEAT_ROW_WORDS,
+  HEARTBEATS_COUNT,
+  HEARTBEATS_ROWS,
+} from "../mailbox/heartbeat.ts";
+import { Count } from "../mailbox/layout.ts";
+import type { FrameMemory } from "../mailbox/ring.ts";
+import type { AgentCell } from "../actors/cell.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { Unanswered } from "./probe-retries.ts";
+import type { TimerTarget } from "../thread/timer-wheel.ts";
+
+/**
+ * Slices of the heartbeat period over which the clusters are spread. Waking a thread costs as much as a thousand
+ * heartbeats, so there are few: with a 5 s period, one every 250 ms.
+ */
+const PARTS = 20;
+
+/** While the mode suspends background work, agents are probed once in this many rounds: every 30 s by default. */
+const SPARSE_ROUNDS = 6;
+
+const rowFloats = new Float32Array(3);
+const rowWords = new Int32Array(rowFloats.buffer);
+
+/**
+ * The heartbeats of this thread's agents. Once a period each lead refreshes its rows and folds them into its summary;
+ * after a sector's last cluster, the coordinator folds those summaries. Clusters are spread evenly over the period.
+ */
+export class Heart implements TimerTarget {
+  readonly #dispatcher: Dispatcher;
+  /** Clock offsets of agents whose probes report the remote time. */
+  readonly #clocks = new Map<number, ClockOffset>();
+  #firstCluster = 0;
+  #clusters = 0;
+  #next = 0;
+  #startMs = 0;
+  /** Cluster heartbeats since the start. */
+  #beaten = 0;
+  readonly #unanswered: Unanswered;
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+    this.#unanswered = new Unanswered(dispatcher, (agent) => this.probe(agent));
+  }
+
+  /** Folds all clusters of this thread once, and then each once a period. */
+  start(firstCluster: number, clusters: number): void {
+    this.#firstCluster = firstCluster;
+    this.#clusters = clusters;
+    this.#startMs = this.#dispatcher.nowMs;
+    for (let i = 0; i < clusters; i++) {
+      // Probe first, before any prediction relies on these agents.
+      this.#probe(firstCluster + i);
+      this.#fold(firstCluster + i);
+    }
+    this.#schedule();
+  }
+
+  onTimer(_data: number, nowMs: number): void {
+    const { heartbeatMs } = this.#dispatcher.plan;
+    const due = Math.floor(((nowMs - this.#startMs) / heartbeatMs) * this.#clusters);
+    // After a long pause, one full round is enough to catch up.
+    if (due - this.#beaten > this.#clusters) this.#beaten = due - this.#clusters;
+    while (this.#beaten < due) {
+      this.#beat(this.#firstCluster + this.#next);
+      this.#next = (this.#next + 1) % this.#clusters;
+      this.#beaten++;
+    }
+    this.#schedule();
+  }
+
+  /** Probes and folds a cluster whose agents have just started, ahead of its regular heartbeat. */
+  refresh(cluster: number): void {
+    this.#probe(cluster);
+    const { view, nowMs } = this.#dispatcher;
+    const { topology } = view;
+    foldCluster(view.registry, topology, view.clusters, cluster, nowMs);
+    const sector = Math.floor(cluster / topology.clustersPerSector);
+    foldSector(view.clusters, topology, view.sectors, sector, nowMs);
+  }
+
+  #schedule(): void {
+    if (this.#clusters === 0) return;
+    const { plan, wheel, nowMs } = this.#dispatcher;
+    const part = plan.heartbeatMs / Math.min(PARTS, this.#clusters);
+    wheel.schedule(nowMs + part, this, 0);
+  }
+
+  #beat(cluster: number): void {
+    const { ledger, view } = this.#dispatcher;
+    this.#probe(cluster);
+    this.#fold(cluster);
+    ledger.counts[Count.HEARTBEATS] += view.clusters.activeCount[cluster];
+    this.#dispatcher.touch();
+  }
+
+  #fold(cluster: number): void {
+    const { view, nowMs } = this.#dispatcher;
+    const { topology } = view;
+    foldCluster(view.registry, topology, view.clusters, cluster, nowMs);
+    if ((cluster + 1) % topology.clustersPerSector === 0) {
+      const sector = Math.floor(cluster / topology.clustersPerSector);
+      foldSector(view.clusters, topology, view.sectors, sector, nowMs);
+    }
+  }
+
+  /** Probes a cluster's remote agents and checks its agents' contexts. */
+  #probe(cluster: number): void {
+    const { view, agents } = this.#dispatcher;
+    const { agentsPerCluster } = view.topology;
+    const from = cluster * agentsPerCluster;
+    const round = Math.floor(this.#beaten / Math.max(1, this.#clusters));
+    // Probing is background work, but missed heartbeats are still checked in every round.
+    const isDue = MODES[view.routes.mode].limits.background || round % SPARSE_ROUNDS === 0;
+    for (let agent = from; agent < from + agentsPerCluster; agent++) {
+      const cell = agents.cellOf(agent);
+      if (cell === undefined || !cell.alive) continue;
+      if (cell.behavior.context !== undefined && view.registry.state[agent] === ACTIVE)
+        agents.contexts.isWhole(cell);
+      if (cell.behavior.probe !== undefined && !this.#unanswered.isMissed(agent) && isDue)
+        this.#ask(cell);
+    }
+  }
+
+  /** Probes one agent, if it has a `probe` and is up. */
+  probe(agent: number): void {
+    const cell = this.#dispatcher.agents.cellOf(agent);
+    if (cell?.alive === true) this.#ask(cell);
+  }
+
+  #ask(cell: AgentCell): void {
+    const { view, agents, ports } = this.#dispatcher;
+    if (cell.behavior.probe === undefined || view.registry.state[cell.self] !== ACTIVE) return;
+    const sentMs = ports.clock.nowMs();
+    try {
+      const probe = cell.behavior.probe(cell.state, cell.context);
+      if (probe === undefined) return;
+      if (probe instanceof Promise) this.#await(cell, probe, sentMs);
+      else this.#observe(cell.self, probe, sentMs);
+    } catch (error) {
+      agents.fail(cell, error);
+    }
+  }
+
+  #await(cell: AgentCell, probe: Promise<Probe | undefined>, sentMs: number): void {
+    this.#unanswered.sent(cell.self, sentMs);
+    probe.then(
+      (value) => {
+        if (!cell.alive) return;
+        this.#unanswered.heard(cell.self);
+        this.#observe(cell.self, value, sentMs);
+      },
+      (error) =>
+        this.#dispatcher.standstill.whenGoing(() => {
+          if (!cell.alive) return;
+          this.#dispatcher.readClock();
+          this.#unanswered.failed(cell.self, error);
+        }),
+    );
+  }
+
+  #observe(agent: number, probe: Probe | undefined, sentMs: number): void {
+    if (probe === undefined) return;
+    if (probe.clockMs !== undefined) this.#observeClock(agent, probe, probe.clockMs, sentMs);
+    this.#dispatcher.arrivals.ownWord.probed(agent, probe);
+  }
+
+  /** Only the round trip and the remote time are known, so assume that the probe arrived halfway. */
+  #observeClock(agent: number, { rttMs = 0 }: Probe, clockMs: number, sentMs: number): void {
+    let clock = this.#clocks.get(agent);
+    if (clock === undefined) {
+      clock = new ClockOffset();
+      this.#clocks.set(agent, clock);
+    }
+    clock.observe(sentMs, clockMs, clockMs, sentMs + rttMs);
+  }
+
+  /** The remote system's clock minus the mesh's, ms; 0 while unknown. */
+  clockOffsetMs(agent: number): number {
+    return this.#clocks.get(agent)?.reading?.offsetMs ?? 0;
+  }
+
+  /** The current estimate of that clock; undefined while unknown. */
+  clockReading(agent: number): ClockReading | undefined {
+    return this.#clocks.get(agent)?.reading;
+  }
+
+  /** Handles a HEARTBEAT frame of one remote agent. */
+  onHeartbeat(ring: FrameMemory, word: number): void {
+    this.#row(ring.words, word + HEARTBEAT_ROW, ring.words[word + FRAME_SOURCE]);
+    this.#count(1, ring, word);
+  }
+
+  /** Handles a HEARTBEATS frame of a cluster's remote agents. */
+  onHeartbeats(ring: FrameMemory, word: number): void {
+    const rows = ring.words[word + HEARTBEATS_COUNT];
+    const first = ring.words[word + FRAME_SOURCE];
+    for (let i = 0; i < rows; i++) {
+      this.#row(ring.words, word + HEARTBEATS_ROWS + i * HEARTBEAT_ROW_WORDS, first + i);
+    }
+    this.#count(rows, ring, word);
+  }
+
+  #row(words: Int32Array, at: number, agent: number): void {
+    rowWords[0] = words[at];
+    rowWords[1] = words[at + 1];
+    rowWords[2] = words[at + 2];
+    const { registry } = this.#dispatcher.view;
+    storeHeartbeat(registry, agent, rowFloats[0], rowFloats[1], rowFloats[2], words[at + 3]);
+  }
+
+  #count(rows: number, ring: FrameMemory, word: number): void {
+    const { ledger, view } = this.#dispatcher;
+    const measuredMs = ring.doubles[(word >>> 1) + FRAME_CREATED_F64];
+    const agent = ring.words[word + FRAME_SOURCE];
+    for (let i = 0; i < rows; i++) view.registry.lastHeartbeatMs[agent + i] = measuredMs;
+    ledger.counts[Count.HEARTBEATS] += rows;
+    this.#dispatcher.touch();
+  }
+}

@@ -1,0 +1,98 @@
+import { MODES } from "../coordination/operating-mode.ts";
+import { failureClass } from "./failure-classes.ts";
+import { CRASHED_AFTER_MS, retryWaitMs } from "./failure-detector.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { longestStallMs } from "../thread/stalls.ts";
+import type { TimerTarget } from "../thread/timer-wheel.ts";
+
+interface Silence {
+  readonly sinceMs: number;
+  /** Heartbeats that found it silent, and probes that failed. */
+  missed: number;
+  /** The last probe has failed, and the next one is still to come. */
+  hasFailed: boolean;
+}
+
+/** Characters of a failed probe's error that are kept. */
+const MAX_REASON = 200;
+const ESCALATE_AT = failureClass("TRANSIENT_NETWORK").escalateAt;
+
+/**
+ * Tracks failed and unanswered probes of remote agents. Each failure, and each heartbeat that finds a probe unanswered,
+ * counts as a miss and schedules a retry with exponential back-off. After 30 s without an answer the agent counts as
+ * crashed.
+ */
+export class Unanswered implements TimerTarget {
+  readonly #dispatcher: Dispatcher;
+  readonly #probe: (agent: number) => void;
+  readonly #silent = new Map<number, Silence>();
+
+  constructor(dispatcher: Dispatcher, probe: (agent: number) => void) {
+    this.#dispatcher = dispatcher;
+    this.#probe = probe;
+  }
+
+  /** A probe has gone out. */
+  sent(agent: number, sentMs: number): void {
+    const silence = this.#silent.get(agent);
+    if (silence === undefined)
+      this.#silent.set(agent, { sinceMs: sentMs, missed: 0, hasFailed: false });
+    else silence.hasFailed = false;
+  }
+
+  /** Clears the agent's record: a probe was answered, or the agent has ended. */
+  heard(agent: number): void {
+    this.#silent.delete(agent);
+  }
+
+  /** At a heartbeat: true if a probe is still unanswered, in which case no new one is sent now. */
+  isMissed(agent: number): boolean {
+    const silence = this.#silent.get(agent);
+    if (silence === undefined) return false;
+    const { nowMs, agents, view, plan } = this.#dispatcher;
+    const cell = agents.cellOf(agent);
+    if (cell?.alive !== true) {
+      this.heard(agent);
+      return false;
+    }
+    const { sinceMs } = silence;
+    // An answer may have arrived that a stalled thread has not read yet.
+    const threads = [view.threadDoubles[0], view.controlDoubles];
+    const stallMs = longestStallMs(threads, sinceMs, nowMs);
+    const silentMs = nowMs - sinceMs - stallMs;
+    const isOverdue = stallMs === 0 || silentMs >= plan.heartbeatMs / 2;
+    if (silentMs >= CRASHED_AFTER_MS) {
+      this.heard(agent);
+      agents.fail(cell, new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`));
+    } else if (isOverdue && !silence.hasFailed) this.#miss(agent, silence);
+    return true;
+  }
+
+  /** A probe failed, which counts as a missed heartbeat immediately. */
+  failed(agent: number, error: unknown): void {
+    const silence = this.#silent.get(agent);
+    // Ignore the failure of a superseded probe.
+    if (silence === undefined || silence.hasFailed) return;
+    silence.hasFailed = true;
+    this.#miss(agent, silence, String((error as Error)?.message ?? error));
+  }
+
+  #miss(agent: number, silence: Silence, why?: string): void {
+    const { nowMs, agents, wheel, ports, view } = this.#dispatcher;
+    silence.missed++;
+    const reason = why === undefined ? "" : `: ${why.slice(0, MAX_REASON)}`;
+    const text = `${silence.missed} ${silence.missed === 1 ? "heartbeat" : "heartbeats"} missed${reason}`;
+    if (silence.missed === 1)
+      agents.failures.found(agent, text, "retry", "TRANSIENT_NETWORK", false);
+    else if (silence.missed === ESCALATE_AT)
+      agents.failures.found(agent, text, "escalate", "TRANSIENT_NETWORK", true);
+    const { patience } = MODES[view.routes.mode].limits;
+    const waitMs = retryWaitMs(silence.missed, ports.random.next()) * patience;
+    wheel.schedule(nowMs + waitMs, this, agent);
+    this.#dispatcher.nudge();
+  }
+
+  onTimer(agent: number): void {
+    if (this.#silent.has(agent)) this.#probe(agent);
+  }
+}

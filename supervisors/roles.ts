@@ -1,0 +1,183 @@
+import { addressOf, clusterAddress } from "../coordination/address.ts";
+import { OFFLINE } from "../coordination/agent-state.ts";
+import { clusterOf, coordinatorOf, leadOf } from "../coordination/topology.ts";
+import { fittestAdopter, fittestLead, mayLead } from "./candidates.ts";
+import { VACANT } from "../thread/role-table.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+
+/**
+ * The roles that this thread holds: coordinator of its sectors and lead of its clusters. A holder's knowledge is in
+ * shared memory (rows, custody, the role table), so a new holder only has to claim the role in the next term. Pending
+ * decisions of an earlier term are void, and the new holder decides again.
+ */
+export class Roles {
+  readonly #dispatcher: Dispatcher;
+  #firstSector = 0;
+  /** This thread's coordinator terms, by sector counted from the first; 0 until it holds the role. */
+  #terms: number[] = [];
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  /**
+   * Claims the roles of this thread's sectors once its agents are up. A replacement worker takes them back from the
+   * backups and elects new leads, because the previous ones died with their thread.
+   */
+  begin(firstSector: number, sectors: number): void {
+    const { view, epoch } = this.#dispatcher;
+    const { clustersPerSector } = view.topology;
+    this.#firstSector = firstSector;
+    this.#terms = Array.from({ length: sectors }, () => 0);
+    for (let sector = firstSector; sector < firstSector + sectors; sector++) {
+      const { holder, term } = view.seats.coordinator(sector);
+      if (epoch === 1 && holder === view.thread) this.#terms[sector - firstSector] = term;
+      else this.#take(sector);
+      for (let i = 0; i < clustersPerSector; i++) {
+        const cluster = sector * clustersPerSector + i;
+        if (epoch === 1 && this.#isLed(cluster)) continue;
+        this.elect(cluster);
+      }
+    }
+  }
+
+  /**
+   * The term in which this thread coordinates a sector. Reclaims the role from any other holder, because this thread
+   * runs the agents and is evidently alive.
+   */
+  termOf(sector: number): number {
+    const term = this.#terms[sector - this.#firstSector] ?? 0;
+    const seat = this.#dispatcher.view.seats.coordinator(sector);
+    return seat.term === term && seat.holder === this.#dispatcher.view.thread
+      ? term
+      : this.#take(sector);
+  }
+
+  #take(sector: number): number {
+    const { seats, thread } = this.#dispatcher.view;
+    for (;;) {
+      const taken = seats.promoteCoordinator(sector, seats.sectorTerm(sector), thread);
+      if (taken === 0) continue;
+      this.#terms[sector - this.#firstSector] = taken;
+      return taken;
+    }
+  }
+
+  #isLed(cluster: number): boolean {
+    const { seats, registry, topology } = this.#dispatcher.view;
+    const { holder } = seats.lead(cluster);
+    if (holder === VACANT) return false;
+    return mayLead(registry.state[cluster * topology.agentsPerCluster + holder]);
+  }
+
+  /** Elects a cluster's fittest agent as its lead, preferably not the previous one; returns its position, or VACANT. */
+  elect(cluster: number): number {
+    const { seats, registry, topology } = this.#dispatcher.view;
+    const { holder, term } = seats.lead(cluster);
+    const next = fittestLead(registry, topology, cluster, holder);
+    // Only this thread assigns the leads of its clusters, so the term cannot have changed.
+    seats.promoteLead(cluster, term, next);
+    return next;
+  }
+
+  /** An agent has ended permanently. If it led its cluster, a new lead is elected and keeps the restart counts. */
+  ended(agent: number): void {
+    const { seats, topology } = this.#dispatcher.view;
+    const cluster = clusterOf(topology, agent);
+    if (cluster < 0 || this.#terms.length === 0) return;
+    if (seats.lead(cluster).holder !== agent - cluster * topology.agentsPerCluster) return;
+    this.elect(cluster);
+  }
+
+  /** An agent has started: elects a lead if its cluster has none. */
+  started(agent: number): void {
+    const { seats, topology } = this.#dispatcher.view;
+    const cluster = clusterOf(topology, agent);
+    if (cluster < 0 || this.#terms.length === 0 || seats.lead(cluster).holder !== VACANT) return;
+    this.elect(cluster);
+  }
+
+  /** Replaces a failed or retired lead with another agent, and resets the restart counts. */
+  loseLead(cluster: number, why: string): void {
+    const { topology, seats } = this.#dispatcher.view;
+    const position = this.elect(cluster);
+    const leads =
+      position === VACANT
+        ? "none of its agents can lead it"
+        : `${addressOf(topology, cluster * topology.agentsPerCluster + position)} leads it`;
+    const text = `${why}; ${leads} in term ${seats.leadTerm(cluster)}`;
+    this.#dispatcher.agents.failures.note(leadOf(topology, cluster), text, "promote");
+    this.#beginAnew(cluster);
+    for (let guest = this.#firstCluster; guest < this.#endCluster; guest++)
+      if (seats.adopterOf(guest) === cluster) this.#beginAnew(guest);
+  }
+
+  /**
+   * Replaces a failed or retired coordinator. The new one runs on the same thread, which has the agents and the
+   * operations' custody. It keeps their progress, resets its leads' restart counts, and elects missing leads.
+   */
+  loseCoordinator(sector: number, why: string): void {
+    const { topology } = this.#dispatcher.view;
+    const { clustersPerSector } = topology;
+    this.#take(sector);
+    this.#dispatcher.agents.failures.forgetCoordinator(sector);
+    this.#dispatcher.agents.failures.note(coordinatorOf(topology, sector), why, "promote");
+    for (let i = 0; i < clustersPerSector; i++) {
+      const cluster = sector * clustersPerSector + i;
+      if (!this.#isLed(cluster)) this.elect(cluster);
+      this.#beginAnew(cluster);
+    }
+  }
+
+  /**
+   * Resets a cluster's supervision for a new holder. Agents that wait for a delayed restart are restarted at once,
+   * because the earlier decision is void.
+   */
+  #beginAnew(cluster: number): void {
+    const { view, agents } = this.#dispatcher;
+    agents.failures.forgetLead(cluster);
+    const { agentsPerCluster } = view.topology;
+    const from = cluster * agentsPerCluster;
+    for (let agent = from; agent < from + agentsPerCluster; agent++)
+      if (view.registry.state[agent] === OFFLINE) agents.restart(agent);
+  }
+
+  /**
+   * Has the fittest other lead of the sector adopt a failed cluster; false if there is none. Only supervision moves:
+   * addresses, mailboxes and operations stay. The restart counts are reset, and adopted agents never make their adopter
+   * fail.
+   */
+  adopt(cluster: number, why: string): boolean {
+    const { seats, registry, topology } = this.#dispatcher.view;
+    const by = fittestAdopter(registry, topology, seats, cluster);
+    if (by < 0) return false;
+    seats.adopt(cluster, by);
+    // Clusters that this one had adopted move to the new adopter too.
+    for (let other = this.#firstCluster; other < this.#endCluster; other++)
+      if (seats.adopterOf(other) === cluster) seats.adopt(other, by);
+    const { failures } = this.#dispatcher.agents;
+    const adopter = clusterAddress(topology, by);
+    failures.note(leadOf(topology, cluster), `${why}; ${adopter} cares for its agents`, "adopt");
+    this.#beginAnew(cluster);
+    return true;
+  }
+
+  /** Returns an adopted cluster to its own lead; false if it was not adopted, or none of its agents can lead. */
+  bringHome(cluster: number): boolean {
+    const { seats } = this.#dispatcher.view;
+    if (seats.adopterOf(cluster) < 0) return false;
+    if (seats.lead(cluster).holder === VACANT && this.elect(cluster) === VACANT) return false;
+    seats.adopt(cluster, -1);
+    this.#beginAnew(cluster);
+    return true;
+  }
+
+  get #firstCluster(): number {
+    return this.#firstSector * this.#dispatcher.view.topology.clustersPerSector;
+  }
+
+  get #endCluster(): number {
+    const { clustersPerSector } = this.#dispatcher.view.topology;
+    return this.#firstCluster + this.#terms.length * clustersPerSector;
+  }
+}

@@ -1,0 +1,371 @@
+import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import {
+  addressOf,
+  clusterAddress,
+  indexOfAddress,
+  sectorAddress,
+} from "../../coordination/address.ts";
+import { ACTIVE } from "../../coordination/agent-state.ts";
+import type { CircuitState } from "../../coordination/breaker.ts";
+import {
+  BREAKER_SETTINGS,
+  type BreakerSettings,
+  BreakerTree,
+  type CircuitChange,
+  type CircuitPlace,
+} from "../../coordination/breaker-tree.ts";
+import { FailingAgents } from "../../coordination/failing-agents.ts";
+import type { RouteTable } from "../../coordination/routes.ts";
+import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
+import type { CircuitEvent, CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
+import type { CutCircuit } from "../../api/mesh/cut.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { isSilent } from "../../actors/messaging/silent-agents.ts";
+
+/** Time that a probed agent has to answer, ms. */
+const PROBE_MS = 5_000;
+/** Agents probed in a cluster; and clusters of a sector, or sectors of the mesh, with one probe each. */
+const CLUSTER_PROBES = 3;
+const WIDE_PROBES = 30;
+
+const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> = {
+  OPEN: "OPEN",
+  HALF_OPEN: "HALF_OPEN",
+  CLOSED: "CLOSE",
+};
+
+/** A failure that counts against a circuit breaker: of one agent, of a cluster, or spreading from a sector. */
+export interface CircuitFailure {
+  readonly of: "agent" | "cluster" | "sector";
+  /** Mesh-wide, zero-based index. */
+  readonly index: number;
+  readonly reason: string;
+  /** For an agent: the turns that it had completed when it failed. Defaults to its current count. */
+  readonly handled?: number;
+  /** Set when a message went unanswered. The node that runs the agents checks whether they were at fault. */
+  readonly unanswered?: Unanswered;
+}
+
+/** Agents of one cluster that did not answer. */
+export interface Unanswered {
+  readonly agents: readonly number[];
+  /** How many of them must be at fault for the failure to count. */
+  readonly least: number;
+  readonly waitedMs: number;
+}
+
+/** The parts of the mesh that the circuit breakers use. */
+export interface CircuitPorts {
+  readonly dispatcher: Dispatcher;
+  readonly routes: RouteTable;
+  readonly log: Log;
+  readonly settings: Partial<BreakerSettings>;
+  readonly onEvent: (event: CircuitEvent) => void;
+}
+
+/**
+ * A mesh's circuit breakers, on main. They count failures and mark blocked targets in shared memory, which every thread
+ * checks before it sends. Open breakers are probed with real messages.
+ */
+export class MeshCircuits implements Circuits {
+  readonly #ports: CircuitPorts;
+  readonly #tree: BreakerTree;
+  readonly #agents: FailingAgents;
+  /** While HALF_OPEN, one agent in this many is let through. */
+  readonly #stride: number;
+  #rotation = 0;
+  /** The breakers that are held open, by address, with the reason. */
+  readonly #held = new Map<string, string>();
+  /** Addresses of manually opened breakers, until they close. */
+  readonly #byHand = new Set<string>();
+  /** The state of the mesh-wide breaker as reported by the node that owns it, if that is another node. */
+  #followed: CircuitState = "CLOSED";
+  /** Receives failures in remote sectors, whose breakers are on the node that runs them. */
+  onElsewhere: (sector: number, failure: CircuitFailure) => void = () => {};
+
+  constructor(ports: CircuitPorts) {
+    this.#ports = ports;
+    this.#stride = Math.max(1, Math.round(1 / (ports.settings.share ?? BREAKER_SETTINGS.share)));
+    const { topology, registry } = ports.dispatcher.view;
+    const agents = new FailingAgents(registry, topology.agents);
+    this.#agents = agents;
+    const onChange = (change: CircuitChange): void => this.#changed(change);
+    const probe = (place: CircuitPlace, id: number): void => {
+      const isHeld = this.#held.has(this.#addressOf(place));
+      const probed = isHeld ? Promise.resolve(false) : this.#probe(place);
+      probed.then((ok) => this.#tree.probed(place, id, ok, this.#nowMs()));
+    };
+    this.#tree = new BreakerTree(topology, { onChange, probe, agents }, ports.settings);
+  }
+
+  /** Counts a failure, or forwards it to the node that runs its sector. True when it was counted here. */
+  report(failure: CircuitFailure): boolean {
+    if (this.#isHere(failure)) return this.take(failure);
+    this.onElsewhere(this.#sectorOf(failure), failure);
+    return false;
+  }
+
+  /**
+   * Counts a failure that any node found; failures of spawned children open no breaker. False when the sector is remote
+   * or the evidence is lacking: the agents only waited for their worker, or most of the sector is healthy.
+   */
+  take(failure: CircuitFailure): boolean {
+    if (!this.#isHere(failure)) return false;
+    const { of, index, reason, handled, unanswered } = failure;
+    const nowMs = this.#nowMs();
+    if (unanswered !== undefined && !this.#blame(unanswered, nowMs)) return false;
+    if (of === "agent") {
+      this.#agents.failed(index, nowMs, handled);
+      this.#tree.fail(index, nowMs, reason);
+    } else if (of === "cluster") this.#tree.failCluster(index, nowMs, reason);
+    else {
+      const sector = { level: "sector", index } as const;
+      if (!this.#tree.isFailing(sector, nowMs)) return false;
+      this.#tree.trip(sector, nowMs, reason);
+    }
+    return true;
+  }
+
+  /** Marks the agents that were at fault as failing; false when there are too few of them. */
+  #blame({ agents, least, waitedMs }: Unanswered, nowMs: number): boolean {
+    const silent = agents.filter((agent) => isSilent(this.#ports.dispatcher, agent, waitedMs));
+    if (silent.length < least) return false;
+    for (const agent of silent) this.#agents.failed(agent, nowMs);
+    return true;
+  }
+
+  #isHere(failure: CircuitFailure): boolean {
+    const { topology, placement } = this.#ports.dispatcher.view;
+    const sector = this.#sectorOf(failure);
+    return sector < 0 || placement[sector * topology.agentsPerSector] !== 0;
+  }
+
+  #sectorOf({ of, index }: CircuitFailure): number {
+    const { topology } = this.#ports.dispatcher.view;
+    if (of === "agent") return sectorOf(topology, index);
+    return of === "cluster" ? Math.floor(index / topology.clustersPerSector) : index;
+  }
+
+  /**
+   * Holds the breaker of a cluster or sector open, and blocks all outside traffic to its agents. Probes do not close it
+   * until it is released.
+   */
+  hold(address: string, reason: string): void {
+    this.#held.set(address, reason);
+    const place = this.#placeOf(address, false);
+    const { routes } = this.#ports;
+    routes.seal(place, true);
+    // If it was already open, the marks may still be those of the node that ran the sector before.
+    if (!this.#tree.trip(place, this.#nowMs(), reason))
+      routes.setCircuit(place, "OPEN", 0, this.#stride);
+  }
+
+  /**
+   * Drops a hold because the sector has moved to another node. Local senders see the breaker as open until that node
+   * reports its state.
+   */
+  pass(address: string): void {
+    if (!this.#held.delete(address)) return;
+    const place = this.#placeOf(address, false);
+    this.#tree.reset(place, this.#nowMs(), "its sector is another node's");
+    this.#ports.routes.setCircuit(place, "OPEN", 0, this.#stride);
+  }
+
+  /** Releases and closes a held breaker. */
+  release(address: string): void {
+    if (!this.#held.delete(address)) return;
+    const place = this.#placeOf(address, false);
+    this.#ports.routes.seal(place, false);
+    this.#tree.reset(place, this.#nowMs(), "THREAT: lifted by a person");
+  }
+
+  /** The breakers that are not closed, for a cut. */
+  carried(): readonly CutCircuit[] {
+    const nowMs = this.#nowMs();
+    return this.list().map(({ target, state, reason = "", dueMs = nowMs }) => ({
+      target,
+      reason,
+      probeInMs: state === "OPEN" ? Math.max(0, dueMs - nowMs) : 0,
+    }));
+  }
+
+  /** Opens the breakers that were not closed in a cut. */
+  adopt(circuits: readonly CutCircuit[]): void {
+    for (const { target, reason, probeInMs } of circuits)
+      this.#tree.trip(this.#placeOf(target, false), this.#nowMs(), reason, probeInMs);
+  }
+
+  /** Sets the test for whether this node owns the mesh-wide breaker. */
+  set leads(leads: () => boolean) {
+    this.#tree.leads = leads;
+  }
+
+  /** Sets the number of sectors that are OPEN on other nodes. */
+  setElsewhere(count: number): void {
+    this.#tree.setElsewhere(count, this.#nowMs());
+  }
+
+  /** Mirrors the mesh-wide breaker from the node that owns it; undefined means closed. */
+  follow(circuit: CircuitStatus | undefined): void {
+    const { state, openings } = circuit ?? { state: "CLOSED", openings: 0 };
+    if (state === this.#followed) return;
+    this.#followed = state;
+    const { routes } = this.#ports;
+    routes.setCircuit(
+      { level: "global", index: 0 },
+      state,
+      Math.max(0, openings - 1),
+      this.#stride,
+    );
+  }
+
+  /** Probes and closes the breakers that are due; called about once a second. */
+  tick(): void {
+    this.#agents.sample(this.#nowMs());
+    this.#tree.tick(this.#nowMs());
+  }
+
+  /** The reason why a breaker is held open; undefined when it is not held. */
+  heldFor(address: string): string | undefined {
+    return this.#held.get(address);
+  }
+
+  list(): readonly CircuitStatus[] {
+    return this.#tree.list().map((place) => this.#statusOf(place));
+  }
+
+  state(address: string): CircuitStatus {
+    return this.#statusOf(this.#placeOf(address, true));
+  }
+
+  async trip(address: string, reason = "tripped by the operator"): Promise<CircuitStatus> {
+    const place = this.#placeOf(address, false);
+    if (this.#tree.trip(place, this.#nowMs(), reason)) this.#byHand.add(this.#addressOf(place));
+    return this.#statusOf(place);
+  }
+
+  async reset(address: string): Promise<CircuitStatus> {
+    const place = this.#placeOf(address, false);
+    if (this.#held.has(address))
+      throw new MeshError(
+        "MESH_HELD",
+        `${address}: its circuit is held open for a threat: lift that`,
+      );
+    this.#tree.reset(place, this.#nowMs(), "reset by the operator");
+    return this.#statusOf(place);
+  }
+
+  #nowMs(): number {
+    return this.#ports.dispatcher.ports.clock.nowMs();
+  }
+
+  #placeOf(address: string, ofAgents: boolean): CircuitPlace {
+    const { topology } = this.#ports.dispatcher.view;
+    const index = indexOfAddress(topology, address);
+    const kind = index < 0 ? undefined : kindOf(topology, index);
+    if (kind === "orchestrator") return { level: "global", index: 0 };
+    if (kind === "coordinator") return { level: "sector", index: sectorOf(topology, index) };
+    if (kind === "lead" || (ofAgents && kind === "agent"))
+      return { level: "cluster", index: clusterOf(topology, index) };
+    throw new UnknownActorError(
+      address,
+      "a cluster, a sector or the orchestrator: nothing else has a circuit",
+    );
+  }
+
+  #addressOf({ level, index }: CircuitPlace): string {
+    const { topology } = this.#ports.dispatcher.view;
+    switch (level) {
+      case "cluster":
+        return clusterAddress(topology, index);
+      case "sector":
+        return sectorAddress(index);
+      case "global":
+        return addressOf(topology, topology.orchestrator);
+    }
+  }
+
+  #statusOf(place: CircuitPlace): CircuitStatus {
+    const circuit = this.#tree.circuit(place);
+    const reason = this.#tree.reason(place);
+    const target = this.#addressOf(place);
+    return {
+      level: place.level,
+      target,
+      state: circuit.state,
+      sinceMs: circuit.sinceMs,
+      failures: circuit.failures(this.#nowMs()),
+      openings: circuit.openings,
+      ...(reason !== undefined && { reason }),
+      ...(this.#byHand.has(target) && { byHand: true }),
+      ...(Number.isFinite(circuit.dueMs) && { dueMs: circuit.dueMs }),
+    };
+  }
+
+  #changed(change: CircuitChange): void {
+    const { routes, log, onEvent } = this.#ports;
+    const { level, to, atMs, reason } = change;
+    routes.setCircuit(change, to, change.attempt, this.#stride);
+    const targetId = this.#addressOf(change);
+    if (to === "CLOSED") this.#byHand.delete(targetId);
+    const timestamp = new Date(atMs).toISOString();
+    const sentence = `circuit of ${targetId}: ${change.from} → ${to}`;
+    const event = `CIRCUIT_BREAKER_${to}`;
+    log.warn({ event, scope: level, [`${level}_id`]: targetId, timestamp, reason }, sentence);
+    onEvent({ type: "CIRCUIT", action: ACTIONS[to], scope: level, targetId, reason, atMs });
+  }
+
+  /** Probes some of the breaker's agents; true when at least half of them answer. */
+  async #probe(place: CircuitPlace): Promise<boolean> {
+    const agents = this.#probed(place);
+    const signs = await Promise.all(agents.map((agent) => this.#isAlive(agent)));
+    const alive = signs.filter(Boolean).length;
+    return alive > 0 && 2 * alive >= agents.length;
+  }
+
+  #probed({ level, index }: CircuitPlace): readonly number[] {
+    const { agentsPerCluster, agentsPerSector, clustersPerSector, sectors } =
+      this.#ports.dispatcher.view.topology;
+    switch (level) {
+      case "cluster":
+        return this.#active(index * agentsPerCluster, agentsPerCluster, CLUSTER_PROBES);
+      case "sector": {
+        const from = index * agentsPerSector;
+        return Array.from({ length: Math.min(clustersPerSector, WIDE_PROBES) }, (_, i) =>
+          this.#active(from + i * agentsPerCluster, agentsPerCluster, 1),
+        ).flat();
+      }
+      case "global":
+        return Array.from({ length: Math.min(sectors, WIDE_PROBES) }, (_, i) =>
+          this.#active(i * agentsPerSector, agentsPerSector, 1),
+        ).flat();
+    }
+  }
+
+  /** Up to `count` active agents of a range, starting at a different agent each time. */
+  #active(from: number, size: number, count: number): readonly number[] {
+    const { state } = this.#ports.dispatcher.view.registry;
+    const found: number[] = [];
+    const first = this.#rotation++;
+    for (let i = 0; i < size && found.length < count; i++) {
+      const agent = from + ((first + i) % size);
+      if (state[agent] === ACTIVE) found.push(agent);
+    }
+    return found;
+  }
+
+  /** Sends a probe through the agent's mailbox, so that it is answered in a turn. */
+  #isAlive(agent: number): Promise<boolean> {
+    const { dispatcher } = this.#ports;
+    dispatcher.nowMs = this.#nowMs();
+    const { asks, outbox, nowMs } = dispatcher;
+    return new Promise((resolve) => {
+      const settle = (answer: { readonly state: number }): void => resolve(answer.state === 1);
+      const id = asks.open(-1, -1, nowMs, nowMs + PROBE_MS, settle, () => resolve(false));
+      outbox.probe(agent, id, nowMs + PROBE_MS);
+      dispatcher.nudge();
+    });
+  }
+}

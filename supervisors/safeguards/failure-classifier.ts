@@ -1,0 +1,284 @@
+import type { Log } from "../../api/actor/ports.ts";
+import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
+import { FailureGrowth } from "../../coordination/failure-growth.ts";
+import { isBeating } from "../../coordination/heartbeat.ts";
+import { FLAG_SPIKING, type Registry } from "../../coordination/registry.ts";
+import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
+import { SpikeWatch } from "../../coordination/spike-watch.ts";
+import { isPerson } from "../../coordination/timing-class.ts";
+import { clusterOf, sectorOf } from "../../coordination/topology.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
+import {
+  FAILURE_CLASSES,
+  type FailureClass,
+  failureClass,
+} from "../failure-classes.ts";
+import { ProgressMap } from "../../operations/sector/sector-progress.ts";
+import { Silences } from "../failure-detector.ts";
+import type { FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ShardIncident } from "../supervision-tree.ts";
+import type { Gather } from "../../operations/orchestrator/gather.ts";
+import type { MeshCircuits } from "./circuits.ts";
+
+/** A second failure of an agent within this time counts as consecutive, ms. */
+const REPLACED_MS = 60_000;
+/** Limits on the agents whose last failure is remembered, and on the list of recently failing sectors. */
+const REMEMBERED = 10_000;
+const RECENT = 256;
+/** Characters of an answer that are kept as evidence. */
+const EVIDENCE = 200;
+
+/** The parts of the mesh that failure classification uses. */
+export interface FailureWatchPorts {
+  readonly dispatcher: Dispatcher;
+  readonly circuits: MeshCircuits;
+  readonly routes: RouteTable;
+  readonly log: Log;
+  /** Whether the whole mesh is frozen, in which case a missing answer is not a failure. */
+  readonly standsStill: () => boolean;
+  readonly onIncident: (incident: Incident) => void;
+}
+
+/**
+ * Classifies failures, feeds them to the circuit breakers, and carries out main's response to each class: it routes
+ * around impedance spikes, quarantines Byzantine agents and isolates a sector from which failures spread.
+ */
+export class FailureWatch implements FailureReport {
+  readonly #ports: FailureWatchPorts;
+  readonly #counts = new Map<FailureClass, { count: number; escalated: number; lastMs: number }>();
+  /** By agent: the time of its last failure, and the number of consecutive failures. */
+  readonly #crashes = new Map<number, { readonly atMs: number; readonly onEnd: number }>();
+  readonly #silences = new Silences();
+  readonly #growth = new FailureGrowth();
+  readonly #spikes: SpikeWatch;
+  /** The sectors of recent failures, oldest first. */
+  readonly #recent: number[] = [];
+
+  constructor(ports: FailureWatchPorts) {
+    this.#ports = ports;
+    const { agents, agentsPerCluster } = ports.dispatcher.view.topology;
+    this.#spikes = new SpikeWatch(
+      agents,
+      agentsPerCluster,
+      failureClass("IMPEDANCE_SPIKE").escalateAt,
+    );
+  }
+
+  classes(): readonly FailureCount[] {
+    return FAILURE_CLASSES.map((entry) => {
+      const known = this.#counts.get(entry.class);
+      const { count = 0, escalated = 0 } = known ?? {};
+      return { ...entry, count, escalated, ...(known !== undefined && { lastMs: known.lastMs }) };
+    });
+  }
+
+  /** Classifies a shard's incident. A kill by an operator, or an agent that is only watched, is not a failure. */
+  take({ handled, ...incident }: ShardIncident): Incident {
+    const { topology } = this.#ports.dispatcher.view;
+    const { subject, atMs, error, decision } = incident;
+    if (decision === "continue") return { ...incident, subject: `worker-${subject}` };
+    const whole = { ...incident, subject: addressOf(topology, subject) };
+    if (error === BY_OPERATOR || decision === "watch") return whole;
+    // A snapshot that cannot be saved or restored says nothing about the agent's neighbours.
+    if (decision === "rollback" || decision === "keep-state") return whole;
+    const failure = incident.class ?? "AGENT_CRASH";
+    // A lead fails as the result of its agents' failures, which have already been counted.
+    const isAgent = subject < topology.agents || subject >= topology.spawnBase;
+    const escalated =
+      incident.escalated ??
+      (!isAgent || this.#failuresOnEnd(subject, atMs) >= failureClass(failure).escalateAt);
+    this.#count(failure, escalated, atMs);
+    if (isAgent) this.#failed(subject, `${failure}: ${error}`, atMs, handled);
+    return { ...whole, class: failure, ...(escalated && { escalated }) };
+  }
+
+  /** Records an outside ask that got no answer within `waitedMs`, from an agent that is at fault or remote. */
+  silent(agent: number, waitedMs: number): void {
+    if (this.#ports.standsStill()) return;
+    const { registry, topology, placement } = this.#ports.dispatcher.view;
+    const reason = "TRANSIENT_NETWORK: an ask was not answered";
+    if (placement[agent] === 0) {
+      const unanswered = { agents: [agent], least: 1, waitedMs };
+      this.#ports.circuits.report({ of: "agent", index: agent, reason, unanswered });
+      return;
+    }
+    const nowMs = this.#nowMs();
+    const verdict = this.#silences.note(agent, registry.handled[agent]);
+    if (verdict === "known") return;
+    this.#count("TRANSIENT_NETWORK", verdict === "escalated", nowMs);
+    this.#failed(agent, reason, nowMs);
+    if (verdict !== "escalated") return;
+    this.#tell("TRANSIENT_NETWORK", addressOf(topology, agent), "escalate", SILENT);
+  }
+
+  /** Checks a finished operation: a cluster in which most agents did not answer has failed. */
+  gathered({ shares, plan }: Gather): void {
+    if (this.#ports.standsStill()) return;
+    const { topology, registry, routes } = this.#ports.dispatcher.view;
+    const waitedMs = this.#nowMs() - plan.createdMs;
+    for (const share of shares.values()) {
+      const heard = share.count(ProgressMap.DONE) + share.count(ProgressMap.SKIPPED);
+      if (heard === share.selected) continue;
+      const asked = new Map<number, { agents: number[]; all: number }>();
+      for (const bit of share.bits()) {
+        const agent = share.sector * topology.agentsPerSector + bit;
+        if (isPerson(registry, agent) || share.has(ProgressMap.SKIPPED, bit)) continue;
+        if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) continue;
+        const cluster = clusterOf(topology, agent);
+        const counts = asked.get(cluster) ?? { agents: [], all: 0 };
+        asked.set(cluster, counts);
+        counts.all++;
+        // A failed agent is already counted through its incident, and an absent one is not silent.
+        if (!share.has(ProgressMap.DONE, bit) && isBeating(registry.state[agent]))
+          counts.agents.push(agent);
+      }
+      for (const [index, { agents, all }] of asked) {
+        const least = Math.max(2, Math.floor(all / 2) + 1);
+        if (agents.length < least) continue;
+        const reason = `TRANSIENT_NETWORK: ${agents.length} of ${all} agents did not answer an operation`;
+        const unanswered = { agents, least, waitedMs };
+        if (this.#ports.circuits.report({ of: "cluster", index, reason, unanswered }))
+          this.#count("TRANSIENT_NETWORK", false, this.#nowMs());
+      }
+    }
+  }
+
+  /** Counts an unplanned worker loss as a failure of only the agent whose turn or `init` was running. */
+  workerLost(thread: number, reason: string): void {
+    if (reason === BY_OPERATOR) return;
+    const { dispatcher, circuits } = this.#ports;
+    this.#count("AGENT_CRASH", false, this.#nowMs());
+    const control = controlOf(dispatcher.plan.memory.control, thread);
+    const index = Atomics.load(control, CONTROL_CURRENT) - 1;
+    if (index >= 0)
+      circuits.report({ of: "agent", index, reason: `AGENT_CRASH: worker-${thread}: ${reason}` });
+  }
+
+  /** Has the shards quarantine agents that contradicted their peers on a question with one right answer. */
+  contradicted(liars: readonly (readonly [agent: number, answer: string])[]): void {
+    const { dispatcher } = this.#ports;
+    for (const [agent, answer] of liars) {
+      const said = answer.slice(0, EVIDENCE);
+      const reason = `its answer contradicts its peers: ${said}`;
+      const failure: FailureClass = "BYZANTINE_BEHAVIOR";
+      dispatcher.outbox.control(agent, 0, { verb: "quarantine", reason, failure });
+    }
+    dispatcher.nudge();
+  }
+
+  /** Checks for impedance spikes; called about once a second. */
+  tick(): void {
+    const { dispatcher, routes, log } = this.#ports;
+    const { registry, topology, placement } = dispatcher.view;
+    const spiking: number[] = [];
+    const { flags, state } = registry;
+    for (let agent = 0, { agents } = topology; agent < agents; agent++)
+      if ((flags[agent] & FLAG_SPIKING) !== 0 && isBeating(state[agent])) spiking.push(agent);
+    const { around, back, clusters } = this.#spikes.look(spiking, this.#nowMs());
+    for (const agent of around) {
+      routes.setMark(agent, 1, RouteMark.SPIKE, true);
+      // Every node routes around the agent, but only its own node reports it.
+      if (placement[agent] === 0) continue;
+      this.#count("IMPEDANCE_SPIKE", false, this.#nowMs());
+      this.#tell(
+        "IMPEDANCE_SPIKE",
+        addressOf(topology, agent),
+        "route-around",
+        spikeOf(registry, agent),
+      );
+    }
+    for (const agent of back) {
+      routes.setMark(agent, 1, RouteMark.SPIKE, false);
+      log.info({ agent: addressOf(topology, agent) }, "let in again after an impedance spike");
+    }
+    for (const cluster of clusters) {
+      if (placement[cluster * topology.agentsPerCluster] === 0) continue;
+      this.#count("IMPEDANCE_SPIKE", true, this.#nowMs());
+      this.#tell(
+        "IMPEDANCE_SPIKE",
+        clusterAddress(topology, cluster),
+        "escalate",
+        "several of its agents spike",
+      );
+    }
+  }
+
+  #nowMs(): number {
+    return this.#ports.dispatcher.ports.clock.nowMs();
+  }
+
+  #count(failure: FailureClass, escalated: boolean, atMs: number): void {
+    const known = this.#counts.get(failure) ?? { count: 0, escalated: 0, lastMs: 0 };
+    this.#counts.set(failure, known);
+    known.count++;
+    if (escalated) known.escalated++;
+    known.lastMs = atMs;
+  }
+
+  /** Records a failure and returns the agent's number of consecutive failures, including this one. */
+  #failuresOnEnd(agent: number, atMs: number): number {
+    const before = this.#crashes.get(agent);
+    const onEnd = before !== undefined && atMs - before.atMs < REPLACED_MS ? before.onEnd + 1 : 1;
+    this.#crashes.delete(agent);
+    this.#crashes.set(agent, { atMs, onEnd });
+    if (this.#crashes.size > REMEMBERED)
+      this.#crashes.delete(this.#crashes.keys().next().value as number);
+    return onEnd;
+  }
+
+  /** Reports an agent's failure to the breakers, and checks whether failures are spreading. */
+  #failed(agent: number, reason: string, nowMs: number, handled?: number): void {
+    const { circuits, dispatcher } = this.#ports;
+    const sector = sectorOf(dispatcher.view.topology, agent);
+    circuits.report({
+      of: "agent",
+      index: agent,
+      reason,
+      ...(handled !== undefined && { handled }),
+    });
+    if (sector < 0) return;
+    this.#recent.push(sector);
+    if (this.#recent.length > RECENT) this.#recent.shift();
+    if (!this.#growth.fail(nowMs)) return;
+    const worst = mostFrequent(this.#recent);
+    const counts = this.#growth.counts.join(", ");
+    const spread = `failures spread: ${counts} in windows of 5 s`;
+    const text = `${spread}; the sector with most of them is isolated`;
+    this.#count("CASCADE_FAILURE", true, nowMs);
+    if (circuits.report({ of: "sector", index: worst, reason: `CASCADE_FAILURE: ${text}` }))
+      this.#tell("CASCADE_FAILURE", sectorAddress(worst), "isolate", text);
+    else {
+      const spared = `${spread}; the sector with most of them is mostly healthy, and is not isolated`;
+      this.#tell("CASCADE_FAILURE", sectorAddress(worst), "escalate", spared);
+    }
+  }
+
+  #tell(
+    failure: FailureClass,
+    subject: string,
+    decision: Incident["decision"],
+    error: string,
+  ): void {
+    const { onIncident } = this.#ports;
+    const escalated = decision !== "route-around";
+    const told = { atMs: this.#nowMs(), subject, error, decision, delayMs: 0, class: failure };
+    onIncident({ ...told, ...(escalated && { escalated }) });
+  }
+}
+
+const SILENT = "3 asks on end were not answered, and nothing was handled in between";
+
+function spikeOf(registry: Registry, agent: number): string {
+  const [score, usual] = [registry.score[agent], registry.baselineScore[agent]].map(Math.round);
+  return `impedance ${score}, usually ${usual}`;
+}
+
+function mostFrequent(sectors: readonly number[]): number {
+  const counts = new Map<number, number>();
+  for (const sector of sectors) counts.set(sector, (counts.get(sector) ?? 0) + 1);
+  return [...counts].reduce((most, entry) => (entry[1] > most[1] ? entry : most))[0];
+}

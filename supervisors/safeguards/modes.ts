@@ -1,0 +1,353 @@
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import { ACTIVE } from "../../coordination/agent-state.ts";
+import {
+  MODES,
+  type ModeLimits,
+  ModeWatch,
+  type OperatingMode,
+  rankOf,
+} from "../../coordination/operating-mode.ts";
+import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
+import { HEALTHY_ACTIVE_RATE } from "../../coordination/summary.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../../api/mesh/mode-api.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { countFinished, countIsolated, isMember } from "../../inspection/agent-counts.ts";
+
+/** Maximum operations waiting for a better mode; further ones are refused. */
+const MAX_QUEUED = 256;
+/** Maximum operations waiting for human approval; further ones are refused. */
+const MAX_APPROVALS = 64;
+/** An operation or isolation that covers more than this share of the agents counts as mesh-wide. */
+const WIDE_SHARE = 0.5;
+/** In this mode and worse ones, operators are alerted and the state is saved. */
+const SEVERE = rankOf("DEGRADED_SEVERE");
+
+/** The parts of the mesh that the operating modes use. */
+export interface ModePorts {
+  readonly dispatcher: Dispatcher;
+  readonly routes: RouteTable;
+  readonly log: Log;
+  readonly operators: OperatorOptions;
+  readonly onEvent: (event: ModeEvent) => void;
+  readonly onIncident: (incident: Incident) => void;
+}
+
+/** A request to start an operation. */
+export interface Wish {
+  readonly operation: string;
+  /** Counts the agents that it addresses; called only when needed. */
+  readonly agents: () => number;
+  readonly priority: number;
+  /** True if it sends one message to each of many agents, so that the `maxScatter` limit applies. */
+  readonly scatters: boolean;
+  readonly signal: AbortSignal | undefined;
+}
+
+interface Waiting {
+  readonly wish: Wish;
+  readonly begin: () => void;
+  readonly refuse: (error: unknown) => void;
+  readonly forget: () => void;
+}
+
+/** The operating mode, on main. It follows the share of active agents and enforces each mode's restrictions. */
+export class MeshModes implements Modes {
+  readonly #ports: ModePorts;
+  #watch = new ModeWatch();
+  #forced = false;
+  #sinceMs: number;
+  #activeRate = 1;
+  #isolatedRate = 0;
+  #agents: number;
+  #queue: Waiting[] = [];
+  #approvals = 0;
+  /** Aborts when the mode changes or the mesh stops, which withdraws pending approval requests. */
+  #term = new AbortController();
+  #stopped = false;
+  /** With several nodes: sets the mode on all of them. Resolves when this node has taken it. */
+  spread: ((mode: OperatingMode, forced: boolean) => Promise<unknown>) | undefined;
+  /** Whether this node derives the mode from the agent counts. With several nodes, only one does. */
+  leads: () => boolean = () => true;
+  /** Cancels operations that are scheduled for a future time. */
+  callOff: ((reason: MeshError) => void) | undefined;
+
+  constructor(ports: ModePorts) {
+    this.#ports = ports;
+    this.#sinceMs = ports.dispatcher.ports.clock.nowMs();
+    const { agents, growth } = ports.dispatcher.view.topology;
+    this.#agents = agents - growth;
+  }
+
+  get mode(): OperatingMode {
+    return this.#watch.mode;
+  }
+
+  get limits(): ModeLimits {
+    return MODES[rankOf(this.mode)].limits;
+  }
+
+  /** Updates the mode from the current counts; called about once a second. */
+  tick(active: number, total: number): void {
+    this.#activeRate = total > 0 ? active / total : 0;
+    this.#agents = total;
+    this.#isolatedRate = total > 0 ? countIsolated(this.#ports.dispatcher.view) / total : 0;
+    // An agent that has stopped itself is not an outage.
+    const well = active < total ? active + countFinished(this.#ports.dispatcher.view) : active;
+    const from = this.mode;
+    const isDue =
+      !this.#forced &&
+      this.leads() &&
+      this.#watch.look(well, total, this.#nowMs(), this.#isolatedRate > WIDE_SHARE);
+    if (isDue) this.#changed(from);
+    if (this.limits.healthyOnly) this.#markSectors();
+  }
+
+  status(): ModeStatus {
+    const rank = rankOf(this.mode);
+    return {
+      mode: this.mode,
+      description:
+        this.#isolatedRate > WIDE_SHARE
+          ? "Circuit breakers refuse most traffic"
+          : MODES[rank].description,
+      restrictions: restrictionsOf(rank),
+      sinceMs: this.#sinceMs,
+      activeRate: this.#activeRate,
+      ...(this.#isolatedRate > 0 && { isolatedRate: this.#isolatedRate }),
+      forced: this.#forced,
+      queued: this.#queue.length,
+    };
+  }
+
+  async set(mode: OperatingMode): Promise<ModeStatus> {
+    checkMode(mode);
+    return this.#decide(mode, true);
+  }
+
+  async auto(): Promise<ModeStatus> {
+    return this.#decide(this.mode, false);
+  }
+
+  async #decide(mode: OperatingMode, forced: boolean): Promise<ModeStatus> {
+    if (this.spread === undefined) this.take(mode, forced);
+    else await this.spread(mode, forced);
+    return this.status();
+  }
+
+  /** Applies a mode chosen by an operator (`forced`) or by another node. */
+  take(mode: OperatingMode, forced: boolean): void {
+    checkMode(mode);
+    const from = this.mode;
+    this.#forced = forced;
+    if (this.#watch.force(mode)) this.#changed(from);
+  }
+
+  /** Scales the default timeout for the current mode. A timeout that the caller chose is left alone. */
+  patient<O extends { readonly timeoutMs?: number }>(options: O | undefined, usualMs: number): O {
+    const { patience } = this.limits;
+    if (patience === 1 || options?.timeoutMs !== undefined) return options as O;
+    return { ...options, timeoutMs: usualMs * patience } as O;
+  }
+
+  /**
+   * Whether a single outside message may be sent. Only an EMERGENCY set by an operator halts these. Other agents being
+   * down is no reason to refuse a message, which is either handled or waits in its mailbox.
+   */
+  admits(priority: number): boolean {
+    const { halted, background } = this.limits;
+    return priority === 3 || (!(halted && this.#forced) && (background || priority > 0));
+  }
+
+  /** Whether the mesh may start its own work at this priority. Other work waits for a better mode. */
+  letsBegin(priority: number): boolean {
+    const { halted, leastPriority, background } = this.limits;
+    return !halted && priority >= leastPriority && (background || priority > 0);
+  }
+
+  /** The MESH_MODE error if a single outside message may not be sent; otherwise undefined. */
+  refusalOf(priority: number): MeshError | undefined {
+    if (this.admits(priority)) return undefined;
+    return this.#refusal(`messages of priority ${priority} are off`);
+  }
+
+  /** Starts the work when the mode allows it: immediately, later, after human approval, or never (MESH_MODE). */
+  async run<T>(wish: Wish, work: () => Promise<T>): Promise<T> {
+    if (this.mode === "FULL") return work();
+    if (this.#stopped) throw new MeshStoppedError();
+    const { maxScatter, leastPriority, approval, halted } = this.limits;
+    const { operation, priority } = wish;
+    if (!this.limits.background && priority === 0)
+      throw this.#refusal(`${operation}: background work (priority 0) is off`);
+    const agents = wish.agents();
+    if (wish.scatters && agents > maxScatter) {
+      const most = `at most ${maxScatter} agents at once`;
+      throw this.#refusal(`${operation}: expected ${most}, got ${agents}`);
+    }
+    if (priority < leastPriority) {
+      if (leastPriority === 3) throw this.#refusal(`${operation}: only priority 3 goes on`);
+      await this.#waitForBetter(wish);
+      return this.run(wish, work);
+    }
+    const wide = agents > WIDE_SHARE * this.#agents;
+    const mayBegin = !(halted || (approval && wide)) || (await this.#isApproved(wish, agents));
+    return mayBegin ? work() : this.run(wish, work);
+  }
+
+  /** Rejects all waiting work; called when the mesh stops. */
+  abandon(): void {
+    this.#stopped = true;
+    for (const { refuse, forget } of this.#queue.splice(0)) {
+      forget();
+      refuse(new MeshStoppedError());
+    }
+    this.#term.abort();
+  }
+
+  #nowMs(): number {
+    return this.#ports.dispatcher.ports.clock.nowMs();
+  }
+
+  #refusal(sentence: string): MeshError {
+    return new MeshError("MESH_MODE", `${sentence} in mode ${this.mode}`);
+  }
+
+  #waitForBetter(wish: Wish): Promise<void> {
+    if (this.#queue.length >= MAX_QUEUED)
+      throw this.#refusal(`${wish.operation}: ${MAX_QUEUED} operations wait already`);
+    wish.signal?.throwIfAborted();
+    return new Promise((begin, refuse) => {
+      const abort = (): void => {
+        this.#queue = this.#queue.filter((other) => other !== waiting);
+        refuse(wish.signal?.reason);
+      };
+      const forget = (): void => wish.signal?.removeEventListener("abort", abort);
+      const waiting: Waiting = { wish, begin, refuse, forget };
+      this.#queue.push(waiting);
+      wish.signal?.addEventListener("abort", abort, { once: true });
+    });
+  }
+
+  /** Waits for human approval; false if the mode changes first. Rejects with MESH_APPROVAL if it is refused. */
+  async #isApproved(
+    { operation, priority, signal: wanted }: Wish,
+    agents: number,
+  ): Promise<boolean> {
+    wanted?.throwIfAborted();
+    const { approve } = this.#ports.operators;
+    const what = `${operation} on ${agents} agents needs a person's consent`;
+    if (approve === undefined)
+      throw new MeshError("MESH_APPROVAL", `${what} in mode ${this.mode}: nobody can be asked`);
+    if (this.#approvals >= MAX_APPROVALS)
+      throw this.#refusal(`${what}: ${MAX_APPROVALS} others wait for one already`);
+    const term = this.#term.signal;
+    const signal = wanted === undefined ? term : AbortSignal.any([wanted, term]);
+    this.#approvals++;
+    try {
+      const asked = approve({ operation, agents, priority, mode: this.mode, signal });
+      const granted = await unlessAborted(asked, signal);
+      wanted?.throwIfAborted();
+      if (this.#stopped) throw new MeshStoppedError();
+      if (term.aborted) return false;
+      if (granted !== true) throw new MeshError("MESH_APPROVAL", `${what}: it was refused`);
+      return true;
+    } finally {
+      this.#approvals--;
+    }
+  }
+
+  #changed(from: OperatingMode): void {
+    const { routes, log, onEvent } = this.#ports;
+    const to = this.mode;
+    const rank = rankOf(to);
+    const atMs = this.#nowMs();
+    this.#sinceMs = atMs;
+    routes.setMode(rank);
+    this.#markSectors();
+    const activeRate = this.#activeRate;
+    const alert = rank >= SEVERE;
+    const sentence = `mode: ${from} → ${to}`;
+    const facts = { event: "OPERATIONAL_MODE", from, to, activeRate, forced: this.#forced };
+    if (alert) log.error(facts, `${sentence}; operators are needed`);
+    else log.warn(facts, sentence);
+    const restrictions = restrictionsOf(rank);
+    onEvent({ from, to, atMs, activeRate, forced: this.#forced, restrictions, alert });
+    // With several nodes, only one raises the alert.
+    if (alert && rank > rankOf(from) && this.leads()) this.#alert(to, atMs);
+    // Scheduled operations were admitted when they needed no approval.
+    if (this.limits.halted) this.callOff?.(this.#refusal("what was planned is called off"));
+    this.#release();
+  }
+
+  /** Alerts operators, and saves the state before anything else happens to it. */
+  #alert(mode: OperatingMode, atMs: number): void {
+    const { onIncident, operators } = this.#ports;
+    const tell = (error: string): void =>
+      onIncident({ atMs, subject: "orchestrator", error, decision: "escalate", delayMs: 0 });
+    const share = `${(this.#activeRate * 100).toFixed(1)} % of the agents are active`;
+    tell(`mode ${mode}: ${share}; ${MODES[rankOf(mode)].restrictions.join("; ")}`);
+    if (operators.preserve === undefined) {
+      tell(`mode ${mode}: the state is not preserved, for nothing was given to preserve it with`);
+      return;
+    }
+    operators.preserve(mode).catch((error) => {
+      tell(`mode ${mode}: the state could not be preserved: ${(error as Error).message}`);
+    });
+  }
+
+  /** Releases the queued work that the mode now allows, in order. It is checked again, as are pending approvals. */
+  #release(): void {
+    const { leastPriority } = this.limits;
+    const free = this.#queue.filter(({ wish }) => wish.priority >= leastPriority);
+    this.#queue = this.#queue.filter(({ wish }) => wish.priority < leastPriority);
+    for (const { begin, forget } of free) {
+      forget();
+      begin();
+    }
+    const term = this.#term;
+    this.#term = new AbortController();
+    term.abort();
+  }
+
+  /** Keeps operations away from unhealthy sectors, if the mode requires that and a healthy sector exists. */
+  #markSectors(): void {
+    const { routes, dispatcher } = this.#ports;
+    const { view } = dispatcher;
+    const { sectors, agentsPerSector } = view.topology;
+    const healthy: boolean[] = [];
+    for (let sector = 0; sector < sectors; sector++) {
+      let active = 0;
+      let missing = 0;
+      const from = sector * agentsPerSector;
+      for (let row = from; row < from + agentsPerSector; row++)
+        if (view.registry.state[row] === ACTIVE) active++;
+        else if (isMember(view, row)) missing++;
+      healthy.push(active > HEALTHY_ACTIVE_RATE * (active + missing));
+    }
+    const choosy = this.limits.healthyOnly && healthy.includes(true);
+    for (let sector = 0; sector < sectors; sector++) {
+      const from = sector * agentsPerSector;
+      routes.setMark(from, agentsPerSector, RouteMark.UNHEALTHY, choosy && !healthy[sector]);
+    }
+  }
+}
+
+/** The promise's value, or undefined if the signal aborts first, even if the promise ignores the signal. */
+function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const leave = (): void => resolve(undefined);
+    signal.addEventListener("abort", leave, { once: true });
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", leave));
+  });
+}
+
+/** A value from a file or another node may not be a valid mode. */
+function checkMode(mode: OperatingMode): void {
+  if (rankOf(mode) < 0)
+    throw new InvalidOptionError("mode", mode, `one of ${MODES.map((m) => m.mode).join(", ")}`);
+}
+
+function restrictionsOf(rank: number): readonly string[] {
+  return MODES.slice(0, rank + 1).flatMap(({ restrictions }) => restrictions);
+}

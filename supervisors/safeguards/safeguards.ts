@@ -1,0 +1,106 @@
+import type { Log } from "../../api/actor/ports.ts";
+import type { BreakerSettings } from "../../coordination/breaker-tree.ts";
+import type { RouteTable } from "../../coordination/routes.ts";
+import type { CutGuards } from "../../api/mesh/cut.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import type { OperatorOptions } from "../../api/mesh/mode-api.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ShardIncident } from "../supervision-tree.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import { MeshCircuits } from "./circuits.ts";
+import { FailureWatch } from "./failure-classifier.ts";
+import { MeshModes } from "./modes.ts";
+import { ThreatDesk, type Traffic } from "./threat-responder.ts";
+import type { UsualActsFile } from "./operator-baseline-file.ts";
+
+/** The parts of the mesh that the safeguards use. */
+export interface SafeguardPorts {
+  readonly dispatcher: Dispatcher;
+  readonly routes: RouteTable;
+  readonly log: Log;
+  readonly listeners: MeshListeners;
+  readonly onIncident: (incident: Incident) => void;
+  readonly breakers: Partial<BreakerSettings>;
+  readonly operators: OperatorOptions;
+  readonly later: Later;
+  /** Freezes the whole mesh in response to a threat. */
+  readonly freeze: () => Promise<unknown>;
+  readonly standsStill: () => boolean;
+  readonly isRunning: () => boolean;
+  /** Stores the operators' baseline behavior. */
+  readonly usual?: UsualActsFile | undefined;
+  /** Terminates a worker; a successor takes over. */
+  readonly replace: (thread: number, reason: string) => void;
+}
+
+const NO_TRAFFIC: Traffic = Object.freeze({ sent: 0, shed: 0, dropped: 0 });
+
+/** Keeps failures from spreading: circuit breakers, operating modes, failure classification and threat response. */
+export class Safeguards {
+  readonly circuits: MeshCircuits;
+  readonly modes: MeshModes;
+  readonly failures: FailureWatch;
+  readonly threats: ThreatDesk;
+
+  constructor({ listeners, breakers, operators, ...ports }: SafeguardPorts) {
+    this.circuits = new MeshCircuits({
+      ...ports,
+      settings: breakers,
+      onEvent: (event) => listeners.emit("circuit", event),
+    });
+    this.modes = new MeshModes({
+      ...ports,
+      operators,
+      onEvent: (event) => listeners.emit("mode", event),
+    });
+    this.failures = new FailureWatch({ ...ports, circuits: this.circuits });
+    this.threats = new ThreatDesk({
+      ...ports,
+      circuits: this.circuits,
+      onThreat: (threat) => listeners.emit("threat", threat),
+    });
+    const byName = /^worker-(\d+)$/;
+    listeners.on("workerLost", ({ worker, reason }) =>
+      this.failures.workerLost(Number(byName.exec(worker)?.[1]), reason),
+    );
+  }
+
+  /** The safeguards in force, for a cut. */
+  carried(): CutGuards {
+    const { forced, mode } = this.modes.status();
+    return {
+      circuits: this.circuits.carried(),
+      ...(forced && { mode }),
+      ...this.threats.carried(),
+    };
+  }
+
+  /** Restores the safeguards of a cut. */
+  adopt({ circuits, mode, threats, suspended }: CutGuards): void {
+    this.circuits.adopt(circuits);
+    if (mode !== undefined) this.modes.take(mode, true);
+    this.threats.adopt(threats, suspended);
+  }
+
+  /** Classifies a shard's incident and checks it for signs of an attack. Returns the incident to list. */
+  take(incident: ShardIncident): Incident {
+    const listed = this.failures.take(incident);
+    this.threats.noticed(incident);
+    return listed;
+  }
+
+  /** Called when the mesh stops: withdraws approval requests and saves the operators' baseline. */
+  close(): void {
+    this.modes.abandon();
+    this.threats.close();
+  }
+
+  /** Updates all safeguards; called about once a second while the mesh runs. */
+  tick(active: number, total: number, traffic: Traffic = NO_TRAFFIC): void {
+    this.modes.tick(active, total);
+    this.failures.tick();
+    this.circuits.tick();
+    this.threats.tick(traffic);
+  }
+}

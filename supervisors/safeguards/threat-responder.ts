@@ -1,0 +1,402 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import {
+  addressOf,
+  clusterAddress,
+  indexOfAddress,
+  sectorAddress,
+} from "../../coordination/address.ts";
+import { QUARANTINED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { AnomalyTree, type Escalation } from "../../coordination/anomaly-tree.ts";
+import { ImpedanceWatch } from "../../coordination/impedance-watch.ts";
+import { RateWatch } from "../../coordination/rate-watch.ts";
+import type { RouteTable } from "../../coordination/routes.ts";
+import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../../coordination/topology.ts";
+import type { Enrolment, OperatorAct, OperatorSign } from "../../trust/crypto/operator-watch.ts";
+import type { CutGuards } from "../../api/mesh/cut.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { IsolatedPart } from "../../api/mesh/node-api.ts";
+import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ShardIncident } from "../supervision-tree.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { Accused } from "../../trust/authority/forgery-detector.ts";
+import type { MeshCircuits } from "./circuits.ts";
+import { OperatorGuard } from "./operator-guard.ts";
+import { type Found, ThreatBook } from "./threat-log.ts";
+import type { UsualActsFile } from "./operator-baseline-file.ts";
+
+/** The threat kind for each level of the supervision tree. */
+const KIND_OF = {
+  agent: "rogue_agent",
+  cluster: "cluster_compromise",
+  sector: "sector_compromise",
+} as const;
+/** Shedding that lasts fewer consecutive ticks is backpressure on a burst, not a flood. */
+const SHEDDING_LOOKS = 3;
+/** Maximum length of a reason, characters. */
+const MOST_REASON = 500;
+
+/** The parts of the mesh that threat response uses. */
+export interface ThreatDeskPorts {
+  readonly dispatcher: Dispatcher;
+  readonly circuits: MeshCircuits;
+  readonly routes: RouteTable;
+  readonly log: Log;
+  readonly later: Later;
+  readonly onIncident: (incident: Incident) => void;
+  readonly onThreat: (threat: Threat) => void;
+  /** Freezes the whole mesh and saves its state. */
+  readonly freeze: () => Promise<unknown>;
+  readonly standsStill: () => boolean;
+  readonly isRunning: () => boolean;
+  readonly usual?: UsualActsFile | undefined;
+  /** Terminates a worker; a successor takes over. */
+  readonly replace: (thread: number, reason: string) => void;
+}
+
+/** Cumulative message counts over all threads. */
+export interface Traffic {
+  readonly sent: number;
+  /** Refused by load shedding at the sender, and never sent. */
+  readonly shed: number;
+  /** Sent, and dropped at full mailboxes. */
+  readonly dropped: number;
+}
+
+/** Detects, responds to and reports the six kinds of threat (`ThreatKind`), on main. */
+export class ThreatDesk implements Threats {
+  readonly #ports: ThreatDeskPorts;
+  readonly #book: ThreatBook;
+  readonly #operators: OperatorGuard;
+  readonly #anomalies: AnomalyTree;
+  readonly #impedance: ImpedanceWatch;
+  readonly #rate = new RateWatch();
+  /** The part isolated for each threat, by threat id. */
+  readonly #places = new Map<string, Escalation>();
+  #last: Traffic = { sent: 0, shed: 0, dropped: 0 };
+  /** Consecutive ticks in which sends were shed. */
+  #sheddingLooks = 0;
+  /** Cumulative messages dropped, or shed for longer than a burst lasts. */
+  #refused = 0;
+
+  constructor(ports: ThreatDeskPorts) {
+    this.#ports = ports;
+    const { topology } = ports.dispatcher.view;
+    const nowMs = (): number => this.#nowMs();
+    const { log, onIncident, onThreat } = ports;
+    const book = new ThreatBook({ log, nowMs, onIncident, onThreat });
+    this.#book = book;
+    const { later, freeze, standsStill, isRunning, usual } = ports;
+    this.#operators = new OperatorGuard({
+      book,
+      later,
+      nowMs,
+      freeze,
+      standsStill,
+      isRunning,
+      usual,
+    });
+    this.#anomalies = new AnomalyTree(topology);
+    this.#impedance = new ImpedanceWatch(topology.clusters);
+  }
+
+  status(): ThreatStatus {
+    return {
+      open: this.#book.openOnes().length,
+      found: this.#book.found,
+      weightsLocked: this.#ports.dispatcher.view.routes.areWeightsLocked,
+      held: this.#operators.holds,
+      suspended: this.#operators.suspended,
+    };
+  }
+
+  /** The open threats, for a cut. Floods are left out: they end on their own and do not apply to another process. */
+  carried(): Pick<CutGuards, "threats" | "suspended"> {
+    const threats = this.#book.openOnes().filter(({ kind }) => kind !== "denial_of_service");
+    return { threats, suspended: this.#operators.carried() };
+  }
+
+  /** Restores the threats of a cut and reapplies their responses. */
+  adopt(threats: CutGuards["threats"], suspended: CutGuards["suspended"]): void {
+    for (const threat of threats) {
+      this.#book.adopt(threat);
+      const { id, kind, subject } = threat;
+      if (kind === "timing_attack") this.#ports.routes.lockWeights(true);
+      const place = this.#placeOf(threat);
+      if (place === undefined) continue;
+      this.#places.set(id, place);
+      if (place.level !== "agent") this.#ports.circuits.hold(subject, `THREAT ${id}: ${kind}`);
+    }
+    this.#operators.adopt(suspended);
+  }
+
+  /** The parts that this node isolates for a threat, except agents that have since been replaced. */
+  isolated(): readonly IsolatedPart[] {
+    const { state } = this.#ports.dispatcher.view.registry;
+    return [...this.#places].flatMap(([id, { level, index }]) => {
+      const threat = this.#book.get(id);
+      if (threat === undefined || (level === "agent" && state[index] !== QUARANTINED)) return [];
+      const { kind, subject, evidence } = threat;
+      return [{ kind, subject, evidence: evidence[0] }];
+    });
+  }
+
+  /** Continues another node's isolations in a sector that is starting here. */
+  inherit(parts: readonly IsolatedPart[]): void {
+    const { state } = this.#ports.dispatcher.view.registry;
+    for (const part of parts) {
+      const place = this.#placeOf(part);
+      if (place === undefined) continue;
+      const { threat } = this.#enter(part);
+      if (place.level !== "agent") this.#isolate(threat, place);
+      else if (state[place.index] !== VACANT_SEAT) state[place.index] = QUARANTINED;
+      this.#places.set(threat.id, place);
+      this.#book.respond(
+        threat.id,
+        "its sector came from another node, and it stays isolated",
+        true,
+      );
+    }
+  }
+
+  /** Hands a sector's isolations to the node that now runs the sector. */
+  pass(sector: number): void {
+    const { topology } = this.#ports.dispatcher.view;
+    for (const { kind, subject } of this.isolated()) {
+      const threat = this.#book.open(kind, subject);
+      if (threat === undefined) continue;
+      if (sectorOf(topology, indexOfAddress(topology, subject)) !== sector) continue;
+      this.#places.delete(threat.id);
+      this.#ports.circuits.pass(subject);
+      const reason = "its sector is another node's, which isolates it";
+      this.#book.close(threat, { state: "over", liftedMs: this.#nowMs(), reason });
+    }
+  }
+
+  /** The agent, cluster or sector that a threat isolates. */
+  #placeOf({ kind, subject }: Pick<Threat, "kind" | "subject">): Escalation | undefined {
+    const { topology } = this.#ports.dispatcher.view;
+    const index = indexOfAddress(topology, subject);
+    if (index < 0) return undefined;
+    if (kind === "rogue_agent") return { level: "agent", index };
+    if (kind === "cluster_compromise")
+      return { level: "cluster", index: clusterOf(topology, index) };
+    if (kind === "sector_compromise") return { level: "sector", index: sectorOf(topology, index) };
+    return undefined;
+  }
+
+  /** True if no threat has ever been found. */
+  get isClear(): boolean {
+    return this.#book.list().length === 0;
+  }
+
+  list(): readonly Threat[] {
+    return this.#book.list();
+  }
+
+  show(id: string): Threat | undefined {
+    return this.#book.get(id);
+  }
+
+  act(act: OperatorAct): void {
+    this.#operators.act(act);
+  }
+
+  sign(sign: OperatorSign): void {
+    this.#operators.sign(sign);
+  }
+
+  enrol(operator: string, enrolment: Enrolment): void {
+    this.#operators.enrol(operator, enrolment);
+  }
+
+  /** Throws MESH_HELD while a threat keeps the mesh frozen. */
+  mayThaw(): void {
+    this.#operators.mayThaw();
+  }
+
+  async lift(id: string, { by, reason }: LiftOptions): Promise<Threat> {
+    const threat = this.#book.get(id);
+    if (threat?.state !== "open")
+      throw new MeshError("MESH_NO_THREAT", `no threat ${id} is open; see the list of threats`);
+    if (by.trim() === "")
+      throw new MeshError(
+        "MESH_NO_PERSON",
+        `${id}: expected the name of who lifts it, got nothing`,
+      );
+    this.#operators.mustBeTrusted(by);
+    const closed = this.#book.close(threat, {
+      state: "lifted",
+      liftedMs: this.#nowMs(),
+      liftedBy: by,
+      ...(reason !== undefined && { reason: reason.slice(0, MOST_REASON) }),
+    });
+    this.#operators.lift(id);
+    if (threat.kind === "timing_attack") this.#ports.routes.lockWeights(false);
+    this.#release(id);
+    return closed;
+  }
+
+  /** Checks a shard's incident for Byzantine behavior. */
+  noticed({ class: failure, decision, subject, error }: ShardIncident): void {
+    const isStrong = decision === "quarantine";
+    if (failure !== "BYZANTINE_BEHAVIOR" || !(isStrong || decision === "watch")) return;
+    const evidence = `BYZANTINE_BEHAVIOR: ${error}`;
+    for (const escalation of this.#anomalies.note(subject, isStrong, this.#nowMs())) {
+      if (!isStrong && escalation.level === "agent") this.#quarantine(subject, error);
+      this.#escalate(escalation, evidence);
+    }
+  }
+
+  /** Quarantines an agent with too many anomalies. Until now its shard only watched it. */
+  #quarantine(agent: number, reason: string): void {
+    const { dispatcher } = this.#ports;
+    const failure = "BYZANTINE_BEHAVIOR";
+    dispatcher.outbox.control(agent, 0, { verb: "quarantine", reason, failure });
+    dispatcher.nudge();
+  }
+
+  /**
+   * Handles a worker whose signatures do not verify, whether forged or damaged in transit: the worker is replaced, and
+   * with it the signing key. Its agents are not harmed, so an attacker gains little by framing a worker.
+   */
+  forged({ thread, count }: Accused): void {
+    const { threat } = this.#enter({
+      kind: "rogue_agent",
+      subject: thread === 0 ? "orchestrator" : `worker-${thread}`,
+      evidence: `${count} batches or messages of its thread within 60 s were forged, damaged or not its own`,
+      decision: thread === 0 ? "escalate" : "replace-worker",
+    });
+    if (thread === 0) {
+      this.#book.respond(threat.id, "told only: the process itself cannot be replaced", true);
+      return;
+    }
+    this.#ports.replace(thread, `${threat.id}: what it signed does not hold`);
+    this.#book.respond(threat.id, "replaced by another thread with another session key", true);
+  }
+
+  /** Checks for timing attacks and floods; called about once a second while the mesh runs. */
+  tick(traffic: Traffic): void {
+    this.#lookAtImpedance();
+    this.#lookAtTraffic(traffic);
+    this.#operators.keepUsual();
+  }
+
+  close(): void {
+    this.#operators.keepUsual(true);
+  }
+
+  #nowMs(): number {
+    return this.#ports.dispatcher.ports.clock.nowMs();
+  }
+
+  #escalate(escalation: Escalation, evidence: string): void {
+    const { topology } = this.#ports.dispatcher.view;
+    const { level, index } = escalation;
+    const kind = KIND_OF[level];
+    switch (level) {
+      case "agent": {
+        const subject = addressOf(topology, index);
+        // The quarantine already has its own incident.
+        const { threat } = this.#enter({ kind, subject, evidence });
+        this.#places.set(threat.id, escalation);
+        // The shard reported the quarantine, so it has already happened.
+        this.#book.respond(threat.id, `quarantined; heal ${subject} replaces it`, true);
+        return;
+      }
+      case "cluster": {
+        const subject = clusterAddress(topology, index);
+        const { threat, isNew } = this.#enter({ kind, subject, evidence, decision: "isolate" });
+        if (!isNew) return;
+        this.#isolate(threat, escalation);
+        this.#retire(leadOf(topology, index));
+        this.#book.respond(threat.id, "another of its agents leads it, in a new term", true);
+        return;
+      }
+      case "sector": {
+        const subject = sectorAddress(index);
+        const { threat, isNew } = this.#enter({ kind, subject, evidence, decision: "isolate" });
+        if (!isNew) return;
+        this.#isolate(threat, escalation);
+        this.#retire(coordinatorOf(topology, index));
+        this.#book.respond(threat.id, "its coordinator is retired: a new term begins", true);
+        return;
+      }
+    }
+  }
+
+  #enter(found: Found): { threat: Threat; isNew: boolean } {
+    return this.#book.enter(found);
+  }
+
+  /** Blocks all messages into and out of the part until a person lifts the threat. */
+  #isolate({ id, kind, subject }: Threat, place: Escalation): void {
+    this.#places.set(id, place);
+    this.#ports.circuits.hold(subject, `THREAT ${id}: ${kind}`);
+    this.#book.respond(id, `its circuit is open and stays so`, false);
+  }
+
+  /** Removes the role's holder. Its decisions that have not been carried out become void. */
+  #retire(role: number): void {
+    const { dispatcher } = this.#ports;
+    dispatcher.nowMs = this.#nowMs();
+    dispatcher.outbox.control(role, 0, { verb: "kill" });
+    dispatcher.nudge();
+  }
+
+  #release(id: string): void {
+    const place = this.#places.get(id);
+    this.#places.delete(id);
+    if (place === undefined) return;
+    this.#anomalies.forgive(place);
+    const { topology } = this.#ports.dispatcher.view;
+    if (place.level === "cluster")
+      this.#ports.circuits.release(clusterAddress(topology, place.index));
+    if (place.level === "sector") this.#ports.circuits.release(sectorAddress(place.index));
+  }
+
+  #lookAtImpedance(): void {
+    const { dispatcher, routes } = this.#ports;
+    const move = this.#impedance.look(dispatcher.view.reports, this.#nowMs());
+    if (move === undefined || dispatcher.view.routes.areWeightsLocked) return;
+    const { way, moved, reports, clusters } = move;
+    const evidence =
+      `${moved} of ${reports} reports of ${clusters} clusters within 10 s are far ${way} than usual, ` +
+      "and the mesh has not seen it";
+    const what = { kind: "timing_attack", subject: "mesh", evidence } as const;
+    const { threat } = this.#enter({ ...what, decision: "lock-weights" });
+    routes.lockWeights(true);
+    const response =
+      "impedance weights are locked: what agents say of their own timing does not count";
+    this.#book.respond(threat.id, response, true);
+  }
+
+  #lookAtTraffic(traffic: Traffic): void {
+    const shed = traffic.shed - this.#last.shed;
+    const dropped = traffic.dropped - this.#last.dropped;
+    this.#last = traffic;
+    this.#sheddingLooks = shed > 0 ? this.#sheddingLooks + 1 : 0;
+    const refused = dropped + (this.#sheddingLooks >= SHEDDING_LOOKS ? shed : 0);
+    this.#refused += refused;
+    const news = this.#rate.look(traffic.sent + traffic.shed, this.#refused, this.#nowMs());
+    if (news === undefined) return;
+    const threat = this.#book.open("denial_of_service", "mesh");
+    if (news.state === "ends") {
+      if (threat !== undefined)
+        this.#book.close(threat, { state: "over", liftedMs: this.#nowMs() });
+      return;
+    }
+    const { rate, usual } = news;
+    if (news.state === "begins") {
+      const evidence =
+        `${Math.round(rate)} messages a second, usually ${Math.round(usual)} at most, ` +
+        `and no room for ${refused} of them`;
+      const what = { kind: "denial_of_service", subject: "mesh", evidence } as const;
+      const entered = this.#enter({ ...what, decision: "shed" });
+      const response =
+        "low priorities are refused first where there is no room, and whoever sends most";
+      this.#book.respond(entered.threat.id, response, true);
+    }
+  }
+}

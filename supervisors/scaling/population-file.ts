@@ -1,0 +1,48 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { TopologySize } from "../../coordination/topology.ts";
+import { replaceFile } from "../../platform/atomic-write.ts";
+
+/** The occupied agent slots of a mesh, as ranges; `to` is exclusive. */
+export type Runs = readonly { readonly from: number; readonly to: number }[];
+
+/** Stored in the journal's directory, so that it moves with the journal, even when that is set aside. */
+const NAME = "population.json";
+
+/**
+ * Stores which agent slots of a growing mesh are occupied, so that additions and removals survive a crash. The file is
+ * replaced atomically when a mesh with a reserve first runs, and at each change of size.
+ */
+export class PopulationFile {
+  readonly #path: string;
+
+  constructor(folder: string) {
+    this.#path = join(folder, NAME);
+  }
+
+  /** The size including the reserve; undefined when there is no file. Throws when it cannot be read. */
+  get size(): TopologySize | undefined {
+    return this.#read()?.size;
+  }
+
+  /** Undefined when there is no file or it is for a mesh of another size. Throws when it cannot be read. */
+  read(size: TopologySize): Runs | undefined {
+    const kept = this.#read();
+    return isDeepStrictEqual(kept?.size, size) ? kept?.agents : undefined;
+  }
+
+  /** Returns when it is on disk. */
+  write(size: TopologySize, agents: Runs): void {
+    replaceFile(this.#path, Buffer.from(`${JSON.stringify({ size, agents })}\n`));
+  }
+
+  #read(): { readonly size: TopologySize; readonly agents: Runs } | undefined {
+    try {
+      return JSON.parse(readFileSync(this.#path, "utf8"));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,189 @@
+import { addressOf } from "../../coordination/address.ts";
+import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { runsOf } from "../../coordination/growth-plan.ts";
+import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
+import { isSeatedAtStart, topologySize } from "../../coordination/topology.ts";
+import type { PopulationFile } from "./population-file.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import type { ThreadView } from "../../thread/memory.ts";
+
+/** The dependencies of `Population`. */
+export interface PopulationPorts {
+  readonly view: ThreadView;
+  readonly routes: RouteTable;
+  /** Where the population is stored; undefined when nothing is persisted. */
+  readonly file: PopulationFile | undefined;
+  /** True when the mesh starts from a cut, whose registry then defines the population instead of the file. */
+  readonly isOfCut: boolean;
+  /** Called when the population has changed. */
+  readonly changed: () => void;
+  readonly later: Later;
+  readonly isRunning: () => boolean;
+}
+
+/** Delay before a node saves population changes that other nodes reported, ms. */
+const KEEP_MS = 200;
+
+/**
+ * Tracks which slots have agents, and which of those are in the routing pool. Vacancy is stored in the registry, where
+ * every thread, a worker's successor and a cut can see it. Exclusion from the pool is a route mark. A vacant slot needs
+ * no mark, because selection considers only agents that exist.
+ */
+export class Population {
+  readonly #ports: PopulationPorts;
+  /** The agents added since the start, newest first. */
+  #latest: number[] = [];
+  /** True while a save is scheduled. */
+  #isToKeep = false;
+
+  constructor(ports: PopulationPorts) {
+    this.#ports = ports;
+    const { view, file, isOfCut } = ports;
+    const { topology, registry } = view;
+    const runs = isOfCut ? undefined : file?.read(topologySize(topology));
+    if (runs !== undefined) {
+      registry.state.fill(VACANT_SEAT, 0, topology.agents);
+      for (const { from, to } of runs) registry.state.fill(NOT_STARTED, from, to);
+    }
+    // The next start must know that there is a reserve, or that there no longer is one.
+    if (runs === undefined && (topology.growth > 0 || file?.size !== undefined)) this.#keep();
+  }
+
+  isVacant(agent: number): boolean {
+    return this.#ports.view.registry.state[agent] === VACANT_SEAT;
+  }
+
+  /** Whether an agent exists but gets no traffic, because it is joining or leaving. */
+  isOutside(agent: number): boolean {
+    const mark = this.#ports.view.routes.marks[agent];
+    return (mark & RouteMark.OUTSIDE) !== 0 && !this.isVacant(agent);
+  }
+
+  get agents(): number {
+    return this.#count((agent) => !this.isVacant(agent));
+  }
+
+  get vacant(): number {
+    return this.#count((agent) => this.isVacant(agent));
+  }
+
+  /** The agents added since the start, newest first. */
+  get latest(): readonly number[] {
+    return this.#latest.filter((agent) => !this.isVacant(agent));
+  }
+
+  /** Records these agents, given oldest first, as the most recently added. */
+  remember(agents: readonly number[]): void {
+    const added = new Set(agents);
+    this.#latest = [...[...agents].reverse(), ...this.#latest.filter((agent) => !added.has(agent))];
+  }
+
+  /** The agents of a range that are outside the routing pool, in ascending order. */
+  outsiders(from = 0, to: number = this.#ports.view.topology.agents): readonly number[] {
+    const found: number[] = [];
+    for (let agent = from; agent < to; agent++) if (this.isOutside(agent)) found.push(agent);
+    return found;
+  }
+
+  addressOf(agent: number): string {
+    return addressOf(this.#ports.view.topology, agent);
+  }
+
+  /**
+   * Fills these slots with agents that get no traffic yet. This is saved before any of them starts, because an agent
+   * that has been sent a message must exist after a crash. Their workers start them on command; if a worker dies first,
+   * its successor does.
+   */
+  open(agents: readonly number[]): void {
+    const { registry } = this.#ports.view;
+    for (const agent of agents) {
+      this.#mark(agent, true);
+      registry.state[agent] = NOT_STARTED;
+    }
+    this.remember(agents);
+    this.#keep();
+    this.#ports.changed();
+  }
+
+  /** Records that the workers have vacated these slots. */
+  closed(agents: readonly number[]): void {
+    const gone = new Set(agents);
+    this.#latest = this.#latest.filter((agent) => !gone.has(agent));
+    this.keepOutside(agents, false);
+    this.#keep();
+    this.#ports.changed();
+  }
+
+  /**
+   * Called when another node reports a change in its population. Reports come sector by sector, so the save is delayed.
+   */
+  learned(): void {
+    const { changed, later, isRunning } = this.#ports;
+    changed();
+    if (this.#isToKeep) return;
+    this.#isToKeep = true;
+    later(KEEP_MS, () => {
+      this.#isToKeep = false;
+      if (isRunning()) this.#keep();
+    });
+  }
+
+  /** Whether a sector has exactly its initial agents. */
+  isAsAtStart(sector: number): boolean {
+    const { topology, registry } = this.#ports.view;
+    const from = sector * topology.agentsPerSector;
+    // Called once a second for each of a node's sectors.
+    for (let agent = from; agent < from + topology.agentsPerSector; agent++)
+      if (isSeatedAtStart(topology, agent) === (registry.state[agent] === VACANT_SEAT))
+        return false;
+    return true;
+  }
+
+  /** The occupied slots of a sector, as a bitmap: see `SeatedPart`. */
+  seatsOf(sector: number): string {
+    const places = this.#placesOf(sector);
+    const bits = Buffer.alloc(Math.ceil(places.length / 8));
+    for (const [i, agent] of places.entries())
+      if (!this.isVacant(agent)) bits[i >>> 3] |= 1 << (i & 7);
+    return bits.toString("base64url");
+  }
+
+  /** Sets the occupied slots of a sector that is about to start here: see `SeatedPart`. */
+  seat(sector: number, seats: string): void {
+    const { state } = this.#ports.view.registry;
+    const bits = Buffer.from(seats, "base64url");
+    for (const [i, agent] of this.#placesOf(sector).entries())
+      state[agent] = (bits[i >>> 3] & (1 << (i & 7))) === 0 ? VACANT_SEAT : NOT_STARTED;
+    this.learned();
+  }
+
+  /** Routes traffic around these agents (`on`), or to them again. */
+  keepOutside(agents: readonly number[], on: boolean): void {
+    for (const agent of agents) this.#mark(agent, on);
+  }
+
+  #placesOf(sector: number): readonly number[] {
+    const { agentsPerSector } = this.#ports.view.topology;
+    return Array.from({ length: agentsPerSector }, (_, i) => sector * agentsPerSector + i);
+  }
+
+  #mark(agent: number, on: boolean): void {
+    this.#ports.routes.setMark(agent, 1, RouteMark.OUTSIDE, on);
+  }
+
+  #count(isSo: (agent: number) => boolean): number {
+    let count = 0;
+    for (let agent = 0; agent < this.#ports.view.topology.agents; agent++) if (isSo(agent)) count++;
+    return count;
+  }
+
+  /** Saves the population, so that a restarted node does not bring back removed agents. */
+  #keep(): void {
+    const { view, file } = this.#ports;
+    if (file === undefined) return;
+    const there: number[] = [];
+    for (let agent = 0; agent < view.topology.agents; agent++)
+      if (!this.isVacant(agent)) there.push(agent);
+    file.write(topologySize(view.topology), runsOf(there));
+  }
+}

@@ -1,0 +1,424 @@
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import { clusterAddress } from "../../coordination/address.ts";
+import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import {
+  type ClusterPlaces,
+  type PlacesView,
+  planGrowth,
+  planShrink,
+  runsOf,
+} from "../../coordination/growth-plan.ts";
+import type {
+  GrowOptions,
+  GrowResult,
+  Scale,
+  ScaleOptions,
+  ScaleProgress,
+  ScaleStatus,
+  ShrinkOptions,
+  ShrinkResult,
+} from "../../api/mesh/scale-api.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { REQUEST_MS, type ShardRequests } from "../../actors/messaging/control-sender.ts";
+import type { Later } from "../../platform/scheduler.ts";
+import { selectRange } from "../../operations/orchestrator/selection.ts";
+import { Admission } from "./onboarding.ts";
+import { Draining } from "./draining.ts";
+import type { Population } from "./population.ts";
+
+/** Limits on the lists in a result or status, and the number of example agents. */
+const MAX_LISTED = 1_000;
+const MAX_OUTSIDERS = 100;
+const EXAMPLES = 10;
+/** Largest share of new agents that can be held back in a successful scale-up. */
+const MOST_HELD_BACK = 0.05;
+/** Maximum concurrent commands; each covers agents of one cluster. */
+const ORDERS_AT_ONCE = 32;
+/** Polling interval and timeout for agents whose workers did not answer, ms. */
+const LOOK_MS = 20;
+const START_MS = 60_000;
+
+/** The parts of the mesh that scaling uses. */
+export interface ScalingPorts {
+  readonly dispatcher: Dispatcher;
+  readonly population: Population;
+  readonly requests: ShardRequests;
+  readonly later: Later;
+  /** Throws while the mesh is frozen. */
+  readonly mustGo: (what: string) => void;
+  readonly isFrozen: () => boolean;
+  readonly isRunning: () => boolean;
+  readonly inFlight: () => number;
+  /** Start time of the oldest operation in flight, ms on the mesh clock; Infinity when there is none. */
+  readonly oldestOperationMs: () => number;
+}
+
+/** Agents that the caller has already chosen. With several nodes, one plans for all. */
+export interface Chosen {
+  readonly chosen?: readonly number[];
+}
+
+/** Grows and shrinks a mesh while it runs; see {@link Scale}. */
+export class Scaling implements Scale {
+  readonly #ports: ScalingPorts;
+  #under: ScaleProgress | undefined;
+  /** By joining agent: the conflicts that it has reported. */
+  readonly #conflictsOf = new Map<number, number>();
+  #watched: ReadonlySet<number> = new Set();
+
+  constructor(ports: ScalingPorts) {
+    this.#ports = ports;
+  }
+
+  get population(): Population {
+    return this.#ports.population;
+  }
+
+  status(): ScaleStatus {
+    const { population, dispatcher } = this.#ports;
+    const outsiders = population.outsiders();
+    return {
+      places: dispatcher.view.topology.agents,
+      agents: population.agents,
+      vacant: population.vacant,
+      outside: outsiders.length,
+      outsiders: outsiders.slice(0, MAX_OUTSIDERS).map((agent) => population.addressOf(agent)),
+      ...(this.#under !== undefined && { under: this.#under }),
+    };
+  }
+
+  /** Records a conflict that an agent reported. */
+  conflicted(agent: number): void {
+    if (this.#watched.has(agent))
+      this.#conflictsOf.set(agent, (this.#conflictsOf.get(agent) ?? 0) + 1);
+  }
+
+  /** The slots that {@link add} would fill. Throws MESH_NO_ROOM when too few are free. */
+  joiners(count: number, within: string | undefined): readonly ClusterPlaces[] {
+    checkCount(count);
+    const plan = planGrowth(this.#places, count, this.#rangeOf(within));
+    const free = plan.reduce((sum, { agents }) => sum + agents.length, 0);
+    if (free < count) throw this.#noRoom(count, free, within);
+    return plan;
+  }
+
+  /** The agents that {@link remove} would remove. Throws MESH_NO_ROOM when there are too few, or none would be left. */
+  leavers(count: number, within: string | undefined): readonly ClusterPlaces[] {
+    const { population } = this.#ports;
+    checkCount(count);
+    const plan = planShrink(this.#places, count, this.#rangeOf(within), population.latest);
+    const found = plan.reduce((sum, { agents }) => sum + agents.length, 0);
+    if (found < count || found === population.agents) throw this.#tooFew(count, found, within);
+    return plan;
+  }
+
+  /** Records agents that any node added. They are removed first when the mesh shrinks. */
+  remember(agents: readonly number[]): void {
+    this.#ports.population.remember(agents);
+  }
+
+  /** The agents that are held back from the routing pool. */
+  outsiders(within: string | undefined): readonly number[] {
+    const { from, to } = this.#rangeOf(within);
+    return this.#ports.population.outsiders(from, to);
+  }
+
+  async add(count: number, options: GrowOptions & Chosen = {}): Promise<GrowResult> {
+    const { population } = this.#ports;
+    const growth = readGrowth(options);
+    const { chosen, within } = options;
+    const plan = chosen === undefined ? this.joiners(count, within) : this.#byCluster(chosen);
+    const agents = plan.flatMap((cluster) => cluster.agents);
+    const begun = this.#beginning(count, plan, options);
+    if (options.dryRun === true) return { ...begun.grown("add"), complete: true };
+    return this.#alone("add", options, async (tell) => {
+      population.open(agents);
+      await this.#start(agents, tell);
+      return this.#admit("add", agents, growth, tell, begun);
+    });
+  }
+
+  #byCluster(agents: readonly number[]): readonly ClusterPlaces[] {
+    const { agentsPerCluster } = this.#ports.dispatcher.view.topology;
+    const clusters = new Set(agents.map((agent) => Math.floor(agent / agentsPerCluster)));
+    return [...clusters].map((cluster) => ({
+      cluster,
+      whole: false,
+      agents: agents.filter((agent) => Math.floor(agent / agentsPerCluster) === cluster),
+    }));
+  }
+
+  async admit(options: GrowOptions & Chosen = {}): Promise<GrowResult> {
+    const growth = readGrowth(options);
+    const agents = options.chosen ?? this.outsiders(options.within);
+    const begun = this.#beginning(agents.length, this.#byCluster(agents), options);
+    if (options.dryRun === true) return { ...begun.grown("admit"), complete: true };
+    return this.#alone("admit", options, (tell) =>
+      this.#admit("admit", agents, growth, tell, begun),
+    );
+  }
+
+  async remove(count: number, options: ShrinkOptions & Chosen = {}): Promise<ShrinkResult> {
+    const { population, dispatcher } = this.#ports;
+    const drainMs = whole("drainMs", options.drainMs ?? 30_000, 1, 86_400_000);
+    const { chosen, within } = options;
+    const plan = chosen === undefined ? this.leavers(count, within) : this.#byCluster(chosen);
+    const agents = plan.flatMap((cluster) => cluster.agents);
+    const begun = this.#beginning(count, plan, options);
+    const shrunk = { ...begun.planned(), action: "remove" as const };
+    if (options.dryRun === true) return { ...shrunk, removed: 0, busy: [], complete: true };
+    return this.#alone("remove", options, async (tell) => {
+      const draining = new Draining({ ...this.#ports, wait: (ms) => this.#wait(ms), tell });
+      const { quiet, busy } = await draining.drain(agents, drainMs);
+      const gone = await this.#stop(quiet, tell);
+      population.closed(gone);
+      const left = [...busy, ...quiet.filter((agent) => !population.isVacant(agent))];
+      population.keepOutside(left, false);
+      const { queueDepth } = dispatcher.view.registry;
+      return {
+        ...begun.planned(),
+        action: "remove" as const,
+        removed: gone.length,
+        busy: left
+          .slice(0, MAX_LISTED)
+          .map((agent) => ({ address: population.addressOf(agent), waiting: queueDepth[agent] })),
+        complete: left.length === 0,
+      };
+    });
+  }
+
+  /** Runs one resize at a time, and only while the mesh is not frozen. */
+  async #alone<T>(
+    action: ScaleProgress["action"],
+    { onProgress }: ScaleOptions,
+    act: (tell: (progress: ScaleProgress) => void) => Promise<T>,
+  ): Promise<T> {
+    if (this.#under !== undefined) {
+      const { action: other, phase, done, total } = this.#under;
+      throw new MeshError(
+        "MESH_SCALING",
+        `scale: expected to be alone, but ${other} is ${phase}: ${done} of ${total} agents`,
+      );
+    }
+    this.#ports.mustGo("scale");
+    this.#under = { action, phase: "starting", done: 0, total: 0, conflicts: 0 };
+    try {
+      return await act((progress) => {
+        this.#under = progress;
+        onProgress?.(progress);
+      });
+    } finally {
+      this.#under = undefined;
+      this.#watched = new Set();
+      this.#conflictsOf.clear();
+    }
+  }
+
+  async #admit(
+    action: "add" | "admit",
+    agents: readonly number[],
+    { beats, timeoutMs }: Growth,
+    tell: (progress: ScaleProgress) => void,
+    begun: Beginning,
+  ): Promise<GrowResult> {
+    const { population } = this.#ports;
+    this.#watched = new Set(agents);
+    const admission = new Admission(
+      { ...this.#ports, conflictsOf: this.#conflictsOf, tell, wait: (ms) => this.#wait(ms) },
+      action,
+    );
+    const { admitted, heldBack, halted } = await admission.admit(agents, beats, timeoutMs);
+    const { state } = this.#ports.dispatcher.view.registry;
+    return {
+      ...begun.grown(action),
+      started: agents.filter((agent) => state[agent] !== NOT_STARTED).length,
+      admitted: admitted.length,
+      heldBack: [...heldBack]
+        .slice(0, MAX_LISTED)
+        .map(([agent, why]) => ({ address: population.addressOf(agent), why })),
+      ...(halted !== undefined && { halted }),
+      conflicts: [...this.#conflictsOf.values()].reduce((sum, each) => sum + each, 0),
+      complete:
+        halted === undefined && agents.length - admitted.length <= MOST_HELD_BACK * agents.length,
+    };
+  }
+
+  /** Has the workers start these agents. If a worker dies meanwhile, its successor starts them automatically. */
+  async #start(agents: readonly number[], tell: (progress: ScaleProgress) => void): Promise<void> {
+    const { state } = this.#ports.dispatcher.view.registry;
+    const isDone = (agent: number): boolean => state[agent] !== NOT_STARTED;
+    const total = agents.length;
+    await this.#order("join", agents, isDone, (done) =>
+      tell({ action: "add", phase: "starting", done, total, conflicts: 0 }),
+    );
+  }
+
+  /** Has the workers stop these agents permanently. Returns those that were removed. */
+  async #stop(
+    agents: readonly number[],
+    tell: (progress: ScaleProgress) => void,
+  ): Promise<readonly number[]> {
+    const { state } = this.#ports.dispatcher.view.registry;
+    const isDone = (agent: number): boolean => state[agent] === VACANT_SEAT;
+    const total = agents.length;
+    await this.#order("leave", agents, isDone, (done) =>
+      tell({ action: "remove", phase: "stopping", done, total, conflicts: 0 }),
+    );
+    return agents.filter(isDone);
+  }
+
+  /** Sends the command and repeats it until it is done, because a worker may die before carrying it out. */
+  async #order(
+    verb: "join" | "leave",
+    agents: readonly number[],
+    isDone: (agent: number) => boolean,
+    told: (done: number) => void,
+  ): Promise<void> {
+    const { requests } = this.#ports;
+    const { agentsPerCluster } = this.#ports.dispatcher.view.topology;
+    let left = agents;
+    for (let waitedMs = 0; left.length > 0 && waitedMs < START_MS; ) {
+      const runs = runsOf(left).flatMap((run) => cut(run, agentsPerCluster));
+      for (let first = 0; first < runs.length; first += ORDERS_AT_ONCE) {
+        const batch = runs.slice(first, first + ORDERS_AT_ONCE);
+        await Promise.all(
+          batch.map((run) => requests.ask(run.from, { verb, ...run }, REQUEST_MS).catch(() => {})),
+        );
+        told(agents.filter(isDone).length);
+      }
+      left = left.filter((agent) => !isDone(agent));
+      if (left.length === 0) return;
+      await this.#wait(LOOK_MS);
+      waitedMs += LOOK_MS;
+    }
+  }
+
+  /** Waits. Frozen time does not count, because agents then send no heartbeats and finish no work. */
+  async #wait(ms: number): Promise<void> {
+    const { later, isFrozen } = this.#ports;
+    do {
+      await new Promise<void>((resolve) => later(isFrozen() ? LOOK_MS : ms, resolve));
+      if (!this.#ports.isRunning()) throw new MeshStoppedError();
+    } while (isFrozen());
+  }
+
+  get #places(): PlacesView {
+    const { population, dispatcher } = this.#ports;
+    const { topology, sectors } = dispatcher.view;
+    return {
+      topology,
+      isVacant: (agent) => population.isVacant(agent),
+      loadOf: (sector) => sectors.meanImpedance[sector],
+    };
+  }
+
+  #rangeOf(within: string | undefined): { readonly from: number; readonly to: number } {
+    const { topology } = this.#ports.dispatcher.view;
+    if (within === undefined || within === "orchestrator") return { from: 0, to: topology.agents };
+    const [range] = selectRange(topology, within);
+    if (range.from < topology.agents) return range;
+    throw new InvalidOptionError("within", within, "the address of a sector or a cluster");
+  }
+
+  #beginning(asked: number, plan: readonly ClusterPlaces[], options: ScaleOptions): Beginning {
+    const { population, dispatcher, inFlight } = this.#ports;
+    const { clock } = dispatcher.ports;
+    const { topology } = dispatcher.view;
+    const beganMs = clock.nowMs();
+    const agents = plan.flatMap((cluster) => cluster.agents);
+    const before = inFlight();
+    const planned = (): Planned => ({
+      dryRun: options.dryRun === true,
+      asked,
+      clusters: plan.map(({ cluster, agents: added, whole: isWhole }) => ({
+        cluster: clusterAddress(topology, cluster),
+        agents: added.length,
+        whole: isWhole,
+      })),
+      examples: agents.slice(0, EXAMPLES).map((agent) => population.addressOf(agent)),
+      inFlight: before,
+      vacant: population.vacant,
+      elapsedMs: clock.nowMs() - beganMs,
+    });
+    return {
+      planned,
+      grown: (action) => ({
+        ...planned(),
+        action,
+        started: 0,
+        admitted: 0,
+        heldBack: [],
+        conflicts: 0,
+        complete: false,
+      }),
+    };
+  }
+
+  #noRoom(count: number, free: number, within: string | undefined): MeshError {
+    const { topology } = this.#ports.dispatcher.view;
+    const where = within ?? "the mesh";
+    const cure =
+      topology.growth === 0
+        ? "it was started without a reserve: start it with --growth N (topology.growth), afresh where it has states"
+        : `its reserve of ${topology.growth} (topology.growth) is filled that far`;
+    return new MeshError(
+      "MESH_NO_ROOM",
+      `scale: count: expected at most ${free}, for so many places of ${where} are free, got ${count}; ${cure}`,
+    );
+  }
+
+  #tooFew(count: number, found: number, within: string | undefined): MeshError {
+    const most = within === undefined ? Math.max(0, found - 1) : found;
+    return new MeshError(
+      "MESH_NO_ROOM",
+      `scale: count: expected at most ${most}, for ${within ?? "the mesh"} has ${found} agents and one must ` +
+        `be left in the mesh, got ${count}`,
+    );
+  }
+}
+
+type Planned = Pick<
+  GrowResult,
+  "dryRun" | "asked" | "clusters" | "examples" | "inFlight" | "vacant" | "elapsedMs"
+>;
+
+/** A planned resize. Vacant slots and elapsed time are read when the functions are called. */
+interface Beginning {
+  readonly planned: () => Planned;
+  readonly grown: (action: "add" | "admit") => GrowResult;
+}
+
+interface Growth {
+  readonly beats: number;
+  readonly timeoutMs: number;
+}
+
+function readGrowth({ stableBeats = 3, timeoutMs = 600_000 }: GrowOptions): Growth {
+  return {
+    beats: whole("stableBeats", stableBeats, 1, 1_000),
+    timeoutMs: whole("timeoutMs", timeoutMs, 1, 86_400_000),
+  };
+}
+
+function checkCount(count: number): void {
+  whole("count", count, 1, 10_000_000);
+}
+
+function whole(field: string, value: number, least: number, most: number): number {
+  if (Number.isInteger(value) && value >= least && value <= most) return value;
+  throw new InvalidOptionError(field, value, `a whole number from ${least} to ${most}`);
+}
+
+/** Splits a range at cluster boundaries, because a command covers the agents of one lead. */
+function cut(
+  { from, to }: { readonly from: number; readonly to: number },
+  agentsPerCluster: number,
+): readonly { readonly from: number; readonly to: number }[] {
+  const runs: { from: number; to: number }[] = [];
+  for (let first = from; first < to; ) {
+    const end = Math.min(to, (Math.floor(first / agentsPerCluster) + 1) * agentsPerCluster);
+    runs.push({ from: first, to: end });
+    first = end;
+  }
+  return runs;
+}

@@ -1,0 +1,94 @@
+import { beforeEach, expect, test } from "vitest";
+import { ACTIVE, QUARANTINED, STARTING } from "../../coordination/agent-state.ts";
+import {
+  createRegistry,
+  FLAG_DEGRADED,
+  type Registry,
+  registryBytes,
+} from "../../coordination/registry.ts";
+import { ClassPeers } from "./class-peers.ts";
+import { Steadiness } from "./stability-check.ts";
+
+let registry: Registry;
+let nowMs: number;
+beforeEach(() => {
+  registry = createRegistry(new ArrayBuffer(registryBytes(4)), 4);
+  nowMs = 0;
+});
+
+/** A heartbeat of agent 0 with this score. */
+function beat(score: number, flags = 0): void {
+  registry.state[0] = ACTIVE;
+  registry.lastHeartbeatMs[0] = ++nowMs;
+  registry.score[0] = score;
+  registry.flags[0] = flags;
+}
+
+/** Heartbeats until it is steady, in order; −1 when they do not make it so. */
+function steadyAfter(
+  scores: readonly (readonly [score: number, flags?: number])[],
+  peers: readonly number[] = [],
+): number {
+  const steadiness = new Steadiness(registry, new ClassPeers(registry, peers), [0], 3);
+  for (const [i, [score, flags]] of scores.entries()) {
+    beat(score, flags);
+    steadiness.look();
+    // What was seen is not seen again.
+    steadiness.look();
+    if (steadiness.steady.includes(0)) return i + 1;
+  }
+  return -1;
+}
+
+test("an agent is steady after so many heartbeats on end of about the same score", () => {
+  expect(steadyAfter([[100], [104], [98]])).toBe(3);
+  expect(steadyAfter([[2], [5], [7]])).toBe(3);
+});
+
+test("a score that moves, an agent that is slow, one that is away begin again", () => {
+  expect(steadyAfter([[100], [100], [150], [150], [150]])).toBe(5);
+  expect(steadyAfter([[100], [100], [100, FLAG_DEGRADED], [100], [100], [100]])).toBe(6);
+  expect(steadyAfter([[100], [200], [400], [800]])).toBe(-1);
+
+  const steadiness = new Steadiness(registry, new ClassPeers(registry, []), [0], 2);
+  beat(10);
+  steadiness.look();
+  registry.state[0] = STARTING;
+  steadiness.look();
+  beat(10);
+  steadiness.look();
+  expect(steadiness.steady).toEqual([]);
+  beat(10);
+  steadiness.look();
+  expect(steadiness.steady).toEqual([0]);
+});
+
+test("one that never stands still is taken as it is, unless it is clearly worse than its class", () => {
+  const restless = Array.from({ length: 9 }, (_, i) => [i % 2 === 0 ? 100 : 300] as const);
+  expect(steadyAfter(restless)).toBe(9);
+  const slow = Array.from({ length: 9 }, () => [900, FLAG_DEGRADED] as const);
+  expect(steadyAfter(slow)).toBe(-1);
+  // Of its class others are as slow; and those of another class do not count.
+  registry.score[1] = 850;
+  expect(steadyAfter(slow, [1])).toBe(3);
+  registry.class[1] = 5;
+  expect(steadyAfter(slow, [1])).toBe(-1);
+});
+
+test("who is clearly worse than its class is decided on, with the reason", () => {
+  const steadiness = new Steadiness(registry, new ClassPeers(registry, []), [0], 1);
+  for (let i = 0; i < 3; i++) {
+    beat(900, FLAG_DEGRADED);
+    steadiness.look();
+  }
+  expect([...steadiness.over]).toEqual([[0, "is slow for its class"]]);
+});
+
+test("a heartbeat from before does not count, and who is over is not waited for", () => {
+  beat(10);
+  const steadiness = new Steadiness(registry, new ClassPeers(registry, []), [0, 1], 1);
+  registry.state[1] = QUARANTINED;
+  steadiness.look();
+  expect([...steadiness.over.keys()]).toEqual([1]);
+  expect([...steadiness.undecided]).toEqual([[0, "was stable for 0 of 1 heartbeats"]]);
+});

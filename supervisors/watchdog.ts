@@ -1,0 +1,185 @@
+import type { Clock } from "../api/actor/ports.ts";
+import { ringDoorbell } from "../mailbox/doorbell.ts";
+import { controlDoublesOf, controlOf } from "../mailbox/lanes.ts";
+import {
+  CONTROL_BOOTED,
+  CONTROL_CURRENT,
+  CONTROL_CYCLES,
+  CONTROL_EPOCH,
+  CONTROL_RESUMED,
+  CONTROL_SINCE_F64,
+  CONTROL_STATE,
+  CONTROL_THREAD_ID,
+  CONTROL_TURNS,
+  ThreadState,
+} from "../mailbox/layout.ts";
+import { noteDebuggerPause } from "../thread/debugger-pauses.ts";
+import { StallLog } from "../thread/stalls.ts";
+import type { DebuggerPort } from "../platform/worker-stack.ts";
+import type { MeshPlan } from "../thread/memory.ts";
+
+/** A thread that makes no progress. */
+export interface Hang {
+  readonly thread: number;
+  /** Index of the agent whose turn hangs; −1 when the thread hangs outside any turn. */
+  readonly agent: number;
+  /** False when the thread hangs in a continuation or callback, and `agent` is only the last one resumed. */
+  readonly certain: boolean;
+  /** True when the thread hangs in the agent's `init`, during startup. */
+  readonly starting: boolean;
+  readonly sinceMs: number;
+  /** The option `watchdogMs`. */
+  readonly watchdogMs: number;
+}
+
+interface Seen {
+  turns: number;
+  cycles: number;
+  booted: number;
+  epoch: number;
+  movedMs: number;
+  /** Time since `movedMs` for which the process was suspended, ms. */
+  pausedMs: number;
+  /** Whether a debugger held the thread when the inspector was last asked; undefined before its first answer. */
+  isDebugged?: boolean;
+  /** When to query the inspector again, ms; Infinity while a query is pending. */
+  askAtMs?: number;
+}
+
+/** Maximum polling interval, ms. Both the start of a hang and its deadline can be noticed this much late. */
+const LOOK_MS = 80;
+/** An idle thread is woken to prove that it is alive after this share of the limit without progress. */
+const RING_SHARE = 0.5;
+/** With an open inspector, a thread without progress is checked for a breakpoint this often, ms. */
+const DEBUG_EVERY_MS = 250;
+/** Multiplier of the limit for one `init` during startup, which runs once and may load a lot. */
+const START_PATIENCE = 5;
+
+/**
+ * Polls each thread's control words. Reports a thread that has started no turn or cycle within the limit, or that hangs
+ * in an agent's `init` during startup. The only cost to the threads is an occasional doorbell, which makes a sleeping
+ * thread prove that it can wake. Time in which the whole process was suspended, or a debugger held the thread, does not
+ * count.
+ */
+export class Watchdog {
+  readonly #plan: MeshPlan;
+  readonly #clock: Clock;
+  readonly #limitMs: number;
+  readonly #everyMs: number;
+  readonly #onHang: (hang: Hang) => void;
+  readonly #seen: Seen[] = [];
+  readonly #pauses: StallLog;
+  readonly #main: Float64Array;
+  readonly #debugger: DebuggerPort | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    plan: MeshPlan,
+    clock: Clock,
+    limitMs: number,
+    onHang: (hang: Hang) => void,
+    debug?: DebuggerPort,
+  ) {
+    this.#plan = plan;
+    this.#clock = clock;
+    this.#limitMs = limitMs;
+    this.#everyMs = Math.max(10, Math.min(LOOK_MS, limitMs / 4));
+    this.#onHang = onHang;
+    this.#debugger = debug;
+    this.#main = controlDoublesOf(plan.memory.control, 0);
+    this.#pauses = new StallLog(this.#main);
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.look(), this.#everyMs);
+    this.#timer.unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  /** Checks all threads once. */
+  look(): void {
+    const nowMs = this.#clock.nowMs();
+    // A worker cannot make progress while the process is suspended. One interval still counts, so that a hang is
+    // eventually found even if the main thread blocks repeatedly.
+    const pausedMs = this.#pauses.pulse(nowMs);
+    if (pausedMs > 0)
+      for (const seen of this.#seen) if (seen) seen.pausedMs += pausedMs - this.#everyMs;
+    const debug = this.#debugger?.isOpen() === true ? this.#debugger : undefined;
+    // The main thread itself may have been at a breakpoint.
+    if (debug !== undefined && pausedMs > 0) noteDebuggerPause(this.#main, nowMs - pausedMs, nowMs);
+    for (let thread = 1; thread < this.#plan.threads; thread++) this.#lookAt(thread, nowMs, debug);
+  }
+
+  #lookAt(thread: number, nowMs: number, debug: DebuggerPort | undefined): void {
+    const control = controlOf(this.#plan.memory.control, thread);
+    const turns = Atomics.load(control, CONTROL_TURNS);
+    const cycles = Atomics.load(control, CONTROL_CYCLES);
+    const booted = Atomics.load(control, CONTROL_BOOTED);
+    const epoch = Atomics.load(control, CONTROL_EPOCH);
+    const current = Atomics.load(control, CONTROL_CURRENT);
+    const state = Atomics.load(control, CONTROL_STATE);
+    const starting = state === ThreadState.STARTING && current !== 0;
+    const seen = this.#seen[thread];
+    if (
+      seen === undefined ||
+      !(starting || state === ThreadState.RUNNING) ||
+      seen.turns !== turns ||
+      seen.cycles !== cycles ||
+      seen.booted !== booted ||
+      seen.epoch !== epoch
+    ) {
+      this.#seen[thread] = { turns, cycles, booted, epoch, movedMs: nowMs, pausedMs: 0 };
+      return;
+    }
+    const sinceMs = controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];
+    // A turn records its start time, which is after the last poll that did not see it. For anything else, we know only
+    // that it had started by the poll that first saw it.
+    const earliestMs = current === 0 || starting ? seen.movedMs : seen.movedMs - this.#everyMs;
+    const movedMs = Math.min(seen.movedMs, Math.max(sinceMs, earliestMs));
+    if (debug !== undefined && this.#mayBeDebugged(debug, control, seen, movedMs, nowMs)) return;
+    const stillMs = nowMs - movedMs - seen.pausedMs;
+    const limitMs = this.#limitMs * (starting ? START_PATIENCE : 1);
+    if (stillMs < limitMs) {
+      // An idle thread proves that it is alive by waking.
+      if (stillMs >= limitMs * RING_SHARE) ringDoorbell(control);
+      return;
+    }
+    seen.movedMs = nowMs;
+    seen.pausedMs = 0;
+    this.#onHang({
+      thread,
+      agent: (current === 0 ? Atomics.load(control, CONTROL_RESUMED) : current) - 1,
+      certain: current !== 0,
+      starting,
+      sinceMs: current === 0 ? nowMs - stillMs : sinceMs,
+      watchdogMs: this.#limitMs,
+    });
+  }
+
+  /** True if a thread without progress since `movedMs` is at a breakpoint, or the inspector has not answered yet. */
+  #mayBeDebugged(
+    debug: DebuggerPort,
+    control: Int32Array,
+    seen: Seen,
+    movedMs: number,
+    nowMs: number,
+  ): boolean {
+    // An idle thread responds to the doorbell, so the inspector is never queried for it.
+    ringDoorbell(control);
+    if (nowMs >= (seen.askAtMs ?? movedMs + DEBUG_EVERY_MS)) {
+      seen.askAtMs = Number.POSITIVE_INFINITY;
+      debug.isPaused(Atomics.load(control, CONTROL_THREAD_ID)).then((isPaused) => {
+        seen.isDebugged = isPaused;
+        seen.askAtMs = this.#clock.nowMs() + DEBUG_EVERY_MS;
+      });
+    }
+    if (seen.isDebugged === true) {
+      seen.pausedMs = nowMs - movedMs;
+      noteDebuggerPause(this.#main, movedMs, nowMs);
+    }
+    return seen.isDebugged !== false;
+  }
+}

@@ -1,0 +1,182 @@
+import { MeshError } from "../api/actor/errors.ts";
+import { addressOf } from "../coordination/address.ts";
+import {
+  ACTIVE,
+  DEGRADED,
+  OFFLINE,
+  QUARANTINED,
+  STARTING,
+} from "../coordination/agent-state.ts";
+import { controlOf } from "../mailbox/lanes.ts";
+import { CONTROL_CURRENT } from "../mailbox/layout.ts";
+import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { Takeovers } from "./coordinator-failover.ts";
+import type { Incidents } from "../inspection/incidents.ts";
+import { culpritOf } from "./hung-agent.ts";
+import type { PoolListener } from "../runtime/workers/shard-pool.ts";
+import type { Hang } from "./watchdog.ts";
+
+/** What main needs to handle lost workers. */
+export interface LossPorts {
+  readonly dispatcher: Dispatcher;
+  readonly incidents: Incidents;
+  readonly listeners: MeshListeners;
+  /** Messages redelivered on a thread since the start. */
+  readonly redelivered: (thread: number) => number;
+  /** Terminates a worker; a successor takes over. */
+  readonly replace: (thread: number, reason: string) => void;
+}
+
+/** Main's response when a worker dies, hangs, recovers or cannot start: registry rows, incidents and events. */
+export class WorkerLosses implements PoolListener {
+  readonly #ports: LossPorts;
+  /** Threads whose loss has already been reported as a hang. */
+  readonly #reported = new Set<number>();
+  /** By thread: the redelivery count before the last loss. */
+  readonly #redeliveredBefore: number[] = [];
+  readonly #takeovers: Takeovers;
+  /** By agent: the consecutive worker deaths that it caused, and the time of the last. One entry per agent at most. */
+  readonly #kills = new Map<number, { readonly count: number; readonly atMs: number }>();
+  /** By thread: the agent that its next worker starts without, and how many deaths it has caused. */
+  readonly #accused = new Map<number, { readonly agent: number; readonly count: number }>();
+  #hopeless: Error | undefined;
+
+  constructor(ports: LossPorts) {
+    this.#ports = ports;
+    this.#takeovers = new Takeovers(ports.dispatcher);
+  }
+
+  /** Why a worker could not start; undefined while all could. */
+  get hopeless(): Error | undefined {
+    return this.#hopeless;
+  }
+
+  /** Its agents have no owner until the successor starts, so main writes their registry rows. */
+  onLost(thread: number, reason: string): void {
+    const { dispatcher, incidents, listeners, redelivered } = this.#ports;
+    this.#vacate(thread);
+    this.#redeliveredBefore[thread] = redelivered(thread);
+    if (!this.#reported.delete(thread)) {
+      incidents.add({
+        atMs: dispatcher.ports.clock.nowMs(),
+        subject: `worker-${thread}`,
+        error: reason,
+        decision: "replace-worker",
+        delayMs: 0,
+      });
+    }
+    this.#blame(thread);
+    listeners.emit("workerLost", { worker: `worker-${thread}`, reason });
+  }
+
+  /**
+   * Counts the death against the agent whose turn or `init` ran. One that keeps killing its worker is quarantined, like
+   * one that keeps throwing: each death costs its neighbours their turn, and their state if they have no snapshot.
+   */
+  #blame(thread: number): void {
+    const { plan, view, ports } = this.#ports.dispatcher;
+    // The worker failed to start without that agent too, so that agent was not the cause.
+    const acquitted = this.#accused.get(thread);
+    if (acquitted !== undefined) view.registry.state[acquitted.agent] = OFFLINE;
+    this.#accused.delete(thread);
+    const agent = Atomics.load(controlOf(plan.memory.control, thread), CONTROL_CURRENT) - 1;
+    if (agent < 0 || agent >= view.topology.agents) return;
+    const atMs = ports.clock.nowMs();
+    const { maxRestarts, withinMs } = plan.supervision.intensity;
+    const before = this.#kills.get(agent);
+    const count = before !== undefined && atMs - before.atMs < withinMs ? before.count + 1 : 1;
+    this.#kills.set(agent, { count, atMs });
+    // A single poison message must not cause a quarantine; it ends as a dead letter.
+    if (count <= Math.max(maxRestarts, plan.maxDeliveries)) return;
+    this.#kills.delete(agent);
+    view.registry.state[agent] = QUARANTINED;
+    this.#accused.set(thread, { agent, count });
+  }
+
+  /** The worker is back without the agent that was blamed, which confirms the quarantine. */
+  #confirmQuarantine(thread: number): void {
+    const accused = this.#accused.get(thread);
+    if (accused === undefined) return;
+    this.#accused.delete(thread);
+    const { dispatcher, incidents } = this.#ports;
+    const { agent, count } = accused;
+    incidents.add({
+      atMs: dispatcher.ports.clock.nowMs(),
+      subject: addressOf(dispatcher.view.topology, agent),
+      error: `it ended worker-${thread} ${count} times in a row`,
+      decision: "quarantine",
+      delayMs: 0,
+      class: "AGENT_CRASH",
+      escalated: true,
+    });
+  }
+
+  #vacate(thread: number): void {
+    const { registry, placement, topology } = this.#ports.dispatcher.view;
+    for (let row = 0; row < topology.agents; row++) {
+      if (placement[row] !== thread) continue;
+      const state = registry.state[row];
+      if (state === ACTIVE || state === DEGRADED || state === STARTING)
+        registry.state[row] = OFFLINE;
+    }
+    this.#takeovers.onLost(thread);
+  }
+
+  onBack(thread: number, afterMs: number): void {
+    const { dispatcher, listeners, redelivered } = this.#ports;
+    const { placement, topology } = dispatcher.view;
+    for (let other = 1; other < dispatcher.plan.threads; other++) {
+      const sector = placement.indexOf(other, topology.coordinatorBase);
+      if (other !== thread && sector >= 0)
+        dispatcher.outbox.control(sector, 0, { verb: "renew", thread });
+    }
+    dispatcher.nudge();
+    this.#confirmQuarantine(thread);
+    listeners.emit("workerBack", {
+      worker: `worker-${thread}`,
+      afterMs,
+      redelivered: redelivered(thread) - (this.#redeliveredBefore[thread] ?? 0),
+    });
+  }
+
+  /** Reports the agent that blocks a thread, and replaces the worker. */
+  onHang(hang: Hang): void {
+    const { dispatcher, incidents, replace } = this.#ports;
+    const nowMs = dispatcher.ports.clock.nowMs();
+    const { registry, placement } = dispatcher.view;
+    const culprit = culpritOf(hang, registry, placement);
+    const name = culprit < 0 ? "an unknown callback" : addressOf(dispatcher.view.topology, culprit);
+    const guess = hang.certain ? "" : " (by what its thread did last)";
+    const where = hang.starting ? " in its init" : "";
+    const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}${guess}`;
+    const advice = `(watchdogMs is ${hang.watchdogMs}: raise it, or await during long work)`;
+    this.#reported.add(hang.thread);
+    incidents.add({
+      atMs: nowMs,
+      subject: culprit < 0 ? `worker-${hang.thread}` : name,
+      error: `${what}; worker-${hang.thread} is replaced ${advice}`,
+      decision: "replace-worker",
+      delayMs: 0,
+    });
+    replace(hang.thread, `${what} ${advice}`);
+  }
+
+  onHopeless(thread: number, error: Error, retryMs?: number): void {
+    const { dispatcher, incidents } = this.#ports;
+    this.#vacate(thread);
+    const sentence = `worker-${thread} cannot start: ${error.message}`;
+    // A module's own error needs no wrapping.
+    this.#hopeless ??=
+      error instanceof MeshError ? error : new MeshError("MESH_WORKER", sentence, { cause: error });
+    incidents.add({
+      atMs: dispatcher.ports.clock.nowMs(),
+      subject: `worker-${thread}`,
+      error: `cannot start: ${error.message}${retryMs === undefined ? "" : `; retrying in ${retryMs / 1000} s`}`,
+      decision: "escalate",
+      delayMs: retryMs ?? 0,
+    });
+    this.#reported.delete(thread);
+    this.#blame(thread);
+  }
+}

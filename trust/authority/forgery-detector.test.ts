@@ -1,0 +1,22 @@
+import { assert, test } from "vitest";
+import { AccusedThreads } from "./forgery-detector.ts";
+import { TrustMemory } from "../lanes/trust-plan.ts";
+
+test("three that do not hold within a minute accuse a thread, once a minute, and what is older does not count", () => {
+  const memory = new TrustMemory(new SharedArrayBuffer(TrustMemory.bytes(3, 10)), 3, 10);
+  const threads = new AccusedThreads(memory, 3, 0);
+  const accuse = (thread: number, times: number): void => {
+    for (let i = 0; i < times; i++) memory.accuse(thread);
+  };
+  accuse(1, 2);
+  assert.deepEqual(threads.look(60_000), []);
+  accuse(1, 1);
+  assert.deepEqual(threads.look(61_000), []);
+  accuse(1, 1);
+  accuse(2, 3);
+  assert.deepEqual(threads.look(62_000), [{ thread: 2, count: 3 }]);
+  accuse(2, 99);
+  assert.deepEqual(threads.look(63_000), []);
+  assert.deepEqual(threads.look(122_000), [{ thread: 2, count: 99 }]);
+  assert.deepEqual(threads.look(200_000), []);
+});

@@ -1,0 +1,43 @@
+import type { TrustMemory } from "../lanes/trust-plan.ts";
+
+/** This many verification failures within `WITHIN_MS` are not accidental. */
+const MOST = 3;
+const WITHIN_MS = 60_000;
+
+/** A thread with too many verification failures. */
+export interface Accused {
+  readonly thread: number;
+  /** Its batches and messages that recently failed verification. */
+  readonly count: number;
+}
+
+/** Detects threads that forge batches, from their readers' failure counts. Reports each at most once a minute. */
+export class AccusedThreads {
+  readonly #memory: TrustMemory;
+  readonly #windows: { from: number; sinceMs: number; toldMs: number }[];
+
+  constructor(memory: TrustMemory, threads: number, nowMs: number) {
+    this.#memory = memory;
+    this.#windows = Array.from({ length: threads }, () => ({
+      from: 0,
+      sinceMs: nowMs,
+      toldMs: Number.NEGATIVE_INFINITY,
+    }));
+  }
+
+  /** Returns the threads to report now. */
+  look(nowMs: number): readonly Accused[] {
+    const found: Accused[] = [];
+    for (const [thread, window] of this.#windows.entries()) {
+      const now = this.#memory.accusations(thread);
+      const count = (now - window.from) >>> 0;
+      if (count >= MOST && nowMs - window.toldMs >= WITHIN_MS) {
+        found.push({ thread, count });
+        window.toldMs = nowMs;
+      } else if (nowMs - window.sinceMs < WITHIN_MS) continue;
+      window.from = now;
+      window.sinceMs = nowMs;
+    }
+    return found;
+  }
+}

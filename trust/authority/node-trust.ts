@@ -1,0 +1,114 @@
+import { type Certificate, readCertificate } from "../crypto/certificate.ts";
+import { type ChainFault, checkChain } from "../crypto/certificate-chain.ts";
+import { ALL_ROWS, issueSession, signerOf } from "../crypto/identity.ts";
+import { nativeSignatures } from "../crypto/native-signatures.ts";
+import { NOTHING_REVOKED } from "../crypto/revocation.ts";
+import type { Verifier } from "../crypto/signatures.ts";
+import type { WordKey } from "../crypto/signed-message.ts";
+import type { RevokedRows } from "./revoked-rows.ts";
+import { randomSecret } from "../keys/sealed-file.ts";
+import { type Conductor, RENEW_SESSION_MS } from "./session-issuer.ts";
+import {
+  COUNT_REFUSED,
+  COUNT_SIGNED,
+  COUNT_VERIFIED,
+  REFUSALS,
+  type Refusal,
+  type TrustMemory,
+  type TrustPlan,
+} from "../lanes/trust-plan.ts";
+
+/** How far another node's clock may be ahead, ms. Its new certificates start that far in this node's future. */
+const CLOCKS_APART_MS = 600_000;
+
+/** Another node's key, with a valid certificate chain to the root. */
+export interface BelievedKey {
+  readonly verifier: Verifier;
+  readonly notAfterMs: number;
+}
+
+/** A node's signing keys, and its check of other nodes: it trusts those whose keys chain to its mesh's root. */
+export class NodeTrust {
+  readonly #plan: TrustPlan;
+  readonly #memory: TrustMemory;
+  readonly #conductor: () => Conductor;
+  readonly revoked: RevokedRows;
+  #session: WordKey | undefined;
+  #sessionOf: Conductor | undefined;
+  #sessionMs = 0;
+  #epoch = 0;
+
+  constructor(
+    plan: TrustPlan,
+    memory: TrustMemory,
+    conductor: () => Conductor,
+    revoked: RevokedRows,
+  ) {
+    this.revoked = revoked;
+    this.#plan = plan;
+    this.#memory = memory;
+    this.#conductor = conductor;
+  }
+
+  get meshId(): Uint8Array {
+    return this.#plan.meshId;
+  }
+
+  /** The key for messages that are read immediately: a session key, renewed every half hour. */
+  sessionKey(nowMs: number): WordKey {
+    const conductor = this.#conductor();
+    const isOld = nowMs - this.#sessionMs >= RENEW_SESSION_MS || nowMs < this.#sessionMs;
+    if (this.#session !== undefined && this.#sessionOf === conductor && !isOld)
+      return this.#session;
+    const { meshId, signer: issuer, chain } = conductor;
+    const signer = signerOf(nativeSignatures, randomSecret());
+    const rows = { from: 0, to: ALL_ROWS };
+    const issue = { meshId, serial: ++this.#epoch, nowMs, thread: 0, epoch: this.#epoch, ...rows };
+    const certificates = [chain[1], issueSession(signer.publicKey, issuer, issue)];
+    this.#session = { signer, certificates };
+    this.#sessionOf = conductor;
+    this.#sessionMs = nowMs;
+    return this.#session;
+  }
+
+  /** The key for stored records that other nodes read later: the conductor's key. */
+  lastingKey(): WordKey {
+    const { signer, chain } = this.#conductor();
+    return { signer, certificates: [chain[1]] };
+  }
+
+  /** Verifies a chain from the root. The last certificate must be a conductor's if `lasting`, otherwise a session's. */
+  believe(
+    certificates: readonly Uint8Array[],
+    lasting: boolean,
+    nowMs: number,
+  ): BelievedKey | Refusal {
+    const last = readCertificate(certificates[certificates.length - 1] ?? new Uint8Array(0));
+    if (typeof last === "string") return "certificate";
+    const { kind, thread, notBeforeMs, notAfterMs } = last;
+    // A worker's session comes from the same conductor, but is valid only on lanes.
+    if (lasting ? kind !== "conductor" : kind !== "session" || thread !== 0) return "certificate";
+    const chain = checkChain([this.#plan.root, ...certificates], {
+      signatures: nativeSignatures,
+      meshId: this.meshId,
+      rootKey: (readCertificate(this.#plan.root) as Certificate).publicKey,
+      nowMs: Math.max(nowMs, Math.min(notBeforeMs, nowMs + CLOCKS_APART_MS)),
+      revoked: NOTHING_REVOKED,
+    });
+    if (typeof chain !== "string") return { verifier: chain.verifier, notAfterMs };
+    return TIMES.has(chain) ? "expired" : "certificate";
+  }
+
+  /** Counts a node message as signed, verified or rejected. The counters are shared with main's lanes. */
+  count(what: "signed" | "verified" | Refusal): void {
+    const place =
+      what === "signed"
+        ? COUNT_SIGNED
+        : what === "verified"
+          ? COUNT_VERIFIED
+          : COUNT_REFUSED + REFUSALS.indexOf(what);
+    this.#memory.counts[place]++;
+  }
+}
+
+const TIMES: ReadonlySet<ChainFault> = new Set<ChainFault>(["expired", "not-yet"]);

@@ -1,0 +1,121 @@
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, assert, beforeEach, describe, test } from "vitest";
+import { createTopology } from "../../coordination/topology.ts";
+import type { KeyOrder } from "../crypto/key-orders.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { keyPaths } from "../keys/key-files.ts";
+import { KeyStore } from "../keys/key-store.ts";
+import { MeshTrust } from "./mesh-trust.ts";
+import { TrustMemory } from "../lanes/trust-plan.ts";
+
+const SHAPE = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
+const X = { from: 0, to: 1 };
+const topology = createTopology({ ...SHAPE, spawnCapacity: 0 });
+const LOG = { debug() {}, info() {}, warn() {}, error() {} };
+
+/** The orders that nodes share, at their server. */
+let shared: readonly KeyOrder[];
+
+/** A node that has a copy of the keys. */
+class Node {
+  readonly #dataDir: string;
+  #trust: MeshTrust;
+
+  constructor(dataDir: string) {
+    this.#dataDir = dataDir;
+    this.#trust = this.#start();
+  }
+
+  #start(): MeshTrust {
+    const options = {
+      level: "all",
+      topology,
+      threads: 2,
+      dataDir: this.#dataDir,
+      env: {},
+    } as const;
+    return new MeshTrust({ ...options, nowMs: systemClock.nowMs() });
+  }
+
+  restart(): void {
+    this.#trust = this.#start();
+  }
+
+  get store(): KeyStore {
+    return KeyStore.open(this.#dataDir, {});
+  }
+
+  /** Hears of its own keys, tells what the others lack, and obeys what they have told. */
+  meet(): void {
+    const { revoked } = this.#trust.nodes;
+    this.#trust.tick(systemClock.nowMs(), () => {}, LOG);
+    revoked.obey(shared, systemClock.nowMs());
+    if (revoked.isUntold) shared = revoked.added(shared);
+    revoked.obey(shared, systemClock.nowMs());
+    this.#trust.tick(systemClock.nowMs(), () => {}, LOG);
+  }
+
+  get believesX(): boolean {
+    return !new TrustMemory(this.#trust.plan.memory, 2, topology.rows).isRevoked(X.from);
+  }
+}
+
+describe("nodes with copies of the same keys", () => {
+  let folder: string;
+  let a: Node;
+  let b: Node;
+  const believed = (): boolean[] => {
+    for (const node of [a, b, a]) node.meet();
+    return [a.believesX, b.believesX];
+  };
+  beforeEach(async () => {
+    folder = mkdtempSync(join(tmpdir(), "mesh-revoked-"));
+    const [one, other] = ["a", "b"].map((name) => join(folder, name));
+    shared = [];
+    await KeyStore.init(one, SHAPE, {});
+    cpSync(one, other, { recursive: true });
+    [a, b] = [new Node(one), new Node(other)];
+    a.store.revoke(X);
+    assert.deepEqual(believed(), [false, false]);
+  });
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  test("believe an agent again that was renewed while none of them ran", async () => {
+    await a.store.rotate(X);
+    a.restart();
+    b.restart();
+    assert.deepEqual(believed(), [true, true]);
+  });
+
+  test("believe it when it was renewed at another node than it was revoked at", async () => {
+    await b.store.rotate(X);
+    assert.deepEqual(believed(), [true, true]);
+    // Its copy of the keys still has it revoked.
+    a.restart();
+    assert.deepEqual(believed(), [true, true]);
+    b.store.revoke(X);
+    assert.deepEqual(believed(), [false, false]);
+  });
+
+  test("leave it revoked when keys are renewed by themselves, or with others", async () => {
+    await b.store.renew({ from: 0, to: 4 }, () => {}, systemClock.nowMs());
+    await b.store.rotate({ from: 0, to: 4 });
+    assert.deepEqual(believed(), [false, false]);
+  });
+
+  test("do not believe it when only one of them is left, and nobody is there to tell it", () => {
+    shared = [];
+    b.restart();
+    assert.isFalse(b.believesX);
+  });
+
+  test("do not start with orders that none of them has signed", () => {
+    const { orders } = keyPaths(join(folder, "b"));
+    const bytes = readFileSync(orders);
+    bytes[bytes.length - 3] ^= 1;
+    writeFileSync(orders, bytes);
+    assert.throws(() => b.restart(), /orders: expected orders that a node of this mesh signed/);
+  });
+});

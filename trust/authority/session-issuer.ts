@@ -1,0 +1,104 @@
+import { randomBytes } from "node:crypto";
+import { MESH_ID_BYTES } from "../crypto/certificate.ts";
+import { LIFETIME_MS } from "../crypto/certificate-chain.ts";
+import {
+  ALL_ROWS,
+  issueConductor,
+  issueRoot,
+  issueSession,
+  signerOf,
+} from "../crypto/identity.ts";
+import { nativeSignatures } from "../crypto/native-signatures.ts";
+import type { Signer } from "../crypto/signatures.ts";
+import { randomSecret } from "../keys/sealed-file.ts";
+import { SESSION_NUMBERS, SESSION_SLOTS, type Session, type TrustMemory } from "../lanes/trust-plan.ts";
+
+/** The key that delegates to threads: a key store's conductor, or an ephemeral one. */
+export interface Conductor {
+  readonly meshId: Uint8Array;
+  readonly signer: Signer;
+  /** The root's certificate and the conductor's. */
+  readonly chain: readonly Uint8Array[];
+}
+
+/** The root of a mesh without a key store. */
+export interface PassingRoot {
+  readonly meshId: Uint8Array;
+  readonly signer: Signer;
+}
+
+/** Creates an ephemeral root that lasts as long as the process. */
+export function passingRoot(): PassingRoot {
+  const meshId = new Uint8Array(randomBytes(MESH_ID_BYTES));
+  return { meshId, signer: signerOf(nativeSignatures, randomSecret()) };
+}
+
+/** Creates a conductor for a mesh without a key store. */
+export function passingConductor(
+  nowMs: number,
+  { meshId, signer: root }: PassingRoot = passingRoot(),
+): Conductor {
+  const signer = signerOf(nativeSignatures, randomSecret());
+  const issue = { meshId, serial: 1, nowMs };
+  const chain = [issueRoot(root, issue), issueConductor(signer.publicKey, root, issue)];
+  return { meshId, signer, chain };
+}
+
+/**
+ * Issues thread sessions. Each is a random key that the conductor certifies for at most an hour. The certificates are
+ * published in shared memory for verifiers, and the secret goes only to the session's thread.
+ */
+export class SessionOffice {
+  readonly #memory: TrustMemory;
+  #conductor: Conductor;
+  #serial = 0;
+  readonly #numbers = new Map<number, number>();
+  /** By thread and shared-memory slot, when that slot's session expires, ms since 1970. */
+  readonly #endsMs = new Map<number, Float64Array>();
+
+  constructor(memory: TrustMemory, conductor: Conductor) {
+    this.#memory = memory;
+    this.#conductor = conductor;
+  }
+
+  get conductor(): Conductor {
+    return this.#conductor;
+  }
+
+  /** Switches to another conductor of the same root. */
+  succeed(conductor: Conductor): void {
+    this.#conductor = conductor;
+  }
+
+  /** Whether a thread's next session can be stored without evicting one that is still valid. */
+  hasRoom(thread: number, nowMs: number): boolean {
+    return this.#endsOf(thread)[this.#nextNumber(thread) % SESSION_SLOTS] <= nowMs;
+  }
+
+  /** Issues a session for a thread's incarnation. */
+  open(thread: number, epoch: number, nowMs: number): Session {
+    const { meshId, signer, chain } = this.#conductor;
+    const number = this.#nextNumber(thread);
+    this.#numbers.set(thread, number);
+    this.#endsOf(thread)[number % SESSION_SLOTS] = nowMs + LIFETIME_MS.session;
+    const seed = randomSecret();
+    const { publicKey } = nativeSignatures.signer(seed);
+    const rows = { from: 0, to: ALL_ROWS };
+    const issue = { meshId, serial: ++this.#serial, nowMs, thread, epoch, ...rows };
+    this.#memory.post(thread, number, chain[1], issueSession(publicKey, signer, issue));
+    return { number, seed };
+  }
+
+  #nextNumber(thread: number): number {
+    return ((this.#numbers.get(thread) ?? 0) % (SESSION_NUMBERS - 1)) + 1;
+  }
+
+  #endsOf(thread: number): Float64Array {
+    const ends = this.#endsMs.get(thread) ?? new Float64Array(SESSION_SLOTS);
+    this.#endsMs.set(thread, ends);
+    return ends;
+  }
+}
+
+/** Age at which a session is renewed, ms: half its lifetime. */
+export const RENEW_SESSION_MS: number = LIFETIME_MS.session / 2;
