@@ -1,5 +1,5 @@
 import type { TestProjectInlineConfiguration, ViteUserConfig } from "vitest/config";
-import { LongestFirst } from "./test/longest-first.ts";
+import { LongestFirst } from "./test/support/longest-first.ts";
 
 /** Slow, but need only Node. The simulator's storms take minutes. */
 const INTEGRATION = [
@@ -14,7 +14,7 @@ const EACH: TestProjectInlineConfiguration["test"] = {
   pool: "forks",
   // The built package is plain JavaScript: Node loads it as it does for users, and sooner than the runner would.
   server: { deps: { external: [/\/dist\//] } },
-  setupFiles: ["test/property-seed.ts"],
+  setupFiles: ["test/support/property-seed.ts"],
   testTimeout: 60_000,
   // Servers and their thousands of files go there, on a disk that others use too.
   hookTimeout: 60_000,
@@ -23,7 +23,7 @@ const EACH: TestProjectInlineConfiguration["test"] = {
 const config: ViteUserConfig = {
   test: {
     // Once for all projects, which therefore extend nothing.
-    globalSetup: ["test/own-certificates.ts", "test/build.ts", "test/temporary-files.ts"],
+    globalSetup: ["test/support/own-certificates.ts", "test/support/build.ts", "test/support/temporary-files.ts"],
     // Much of a run is waiting: of three at once two cores are never without one that works.
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ConflictRecord } from "../coordination/conflict-entry.ts";
-import { recordOf } from "../test/conflict-log-contract.ts";
+import { recordOf } from "../test/support/conflict-log-contract.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
 
 function queueOf(...priorities: ConflictRecord["priority"][]): ConflictQueue {

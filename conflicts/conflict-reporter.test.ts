@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
 import { conflict } from "../api/actor/result.ts";
-import { twoThreads } from "../test/two-threads.ts";
+import { twoThreads } from "../test/support/two-threads.ts";
 
 const detail = { type: "DATA_CONTRADICTION", expected: 1 } as const;
 

@@ -1,8 +1,8 @@
 import { assert, test } from "vitest";
 import { MeshError } from "../api/actor/errors.ts";
 import { ACCEPTED } from "../api/actor/receipt.ts";
-import { recordOf, resolved } from "../test/conflict-log-contract.ts";
-import { until } from "../test/mesh.ts";
+import { recordOf, resolved } from "../test/support/conflict-log-contract.ts";
+import { until } from "../test/support/mesh.ts";
 import { type ConflictLog, promised } from "../api/mesh/conflict-log.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";

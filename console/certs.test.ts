@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
 import { TierCertificates, type TierRequest } from "../trust/keys/tier-certificates.ts";
-import { Person } from "../test/person.ts";
+import { Person } from "../test/support/person.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-certs-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
-import { Person } from "../test/person.ts";
+import { Person } from "../test/support/person.ts";
 import { type Diagnosis, diagnose } from "./catalog/doctor-command.ts";
 import type { Machine } from "./reports/machine.ts";
 

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import type { FreezeResult } from "../api/mesh/freeze-api.ts";
 import { writeCut } from "../persistence/freeze/cut-file.ts";
-import { cutOf, messageTo, snapshotOf } from "../test/cut.ts";
-import { Host } from "../test/host.ts";
-import { Person } from "../test/person.ts";
+import { cutOf, messageTo, snapshotOf } from "../test/support/cut.ts";
+import { Host } from "../test/support/host.ts";
+import { Person } from "../test/support/person.ts";
 
 const host = new Host();
 const folder = mkdtempSync(join(tmpdir(), "mesh-diff-"));

@@ -1,6 +1,6 @@
 // heal, as people and as scripts see it.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { Host } from "../test/host.ts";
+import { Host } from "../test/support/host.ts";
 import { renderInspection } from "./reports/inspection.ts";
 import { paint } from "./terminal/style.ts";
 

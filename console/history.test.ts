@@ -1,6 +1,6 @@
 import { afterAll, assert, beforeAll, test } from "vitest";
 import type { RecordedOperation } from "../api/mesh/trace-api.ts";
-import { Host } from "../test/host.ts";
+import { Host } from "../test/support/host.ts";
 
 const host = new Host();
 beforeAll(() => host.open());

@@ -3,8 +3,8 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { FakeMesh } from "../test/fake-mesh.ts";
-import { Person } from "../test/person.ts";
+import { FakeMesh } from "../test/support/fake-mesh.ts";
+import { Person } from "../test/support/person.ts";
 import { COMMANDS } from "./commands.ts";
 import { openHttpFace } from "./http-front-end.ts";
 

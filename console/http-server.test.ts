@@ -1,7 +1,7 @@
 import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { FakeMesh } from "../test/fake-mesh.ts";
+import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { COMMANDS } from "./commands.ts";
 import { HttpServer } from "./http-server.ts";
 

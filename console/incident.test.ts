@@ -1,6 +1,6 @@
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { systemClock } from "../platform/clock.ts";
-import { Host, type Said } from "../test/host.ts";
+import { Host, type Said } from "../test/support/host.ts";
 import type { IncidentReport } from "./catalog/incident-command.ts";
 
 const host = new Host();

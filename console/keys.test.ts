@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, test } from "vitest";
-import { Person } from "../test/person.ts";
+import { Person } from "../test/support/person.ts";
 
 let root: string;
 beforeAll(() => {

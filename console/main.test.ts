@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { InvalidOptionError } from "../api/actor/errors.ts";
-import { Person, type Surroundings } from "../test/person.ts";
+import { Person, type Surroundings } from "../test/support/person.ts";
 import { COMMANDS } from "./commands.ts";
 import type { StatusDocument } from "./reports/status.ts";
 

@@ -1,7 +1,7 @@
 import { afterEach, assert, beforeEach, test } from "vitest";
-import { Host } from "../test/host.ts";
-import { INITIALIZE } from "../test/mcp-initialize.ts";
-import type { Person } from "../test/person.ts";
+import { Host } from "../test/support/host.ts";
+import { INITIALIZE } from "../test/support/mcp-initialize.ts";
+import type { Person } from "../test/support/person.ts";
 
 const host = new Host();
 let client: Person;

@@ -1,7 +1,7 @@
 // forecast, scatter and cascade, as people and as scripts see them.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import type { FakeMesh } from "../test/fake-mesh.ts";
-import { Host } from "../test/host.ts";
+import type { FakeMesh } from "../test/support/fake-mesh.ts";
+import { Host } from "../test/support/host.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 

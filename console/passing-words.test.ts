@@ -3,8 +3,8 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, beforeEach, describe, test } from "vitest";
-import { FakeMesh } from "../test/fake-mesh.ts";
-import { Person } from "../test/person.ts";
+import { FakeMesh } from "../test/support/fake-mesh.ts";
+import { Person } from "../test/support/person.ts";
 import { localLine } from "./command/line.ts";
 import { Repl } from "./repl.ts";
 

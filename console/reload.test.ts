@@ -1,7 +1,7 @@
 // reload, as people and as scripts see it.
 import { resolve } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { Host } from "../test/host.ts";
+import { Host } from "../test/support/host.ts";
 
 const host = new Host();
 beforeEach(() => host.open());

@@ -3,8 +3,8 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { FakeMesh } from "../test/fake-mesh.ts";
-import { Person, type Surroundings } from "../test/person.ts";
+import { FakeMesh } from "../test/support/fake-mesh.ts";
+import { Person, type Surroundings } from "../test/support/person.ts";
 
 const SMALL = ["--sectors", "3", "--clusters", "2", "--agents", "4"];
 const AGENT = "sector-1/cluster-1/agent-1";

@@ -1,6 +1,6 @@
 // circuits, mode and threats, as people and as scripts see them.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { Host } from "../test/host.ts";
+import { Host } from "../test/support/host.ts";
 
 const host = new Host();
 

@@ -1,7 +1,7 @@
 // simulate, as people and as scripts see it. What it simulates is tested in simulator/.
 import { tmpdir } from "node:os";
 import { assert, describe, test } from "vitest";
-import { Person } from "../test/person.ts";
+import { Person } from "../test/support/person.ts";
 
 const SMALL = ["--agents", "20", "--for", "3s", "--seed", "3"];
 

@@ -1,6 +1,6 @@
 // ask, broadcast, delegate, pipeline, kpis and route, as people and as scripts see them.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { Host } from "../test/host.ts";
+import { Host } from "../test/support/host.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 

@@ -1,6 +1,6 @@
 import { assert, beforeEach, describe, test } from "vitest";
 import type { GrowResult } from "../api/mesh/scale-api.ts";
-import { FakeMesh } from "../test/fake-mesh.ts";
+import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { localLine, type MeshLine } from "./command/line.ts";
 import { COMMANDS } from "./commands.ts";
 import { Gate } from "./operator/authorizer.ts";

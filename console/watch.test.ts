@@ -1,5 +1,5 @@
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { Host } from "../test/host.ts";
+import { Host } from "../test/support/host.ts";
 
 const host = new Host();
 beforeEach(() => host.open());

@@ -1,6 +1,6 @@
 // what-if, as people and as scripts see it. What a rehearsal is like is tested in simulator/.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { Host } from "../test/host.ts";
+import { Host } from "../test/support/host.ts";
 
 const host = new Host();
 beforeEach(() => host.open());

@@ -14,7 +14,7 @@ import {
   recovered,
   type Successor,
   Thread,
-} from "../test/custody-model.ts";
+} from "../test/proofs/custody-model.ts";
 import { Custody, MAX_CUSTODY_FRAME_BYTES } from "./custody.ts";
 import { CUSTODY_CHUNK_BYTES, SLOT_AUX, SLOT_FRAME, SlotState } from "./layout.ts";
 import { FULL } from "./ring.ts";

@@ -8,7 +8,7 @@ import {
   Held,
   newMemory,
   RESERVE,
-} from "../test/custody-model.ts";
+} from "../test/proofs/custody-model.ts";
 import { Custody, MAX_CUSTODY_FRAME_BYTES } from "./custody.ts";
 import {
   CUSTODY_CHUNK_BYTES,

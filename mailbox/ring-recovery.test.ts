@@ -9,7 +9,7 @@ import {
   offer,
   position,
   ringOf,
-} from "../test/ring-frames.ts";
+} from "../test/support/ring-frames.ts";
 import { RING_CELLS, RING_HEAD, RING_NEXT_TAIL } from "./layout.ts";
 import { FULL, type Ring } from "./ring.ts";
 

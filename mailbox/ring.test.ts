@@ -10,7 +10,7 @@ import {
   offer,
   position,
   ringOf,
-} from "../test/ring-frames.ts";
+} from "../test/support/ring-frames.ts";
 import { FRAME_LENGTH } from "./frame.ts";
 import { RING_CELLS, RING_HEAD, RING_TAIL } from "./layout.ts";
 import { type FrameReader, FULL, type Ring, ringBytes } from "./ring.ts";

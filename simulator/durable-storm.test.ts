@@ -1,7 +1,7 @@
 // Nodes with journals in virtual time: what one has promised is in the state of its agent, whichever node dies.
 import { expect, test } from "vitest";
 import type { NodeSide } from "../nodes/gateway/node-endpoint.ts";
-import { printedSeed } from "../test/mesh.ts";
+import { printedSeed } from "../test/support/mesh.ts";
 import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "./node-storm.ts";
 
 const SEEDS = Number(process.env.NODE_STORMS ?? 12);

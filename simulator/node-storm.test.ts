@@ -1,6 +1,6 @@
 // Several nodes run one mesh in virtual time, while they die, stand still, are cut off and lose what they agreed in.
 import { expect, test } from "vitest";
-import { printedSeed } from "../test/mesh.ts";
+import { printedSeed } from "../test/support/mesh.ts";
 import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "./node-storm.ts";
 
 const SEEDS = Number(process.env.NODE_STORMS ?? 6);

@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { assert, describe, test } from "vitest";
-import { failingCluster, profile, simulateSmall } from "../test/simulated.ts";
+import { failingCluster, profile, simulateSmall } from "../test/support/simulated.ts";
 import { EVENTS, readRecords } from "./event-trace.ts";
 import { FAULT_NAMES, type ScriptedFault } from "./faults.ts";
 import { shapeOf } from "./shape.ts";

@@ -1,8 +1,8 @@
 import { assert, describe, test } from "vitest";
 import { IMPEDANCE_CLASSES, type ImpedanceClass } from "../coordination/impedance-class.ts";
 import type { GatherResult } from "../api/mesh/operation-api.ts";
-import { startMesh } from "../test/mesh.ts";
-import { profile } from "../test/simulated.ts";
+import { startMesh } from "../test/support/mesh.ts";
+import { profile } from "../test/support/simulated.ts";
 import { type LivePicture, takePicture } from "./live-picture.ts";
 import { type Loss, rehearse } from "./what-if.ts";
 

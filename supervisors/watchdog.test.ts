@@ -8,7 +8,7 @@ import {
   CONTROL_TURNS,
   ThreadState,
 } from "../mailbox/layout.ts";
-import { planThreads } from "../test/two-threads.ts";
+import { planThreads } from "../test/support/two-threads.ts";
 import { type Hang, Watchdog } from "./watchdog.ts";
 
 /** Not a whole number of looks: from when it is counted then makes a look of difference. */

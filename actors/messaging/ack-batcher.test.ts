@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
-import { twoThreads } from "../../test/two-threads.ts";
+import { twoThreads } from "../../test/support/two-threads.ts";
 import { viewMemory } from "../../thread/memory.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { FramePlacer } from "./frame-router.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import { twoThreads } from "../../test/two-threads.ts";
+import { twoThreads } from "../../test/support/two-threads.ts";
 import { FramePlacer } from "./frame-router.ts";
 import { emptyHeader } from "../../mailbox/header.ts";
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { STOPPED } from "../../coordination/agent-state.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
-import { planThreads } from "../../test/two-threads.ts";
+import { planThreads } from "../../test/support/two-threads.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { viewMemory } from "../../thread/memory.ts";
 import { framesACommit } from "../../thread/commit-size.ts";

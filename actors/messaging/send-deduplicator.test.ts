@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { CONTROL_EPOCH, Count } from "../../mailbox/layout.ts";
-import { MemoryJournal } from "../../test/memory-journal.ts";
-import { planThreads } from "../../test/two-threads.ts";
+import { MemoryJournal } from "../../test/support/memory-journal.ts";
+import { planThreads } from "../../test/support/two-threads.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import { restoreCut } from "../../persistence/freeze/cut-restorer.ts";
 import {

@@ -108,7 +108,7 @@ export interface ConflictHistory extends Conflict {
 
 /**
  * The port for append-only conflict storage. Once {@link append} resolves, its entries survive a crash of the process.
- * Every implementation passes `test/conflict-log-contract.ts`.
+ * Every implementation passes `test/support/conflict-log-contract.ts`.
  */
 export interface ConflictLog {
   /**

@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import { type Message, ROLE, TASK_STATE } from "../../adapters/a2a/a2a-sdk.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../commands.ts";
 import { Gate } from "../operator/authorizer.ts";
 import { A2aTasks, MAX_LISTENERS, MAX_TASKS } from "./a2a-tasks.ts";

@@ -1,7 +1,7 @@
 // A sweep in which seeds fail: no real one does, so what runs a seed is the test's.
 import { tmpdir } from "node:os";
 import { expect, test } from "vitest";
-import { Person } from "../../test/person.ts";
+import { Person } from "../../test/support/person.ts";
 import { SimulationProgress } from "../reports/simulation-progress.ts";
 import { paint } from "../terminal/style.ts";
 import { type RunDocument, simulateCommand } from "./simulate-command.ts";

@@ -1,6 +1,6 @@
 import { assert, beforeEach, test } from "vitest";
 import type { CircuitStatus } from "../../api/mesh/circuit-api.ts";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { servingPart } from "./serving-part.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";

@@ -13,7 +13,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { socketPath } from "../command/socket-path.ts";
 import { COMMANDS } from "../commands.ts";
 import type { StatusDocument } from "../reports/status.ts";

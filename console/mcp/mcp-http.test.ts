@@ -12,8 +12,8 @@ import {
 } from "@modelcontextprotocol/sdk/types.js";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import type { OperatorAct } from "../../api/mesh/threat-api.ts";
-import { FakeMesh } from "../../test/fake-mesh.ts";
-import { INITIALIZE } from "../../test/mcp-initialize.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
+import { INITIALIZE } from "../../test/support/mcp-initialize.ts";
 import { COMMANDS } from "../commands.ts";
 import { HttpServer } from "../http-server.ts";
 import { MAX_MCP_SESSIONS, MCP_IDLE_MS } from "./mcp-http.ts";

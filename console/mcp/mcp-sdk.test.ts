@@ -8,7 +8,7 @@ import {
   type ElicitResult,
 } from "@modelcontextprotocol/sdk/types.js";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { localLine } from "../command/line.ts";
 import { COMMANDS } from "../commands.ts";
 import { loadMcpSdk } from "./mcp-sdk.ts";

@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { followed, takeLastDeeds } from "../command/undo-entries.ts";
 import { meshCommandNamed } from "../command/line.ts";
 import { actOf } from "../command/operator-acts.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import { issueCertificate, type KeyPair, makeAuthority } from "../../trust/keys/x509-issuer.ts";
-import { type Attestation, SoftwareAuthenticator } from "../../test/authenticator.ts";
+import { type Attestation, SoftwareAuthenticator } from "../../test/support/authenticator.ts";
 import { allowedMakes } from "./authenticator-allowlist.ts";
 import { creationOptions, verifyCreation } from "./webauthn.ts";
 

@@ -5,7 +5,7 @@ import { assert, describe, test } from "vitest";
 import type { AuditStore } from "../../api/mesh/store-api.ts";
 import type { Threats } from "../../api/mesh/threat-api.ts";
 import { onwardClock } from "../../platform/clock.ts";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { operatorsCommand } from "../catalog/operators-command.ts";
 import { checkArguments } from "../command/command.ts";
 import { COMMANDS } from "../commands.ts";

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { KpiBook } from "../../coordination/kpis.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
-import { FakeMesh } from "../../test/fake-mesh.ts";
-import { Host } from "../../test/host.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
+import { Host } from "../../test/support/host.ts";
 import { type HealthGrade, type HealthReport, healthOf } from "./health.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { MAX_SECTORS, metricsOf } from "./metrics.ts";
 import { MetricsText } from "./metrics-text.ts";
 

@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { paintFor } from "../terminal/style.ts";
 import { type PlaceReport, placeReport, renderPlace, suspectsOf } from "./place-report.ts";
 

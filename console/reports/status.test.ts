@@ -2,7 +2,7 @@ import { assert, describe, test } from "vitest";
 import { modeOf } from "../../coordination/operating-mode.ts";
 import type { TrustStatus } from "../../api/mesh/trust-api.ts";
 import { REFUSALS } from "../../trust/lanes/trust-plan.ts";
-import { FakeMesh } from "../../test/fake-mesh.ts";
+import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { paint } from "../terminal/style.ts";
 import { renderStatus, statusDocument } from "./status.ts";
 

@@ -3,7 +3,7 @@ import type { Behavior } from "../../api/actor/behavior.ts";
 import { ACCEPTED } from "../../api/actor/receipt.ts";
 import { FRAME_TYPE, framePriority } from "../../mailbox/frame.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
-import { twoThreads } from "../../test/two-threads.ts";
+import { twoThreads } from "../../test/support/two-threads.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { AwayRows } from "./remote-rows.ts";
 import { MessageBlock } from "../transport/message-block.ts";

@@ -1,5 +1,5 @@
 import { assert, test } from "vitest";
-import { planThreads } from "../../test/two-threads.ts";
+import { planThreads } from "../../test/support/two-threads.ts";
 import { Forecasts } from "../../operations/orchestrator/forecasts.ts";
 import { type ThreadView, viewMemory } from "../../thread/memory.ts";
 import { AwayRows, readRows } from "./remote-rows.ts";

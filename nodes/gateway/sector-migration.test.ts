@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import { RouteMark } from "../../coordination/routes.ts";
-import { twoThreads } from "../../test/two-threads.ts";
+import { twoThreads } from "../../test/support/two-threads.ts";
 import type { Request } from "../../runtime/dispatch/control-handler.ts";
 import type { ShardRequests } from "../../actors/messaging/control-sender.ts";
 import { AwayRows } from "./remote-rows.ts";

@@ -1,6 +1,6 @@
 import { assert, test } from "vitest";
 import { FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
-import { planThreads } from "../../test/two-threads.ts";
+import { planThreads } from "../../test/support/two-threads.ts";
 import { viewMemory } from "../../thread/memory.ts";
 import { Forecasts } from "./forecasts.ts";
 

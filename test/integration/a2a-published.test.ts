@@ -8,7 +8,7 @@ import {
 } from "@a2a-js/sdk/client";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Mesh } from "../../index.ts";
-import { agentModule, createMesh, readyValue, until } from "../mesh.ts";
+import { agentModule, createMesh, readyValue, until } from "../support/mesh.ts";
 
 const { serveMesh }: typeof import("../../index.ts") = await import(
   new URL("../../dist/index.js", import.meta.url).href

@@ -4,7 +4,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
-import { call, pause, settled, startMesh, until } from "../mesh.ts";
+import { call, pause, settled, startMesh, until } from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const OTHER = "sector-4/cluster-1/agent-1";

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { BreakGlass, type BreakGlassSecrets } from "../../console/operator/break-glass.ts";
-import { codeOf, OperatorWorld } from "../operator-world.ts";
+import { codeOf, OperatorWorld } from "../support/operator-world.ts";
 
 let world: OperatorWorld;
 

@@ -4,7 +4,7 @@ import { Worker } from "node:worker_threads";
 import { assert, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
 import { BudgetTree, budgetBytes } from "../../adapters/llm/llm-budget.ts";
-import { printedSeed } from "../mesh.ts";
+import { printedSeed } from "../support/mesh.ts";
 
 const SHAPE = { sectors: 2, clustersPerSector: 2, agentsPerCluster: 5 };
 const THREADS = 3;
@@ -25,7 +25,7 @@ test("three threads spend what there is to spend, and at no moment hold more", a
   const shared = new SharedArrayBuffer(budgetBytes(topology, THREADS + 1));
   const budget = new BudgetTree(shared, 0, topology, LIMITS, 0);
   fill(budget);
-  const file = new URL("../budget-race-worker.mjs", import.meta.url);
+  const file = new URL("../support/budget-race-worker.mjs", import.meta.url);
   let ended = 0;
   const ends = Array.from({ length: THREADS }, async (_, i) => {
     const workerData = {

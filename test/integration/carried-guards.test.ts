@@ -1,8 +1,8 @@
 // What was done about failures and threats when a mesh was frozen is in force where it goes on.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Cut, Mesh, Threat } from "../../index.ts";
-import { Guarded } from "../guarded.ts";
-import { startMesh, until } from "../mesh.ts";
+import { Guarded } from "../support/guarded.ts";
+import { startMesh, until } from "../support/mesh.ts";
 
 const ADA = { name: "ada", origin: "http 10.0.0.7", local: false };
 const STOLEN = { ...ADA, origin: "http 203.0.113.9" };

@@ -7,8 +7,8 @@ import { createTopology } from "../../coordination/topology.ts";
 import type { Cut, EndedOperation, LiveOperation, Mesh, MeshOptions } from "../../index.ts";
 import { carriedOperations } from "../../persistence/freeze/carried-operations.ts";
 import { readCut } from "../../persistence/freeze/cut-file.ts";
-import { cutOf } from "../cut.ts";
-import { call, pause, SMALL, settled, startMesh, until } from "../mesh.ts";
+import { cutOf } from "../support/cut.ts";
+import { call, pause, SMALL, settled, startMesh, until } from "../support/mesh.ts";
 
 const AGENTS = 40;
 const folders: string[] = [];

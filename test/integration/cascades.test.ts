@@ -1,7 +1,7 @@
 // Cascades and second attempts on real threads: what survives a blocked main and a killed worker.
 import { describe, expect, test } from "vitest";
 import type { CascadeOptions, CascadeResult, OperationProgress } from "../../index.ts";
-import { call, pause, settled, until } from "../mesh.ts";
+import { call, pause, settled, until } from "../support/mesh.ts";
 import {
   AGENTS,
   block,
@@ -12,7 +12,7 @@ import {
   seenBy,
   start,
   warm,
-} from "../punctual.ts";
+} from "../support/punctual.ts";
 
 const TWO_CLASSES = { ...onlyFast(), classes: { CLASS_A_EDGE: 1, CLASS_C_PERSISTENT: 1 } };
 

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { CascadeResult, Mesh, MeshOptions, Operation } from "../../index.ts";
-import { until } from "../mesh.ts";
-import { AGENTS, onlyFast, seenBy, start } from "../punctual.ts";
+import { until } from "../support/mesh.ts";
+import { AGENTS, onlyFast, seenBy, start } from "../support/punctual.ts";
 
 const FIRST = "CLASS_C_PERSISTENT";
 const SECOND = "CLASS_A_EDGE";

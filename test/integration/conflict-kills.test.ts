@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, test } from "vitest";
 import { SqliteLog } from "../../conflicts/store/sqlite-log.ts";
-import { printedSeed, randomOf } from "../mesh.ts";
+import { printedSeed, randomOf } from "../support/mesh.ts";
 
 /** Kills; `CONFLICT_KILLS=100` for more than continuous integration has time for. */
 const KILLS = Number(process.env.CONFLICT_KILLS ?? 10);
@@ -17,7 +17,7 @@ afterAll(() => rmSync(dataDir, { recursive: true, force: true }));
 
 /** Ids that a process printed before it was killed `afterMs` after the first. */
 function killedAfter(afterMs: number): Promise<readonly string[]> {
-  const script = fileURLToPath(new URL("../conflict-teller.mjs", import.meta.url));
+  const script = fileURLToPath(new URL("../support/conflict-teller.mjs", import.meta.url));
   const child = spawn(process.execPath, [script, dataDir], { stdio: ["ignore", "pipe", "pipe"] });
   let printed = "";
   let said = "";

@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { localLine } from "../../console/command/line.ts";
 import { Repl } from "../../console/repl.ts";
 import type { DelegationResult, Mesh } from "../../index.ts";
-import { agentModule, createMesh, settled, until } from "../mesh.ts";
-import { Person } from "../person.ts";
+import { agentModule, createMesh, settled, until } from "../support/mesh.ts";
+import { Person } from "../support/person.ts";
 
 const STUCK = ["sector-7/cluster-4/agent-12", "sector-7/cluster-4/agent-19"];
 const TASK = "Process large language model inference request";

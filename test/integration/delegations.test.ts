@@ -1,7 +1,7 @@
 // Work for one of many: delegation, samples, pipelines.
 import { describe, expect, test } from "vitest";
-import { pause } from "../mesh.ts";
-import { block, onlyFast, start, warm } from "../punctual.ts";
+import { pause } from "../support/mesh.ts";
+import { block, onlyFast, start, warm } from "../support/punctual.ts";
 
 describe("delegation, samples, pipelines", () => {
   test("a task goes to who is expected to finish it first, and its answer comes back", async () => {

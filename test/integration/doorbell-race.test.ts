@@ -11,7 +11,7 @@ test(`two threads that park and wake each other in turn never sleep through a ri
   const turns = new Int32Array(new SharedArrayBuffer(8));
   const workers = [0, 1].map(
     (thread) =>
-      new Worker(new URL("../doorbell-race-worker.mjs", import.meta.url), {
+      new Worker(new URL("../support/doorbell-race-worker.mjs", import.meta.url), {
         workerData: { control, turns, thread, rounds: ROUNDS, seed: SEED },
       }),
   );

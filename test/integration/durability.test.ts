@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
-import { agentModule, call, SMALL, settled, startMesh, until } from "../mesh.ts";
+import { agentModule, call, SMALL, settled, startMesh, until } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 const ELSEWHERE = "sector-3/cluster-1/agent-2";

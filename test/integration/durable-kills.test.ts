@@ -1,7 +1,7 @@
 // A process with a journal, killed at any moment: what it had promised is there when it comes back, once.
 import { expect, test } from "vitest";
-import { killDurable } from "../durable-kills.ts";
-import { printedSeed, randomOf } from "../mesh.ts";
+import { killDurable } from "../proofs/durable-kills.ts";
+import { printedSeed, randomOf } from "../support/mesh.ts";
 
 const KILLS = Number(process.env.DURABLE_KILLS ?? 10);
 

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { assert, test } from "vitest";
-import { consoleOf } from "../snippets.ts";
+import { consoleOf } from "../support/snippets.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 

@@ -10,11 +10,11 @@ import { readWords } from "../../console/command/arguments.ts";
 import { type Command, changesWith } from "../../console/command/command.ts";
 import { wordsOf } from "../../console/command/words.ts";
 import { COMMANDS } from "../../console/commands.ts";
-import { Person } from "../person.ts";
-import { BIN, environmentOf, Program } from "../program.ts";
+import { Person } from "../support/person.ts";
+import { BIN, environmentOf, Program } from "../support/program.ts";
 
 const SIZE = "--sectors 5 --clusters 2 --agents 2 --workers 2 --growth 4".split(" ");
-const PUPPETS = new URL("../puppet-agent.mjs", import.meta.url);
+const PUPPETS = new URL("../agents/puppet-agent.mjs", import.meta.url);
 const [AGENT, OTHER, CLUSTER] = [
   "sector-1/cluster-1/agent-1",
   "sector-1/cluster-1/agent-2",

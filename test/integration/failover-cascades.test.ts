@@ -2,8 +2,8 @@
 // every agent is accounted for once, acts once, and the result says what was. `SEED=… ROUNDS=1000 vitest` for more.
 import { expect, test } from "vitest";
 import type { CascadeResult, Mesh } from "../../index.ts";
-import { pause, printedSeed, randomOf, settled, startMesh, until } from "../mesh.ts";
-import { AGENTS, onlyFast, seenBy, start, warm } from "../punctual.ts";
+import { pause, printedSeed, randomOf, settled, startMesh, until } from "../support/mesh.ts";
+import { AGENTS, onlyFast, seenBy, start, warm } from "../support/punctual.ts";
 
 const ROUNDS = Number(process.env.ROUNDS ?? 20);
 const LEAD_MS = 150;

@@ -1,8 +1,8 @@
 // Loss of a lead, a coordinator, a worker: who holds the role then, and what becomes of what it had begun.
 import { describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
-import { call, pause, startMesh, until } from "../mesh.ts";
-import { block } from "../punctual.ts";
+import { call, pause, startMesh, until } from "../support/mesh.ts";
+import { block } from "../support/punctual.ts";
 
 const CLUSTER = "sector-2/cluster-1";
 const SIBLING = "sector-2/cluster-2";

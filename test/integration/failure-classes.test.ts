@@ -5,7 +5,7 @@ import { ready } from "../../api/actor/result.ts";
 import { QUARANTINED } from "../../coordination/agent-state.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { FLAG_SPIKING } from "../../coordination/registry.ts";
-import { Guarded } from "../guarded.ts";
+import { Guarded } from "../support/guarded.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const PATIENT = { clusterFailures: 1_000, sectorFailures: 1_000 };

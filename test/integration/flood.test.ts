@@ -4,8 +4,8 @@ import { ready } from "../../api/actor/result.ts";
 import { URGENT_A_SECOND } from "../../coordination/urgent-share.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { openAsk } from "../../actors/cell.ts";
-import { Guarded } from "../guarded.ts";
-import { twoThreads } from "../two-threads.ts";
+import { Guarded } from "../support/guarded.ts";
+import { twoThreads } from "../support/two-threads.ts";
 
 const OFFERED = 150_000;
 /** As by default: what waits to be sent would fill it. */

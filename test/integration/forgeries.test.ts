@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { FORGERIES, tryForgery } from "../forgeries.ts";
-import { printedSeed } from "../mesh.ts";
+import { FORGERIES, tryForgery } from "../support/forgeries.ts";
+import { printedSeed } from "../support/mesh.ts";
 
 const seed = printedSeed();
 /** `npm run prove -- --full` tries a million of each. */

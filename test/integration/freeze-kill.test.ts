@@ -10,10 +10,10 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
 import { readCut } from "../../persistence/freeze/cut-file.ts";
-import { pause, printedSeed, randomOf } from "../mesh.ts";
+import { pause, printedSeed, randomOf } from "../support/mesh.ts";
 
 const KILLS = Number(process.env.MESH_FREEZE_KILLS ?? 10);
-const SCRIPT = fileURLToPath(new URL("../freezing-mesh.mjs", import.meta.url));
+const SCRIPT = fileURLToPath(new URL("../support/freezing-mesh.mjs", import.meta.url));
 const folders: string[] = [];
 afterAll(() => Promise.all(folders.map((folder) => rm(folder, { recursive: true }))));
 

@@ -17,7 +17,7 @@ import {
   settled,
   startMesh,
   until,
-} from "../mesh.ts";
+} from "../support/mesh.ts";
 
 const AGENTS = 40;
 const folders: string[] = [];

@@ -1,7 +1,7 @@
 // What happens to what finds no room: asks, broadcasts, and tells when the mesh stops.
 import { describe, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
-import { call, pause, settled, startMesh, until } from "../mesh.ts";
+import { call, pause, settled, startMesh, until } from "../support/mesh.ts";
 
 // All of worker-2.
 const BUSY = "sector-3/cluster-1/agent-1";

@@ -1,8 +1,8 @@
 // Agents that are READY and have yet to act: whoever counts as READY in a result acts, and nobody who does not.
 import { expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
-import { settled, until } from "../mesh.ts";
-import { onlyFast, type Seen, seenBy, start } from "../punctual.ts";
+import { settled, until } from "../support/mesh.ts";
+import { onlyFast, type Seen, seenBy, start } from "../support/punctual.ts";
 
 const PLACE = "sector-2";
 const ACT = { payload: { do: "work", ms: 0 }, verb: "act", at: "in 1s" } as const;

@@ -1,8 +1,8 @@
 // Every interleaving of the protocols of shared memory, with a death at any step: small sizes here; see
 // `npm run prove -- --full interleavings` for the large ones. And the mistakes that this must find.
 import { describe, expect, test } from "vitest";
-import { Explorer } from "../explorer.ts";
-import { explored } from "../interleavings.ts";
+import { Explorer } from "../proofs/explorer.ts";
+import { explored } from "../proofs/interleavings.ts";
 
 /** More states than any mistake needs to be found in; only against hanging. */
 const MUTANT_STATES = 400_000;

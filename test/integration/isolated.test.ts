@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { IsolatedProcess } from "../../adapters/isolated/isolated-process.ts";
-import { agentModule, call, createMesh, until } from "../mesh.ts";
+import { agentModule, call, createMesh, until } from "../support/mesh.ts";
 
 const PUPPET = "sector-2/cluster-1/agent-1";
 const hostile = (number: number): string => `sector-1/cluster-1/agent-${number}`;

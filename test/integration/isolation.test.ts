@@ -1,7 +1,7 @@
 // What running meshes do with open circuits, liars and silent clusters.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { CircuitEvent, Incident, Mesh } from "../../index.ts";
-import { call, startMesh, until } from "../mesh.ts";
+import { call, startMesh, until } from "../support/mesh.ts";
 
 const SECTOR = "sector-1";
 const CLUSTER = "sector-1/cluster-1";

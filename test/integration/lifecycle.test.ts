@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions, MeshStatus } from "../../index.ts";
-import { agentModule, call, createMesh, SMALL, startMesh, until } from "../mesh.ts";
+import { agentModule, call, createMesh, SMALL, startMesh, until } from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const FAR = "sector-4/cluster-1/agent-1";

@@ -5,7 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { startMesh, until } from "../mesh.ts";
+import { startMesh, until } from "../support/mesh.ts";
 
 test("whoever freezes the mesh meanwhile finds it frozen and preserved, and it stays so", async () => {
   const dataDir = await mkdtemp(join(tmpdir(), "mesh-live-cut-"));

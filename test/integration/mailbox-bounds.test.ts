@@ -2,7 +2,7 @@
 // messages go that nobody handles.
 import { describe, expect, test } from "vitest";
 import type { DeadLetter, Mesh, MeshOptions, OverflowPolicy, ReceiptStatus } from "../../index.ts";
-import { call, readyValue, settled, startMesh, until } from "../mesh.ts";
+import { call, readyValue, settled, startMesh, until } from "../support/mesh.ts";
 
 const TARGET = "sector-4/cluster-1/agent-1";
 const BESIDE = "sector-4/cluster-1/agent-2";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { readMalformed } from "../malformed.ts";
-import { printedSeed } from "../mesh.ts";
+import { readMalformed } from "../support/malformed.ts";
+import { printedSeed } from "../support/mesh.ts";
 
 const seed = printedSeed();
 /** Few enough for every run of the tests; `npm run prove` reads two hundred thousand, and ten million with --full. */

@@ -7,8 +7,8 @@ import { describe, expect, test, vi } from "vitest";
 import { OFFLINE } from "../../coordination/agent-state.ts";
 import type { CascadeStrategy, Envelope, Mesh } from "../../index.ts";
 import type { ApprovalRequest } from "../../api/mesh/mode-api.ts";
-import { Guarded } from "../guarded.ts";
-import { call, startMesh } from "../mesh.ts";
+import { Guarded } from "../support/guarded.ts";
+import { call, startMesh } from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const ECHO = { payload: { do: "readyNothing" }, at: "now" } as const;

@@ -14,7 +14,7 @@ import { systemLater } from "../../platform/scheduler.ts";
 import { createLog } from "../../platform/log.ts";
 import type { OtherNodes } from "../../nodes/transport/node-rpc.ts";
 import { WholeInbox } from "../../nodes/services/inbox.ts";
-import { until } from "../mesh.ts";
+import { until } from "../support/mesh.ts";
 
 interface Node {
   readonly inbox: WholeInbox;

@@ -3,9 +3,9 @@ import { deepStrictEqual } from "node:assert";
 import { join } from "node:path";
 import { build } from "rolldown";
 import { expect, test, vi } from "vitest";
-import { exactValues } from "../exact-values.ts";
-import { call, createMesh, startMesh } from "../mesh.ts";
-import { projectWith } from "../project.ts";
+import { exactValues } from "../support/exact-values.ts";
+import { call, createMesh, startMesh } from "../support/mesh.ts";
+import { projectWith } from "../support/project.ts";
 
 const IMPORTS = 'import { createMesh, defineAgent, ready } from "mesh-30k";';
 const agent = (answer: string, more = ""): string =>

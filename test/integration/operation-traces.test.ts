@@ -4,8 +4,8 @@ import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { paint } from "../../console/terminal/style.ts";
 import type { Mesh, OperationTrace } from "../../index.ts";
-import { until } from "../mesh.ts";
-import { AGENTS, onlyFast, start } from "../punctual.ts";
+import { until } from "../support/mesh.ts";
+import { AGENTS, onlyFast, start } from "../support/punctual.ts";
 
 const LATE = "sector-3/cluster-2/agent-4";
 

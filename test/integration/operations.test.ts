@@ -1,8 +1,8 @@
 // Operations of many agents on real threads: who is READY when, who acts, who is skipped, and what is told of it.
 import { describe, expect, test } from "vitest";
 import type { GatherResult, Operation } from "../../index.ts";
-import { call, pause, settled, startMesh } from "../mesh.ts";
-import { AGENTS, nowMs, onlyFast, type Seen, SLOW, seenBy, start, warm } from "../punctual.ts";
+import { call, pause, settled, startMesh } from "../support/mesh.ts";
+import { AGENTS, nowMs, onlyFast, type Seen, SLOW, seenBy, start, warm } from "../support/punctual.ts";
 
 describe("at a time", () => {
   test("agents are READY before T, hold, and act once and not before it", async () => {

@@ -2,8 +2,8 @@
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { checkAudit } from "../../console/operator/audit-check.ts";
-import { ATTACKS } from "../operator-attacks.ts";
-import { OperatorWorld } from "../operator-world.ts";
+import { ATTACKS } from "../proofs/operator-attacks.ts";
+import { OperatorWorld } from "../support/operator-world.ts";
 
 let world: OperatorWorld;
 

@@ -1,8 +1,8 @@
 // An invitation lets in whom it was meant for, and nobody once it was taken back.
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
-import { SoftwareAuthenticator } from "../authenticator.ts";
-import { OperatorWorld } from "../operator-world.ts";
+import { SoftwareAuthenticator } from "../support/authenticator.ts";
+import { OperatorWorld } from "../support/operator-world.ts";
 
 let world: OperatorWorld;
 

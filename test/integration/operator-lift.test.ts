@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { SIGNED_MS } from "../../console/operator/lift-proof.ts";
 import { KeyStore } from "../../trust/keys/key-store.ts";
-import { OperatorWorld } from "../operator-world.ts";
+import { OperatorWorld } from "../support/operator-world.ts";
 
 const PASSPHRASE = "correct horse battery";
 const SHAPE = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 };

@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { request } from "node:http";
 import { afterEach, assert, beforeEach, test } from "vitest";
-import { OperatorWorld } from "../operator-world.ts";
+import { OperatorWorld } from "../support/operator-world.ts";
 
 let world: OperatorWorld;
 

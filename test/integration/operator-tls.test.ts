@@ -10,12 +10,12 @@ import { COMMANDS } from "../../console/commands.ts";
 import { readTls } from "../../console/http/tls-files.ts";
 import { openHttpFace } from "../../console/http-front-end.ts";
 import { Gate } from "../../console/operator/authorizer.ts";
-import { SoftwareAuthenticator } from "../authenticator.ts";
-import { selfSigned } from "../certificate.ts";
-import { FakeMesh } from "../fake-mesh.ts";
-import { Person } from "../person.ts";
-import { consoleOf } from "../snippets.ts";
-import { placed } from "../terminal.ts";
+import { SoftwareAuthenticator } from "../support/authenticator.ts";
+import { selfSigned } from "../support/certificate.ts";
+import { FakeMesh } from "../support/fake-mesh.ts";
+import { Person } from "../support/person.ts";
+import { consoleOf } from "../support/snippets.ts";
+import { placed } from "../support/terminal.ts";
 
 const SMALL = ["--sectors", "3", "--clusters", "2", "--agents", "4", "--no-repl"];
 

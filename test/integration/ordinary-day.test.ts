@@ -1,6 +1,6 @@
 // `npm run prove -- ordinary-day` at a small size.
 import { expect, test } from "vitest";
-import { runOrdinaryDay } from "../ordinary-day.ts";
+import { runOrdinaryDay } from "../proofs/ordinary-day.ts";
 
 test("healthy agents are served while others throw, and acknowledged states survive kill -9", async () => {
   const topology = { sectors: 10, clustersPerSector: 10, agentsPerCluster: 30 };

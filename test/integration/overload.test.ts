@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
-import { twoThreads } from "../two-threads.ts";
+import { twoThreads } from "../support/two-threads.ts";
 
 const AGENTS = 8;
 const MESSAGES = 4_000;

@@ -1,9 +1,9 @@
 // Power cuts; `npm run prove -- --full power-cuts` has the large numbers. For kill -9 of the same writers see
 // durable-kills, conflict-kills and freeze-kill.
 import { describe, expect, test } from "vitest";
-import { conflictLog, durableSubjects, hastyLog } from "../durable-subjects.ts";
-import { printedSeed, randomOf } from "../mesh.ts";
-import { cutAgain, cutPower, whyNoDisks } from "../power-cut.ts";
+import { conflictLog, durableSubjects, hastyLog } from "../proofs/durable-subjects.ts";
+import { printedSeed, randomOf } from "../support/mesh.ts";
+import { cutAgain, cutPower, whyNoDisks } from "../proofs/power-cut.ts";
 
 const CUTS = 2;
 

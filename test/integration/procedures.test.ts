@@ -8,7 +8,7 @@ import { runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import type { HealthReport } from "../../console/reports/health.ts";
 import type { Mesh } from "../../index.ts";
-import { startMesh, until } from "../mesh.ts";
+import { startMesh, until } from "../support/mesh.ts";
 
 let mesh: Mesh;
 let data: string;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, assert, beforeAll, beforeEach, describe, test } from "vitest";
 import type { Mesh, ReloadResult } from "../../index.ts";
-import { call, createMesh, pause, SMALL, until } from "../mesh.ts";
+import { call, createMesh, pause, SMALL, until } from "../support/mesh.ts";
 
 const { tryVersion }: typeof import("../../runtime/modules/reload-preflight.ts") = await import(
   new URL("../../dist/runtime/modules/reload-preflight.js", import.meta.url).href

@@ -21,7 +21,7 @@ function ringMemory(): SharedArrayBuffer {
 }
 
 function start(workerData: object): Worker {
-  return new Worker(new URL("../ring-race-worker.mjs", import.meta.url), { workerData });
+  return new Worker(new URL("../support/ring-race-worker.mjs", import.meta.url), { workerData });
 }
 
 function messageOf(worker: Worker): Promise<unknown> {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions, ScaleProgress } from "../../index.ts";
-import { call, pause, settled, startMesh, until } from "../mesh.ts";
+import { call, pause, settled, startMesh, until } from "../support/mesh.ts";
 
 const meshes: Mesh[] = [];
 const folders: string[] = [];

@@ -3,8 +3,8 @@ import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import type { Visit } from "../../console/operator/logins.ts";
 import { OperatorWatch } from "../../trust/crypto/operator-watch.ts";
-import { SoftwareAuthenticator } from "../authenticator.ts";
-import { OperatorWorld } from "../operator-world.ts";
+import { SoftwareAuthenticator } from "../support/authenticator.ts";
+import { OperatorWorld } from "../support/operator-world.ts";
 
 const DESK = "10.0.0.7";
 const ELSEWHERE = "203.0.113.9";

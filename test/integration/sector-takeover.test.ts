@@ -4,7 +4,7 @@ import { REPORT_MAPS, REPORT_TERM } from "../../mailbox/operation-frame.ts";
 import type { Ring } from "../../mailbox/ring.ts";
 import { type Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
 import { progressWords, SectorProgress } from "../../operations/sector/sector-progress.ts";
-import { operationPlan, type TwoThreads, twoThreads } from "../two-threads.ts";
+import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threads.ts";
 
 /** Agents of the first sector are 0 to 3; this one never finishes. */
 const STUCK = 2;

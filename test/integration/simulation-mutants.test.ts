@@ -8,7 +8,7 @@ import type { Headquarters } from "../../runtime/main-services.ts";
 import type { FaultProfile } from "../../simulator/faults.ts";
 import type { Sabotage, SimulationOptions } from "../../simulator/simulation.ts";
 import type { Invariant } from "../../simulator/oracle.ts";
-import { failingCluster, profile, simulateSmall } from "../simulated.ts";
+import { failingCluster, profile, simulateSmall } from "../support/simulated.ts";
 
 /** Seeds that are tried until one finds the bug. */
 const SEEDS = 30;

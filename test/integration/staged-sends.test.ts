@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { readCut } from "../../persistence/freeze/cut-file.ts";
-import { call, pause, settled, startMesh, until } from "../mesh.ts";
+import { call, pause, settled, startMesh, until } from "../support/mesh.ts";
 
 const folders: string[] = [];
 afterAll(() => Promise.all(folders.map((folder) => rm(folder, { recursive: true }))));

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { readCut } from "../../persistence/freeze/cut-file.ts";
-import { agentModule, call, createMesh, until } from "../mesh.ts";
-import { Person } from "../person.ts";
-import { BIN, environmentOf } from "../program.ts";
+import { agentModule, call, createMesh, until } from "../support/mesh.ts";
+import { Person } from "../support/person.ts";
+import { BIN, environmentOf } from "../support/program.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const TWO = "sector-1/cluster-1/agent-2";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions, RecordedConflict } from "../../index.ts";
-import { call, startMesh, until } from "../mesh.ts";
+import { call, startMesh, until } from "../support/mesh.ts";
 
 const A = "sector-1/cluster-1/agent-1";
 const B = "sector-3/cluster-1/agent-1";

@@ -2,7 +2,7 @@
 // told.
 import { describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
-import { call, pause, settled, startMesh, until } from "../mesh.ts";
+import { call, pause, settled, startMesh, until } from "../support/mesh.ts";
 
 const CLUSTER = "sector-4/cluster-2";
 const ONE = `${CLUSTER}/agent-1`;

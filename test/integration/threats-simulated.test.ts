@@ -7,11 +7,11 @@ import { loadTraceMix } from "../../adapters/trace/traces.ts";
 import { QUESTION } from "../../simulator/remote-agent.ts";
 import { shapeOf } from "../../simulator/shape.ts";
 import { type MeshInUse, simulate } from "../../simulator/simulation.ts";
-import { printedSeed, randomOf } from "../mesh.ts";
-import { ADA, stepAct } from "../operator-playbooks.ts";
-import { PLAYBOOKS } from "../operator-trials.ts";
-import { profile } from "../simulated.ts";
-import { attackTiming } from "../timing-trials.ts";
+import { printedSeed, randomOf } from "../support/mesh.ts";
+import { ADA, stepAct } from "../support/operator-playbooks.ts";
+import { PLAYBOOKS } from "../proofs/operator-trials.ts";
+import { profile } from "../support/simulated.ts";
+import { attackTiming } from "../proofs/timing-trials.ts";
 
 const seed = printedSeed();
 const traces = await loadTraceMix();

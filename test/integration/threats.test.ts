@@ -8,8 +8,8 @@ import { COMMANDS } from "../../console/commands.ts";
 import { Gate } from "../../console/operator/authorizer.ts";
 import { type Caller, operatorOf, ownerOf } from "../../console/operator/role.ts";
 import type { Mesh, Operator, Threat } from "../../index.ts";
-import { createMesh, printedSeed, randomOf, SMALL, startMesh, until } from "../mesh.ts";
-import { ADA, playbooksFor } from "../operator-playbooks.ts";
+import { createMesh, printedSeed, randomOf, SMALL, startMesh, until } from "../support/mesh.ts";
+import { ADA, playbooksFor } from "../support/operator-playbooks.ts";
 
 const seed = printedSeed();
 /** Enough agents that reading out their states is more than looking around. */
@@ -143,7 +143,7 @@ describe("agents that attack", () => {
     mesh = await createMesh({
       ...SMALL,
       topology: LIKE_THOSE,
-      agent: new URL(`../${agent}-agent.mjs`, import.meta.url),
+      agent: new URL(`../agents/${agent}-agent.mjs`, import.meta.url),
       ...options,
     });
     threats.length = 0;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { rewriteDuringVerification } from "../hostile-memory.ts";
+import { rewriteDuringVerification } from "../support/hostile-memory.ts";
 
 test("no frame is delivered altered while a hostile thread rewrites the ring during its verification", async () => {
   const { sent, delivered, refused, flips, altered } = await rewriteDuringVerification(900);

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Evidence, Mesh, Threat } from "../../index.ts";
 import { takePicture } from "../../simulator/live-picture.ts";
-import { call, settled, startMesh, until } from "../mesh.ts";
-import { Person } from "../person.ts";
+import { call, settled, startMesh, until } from "../support/mesh.ts";
+import { Person } from "../support/person.ts";
 
 const { COMMANDS } = await built("console/commands.js");
 const { runOnMesh } = await built("console/command/line.js");

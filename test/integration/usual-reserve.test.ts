@@ -3,7 +3,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, beforeEach, test } from "vitest";
-import { Program } from "../program.ts";
+import { Program } from "../support/program.ts";
 
 const SIZE = "--sectors 6 --clusters 5 --agents 2";
 const START = `start ${SIZE} --workers 1 --heartbeat 50ms --agent agent.mjs --json`.split(" ");

@@ -1,6 +1,6 @@
 // What a behavior says of the weight of messages is what its lead is planned with, on main and on the workers.
 import { assert, test } from "vitest";
-import { call, createMesh, SMALL, until } from "../mesh.ts";
+import { call, createMesh, SMALL, until } from "../support/mesh.ts";
 
 const MODULE = `data:text/javascript,${encodeURIComponent(`
   globalThis.weighed = [];

@@ -1,6 +1,6 @@
 // What an agent is at, and what keeps it: asked of real threads, one of them blocked.
 import { assert, expect, test } from "vitest";
-import { call, startMesh } from "../mesh.ts";
+import { call, startMesh } from "../support/mesh.ts";
 
 const FIRST = "sector-1/cluster-1/agent-1";
 const SECOND = "sector-1/cluster-1/agent-2";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { startMesh, until } from "../mesh.ts";
+import { startMesh, until } from "../support/mesh.ts";
 
 const ONE_WORKER = {
   topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 },
@@ -68,7 +68,7 @@ test("many short turns that compute after an await are no hang", async () => {
 }, 90_000);
 
 test("a breakpoint costs neither the worker nor a deadline; a hang still does, and names watchdogMs", async () => {
-  const program = fileURLToPath(new URL("../debugged-process.mjs", import.meta.url));
+  const program = fileURLToPath(new URL("../support/debugged-process.mjs", import.meta.url));
   const child = spawn(process.execPath, ["--inspect=127.0.0.1:0", program], {
     stdio: ["ignore", "pipe", "ignore"],
     timeout: 60_000,

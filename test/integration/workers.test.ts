@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
-import { call, pause, printedSeed, randomOf, settled, startMesh, until } from "../mesh.ts";
+import { call, pause, printedSeed, randomOf, settled, startMesh, until } from "../support/mesh.ts";
 
 // Sectors 1 and 2 live on worker-1, 3 and 4 on worker-2.
 const VICTIM = "sector-1/cluster-1/agent-1";
@@ -65,7 +65,7 @@ describe("a worker that dies", () => {
     const script = `
       import { createMesh } from ${JSON.stringify(new URL("../../dist/index.js", import.meta.url).href)};
       const mesh = await createMesh({
-        agent: ${JSON.stringify(new URL("../deadly-agent.mjs", import.meta.url).href)},
+        agent: ${JSON.stringify(new URL("../agents/deadly-agent.mjs", import.meta.url).href)},
         topology: { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2, spawnCapacity: 0 },
         workers: 2, log: "silent", maxDeliveries: 1, custodyBytes: 4 * 1024 * 1024, watchdogMs: 60_000,
       });

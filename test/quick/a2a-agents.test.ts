@@ -4,8 +4,8 @@ import type { AddressInfo } from "node:net";
 import { type Message, TaskState } from "@a2a-js/sdk";
 import { assert, describe, test } from "vitest";
 import type { A2aAgentOptions, Mesh } from "../../index.ts";
-import { type Step, startA2aServer } from "../a2a-server.ts";
-import { createMesh, readyValue, SMALL, until } from "../mesh.ts";
+import { type Step, startA2aServer } from "../support/a2a-server.ts";
+import { createMesh, readyValue, SMALL, until } from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const WORKING: Step = { state: TaskState.TASK_STATE_WORKING };

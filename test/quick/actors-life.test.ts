@@ -1,7 +1,7 @@
 // What an agent may rely on over its life: timers, messages put aside, children, the deaths of others, chance.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
-import { call, pause, readyValue, settled, startMesh, until } from "../mesh.ts";
+import { call, pause, readyValue, settled, startMesh, until } from "../support/mesh.ts";
 
 const HERE = "sector-1/cluster-1/agent-1";
 const NEAR = "sector-1/cluster-1/agent-2";

@@ -10,7 +10,7 @@ import {
   settled,
   startMesh,
   until,
-} from "../mesh.ts";
+} from "../support/mesh.ts";
 
 // Each test has agents of its own; sectors 1 and 2 live on one worker, 3 and 4 on the other.
 const HERE = "sector-1/cluster-1/agent-1";

@@ -1,6 +1,6 @@
 // One agent's life with errors; test/integration/debugging.test.ts has the variants.
 import { expect, test } from "vitest";
-import { call, settled, startMesh, until } from "../mesh.ts";
+import { call, settled, startMesh, until } from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const NEAR = "sector-1/cluster-1/agent-2";

@@ -31,7 +31,7 @@ import { seededRandom, systemSeed } from "../../platform/clock.ts";
 import { logSigner } from "../../trust/keys/log-signer.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { Signer } from "../../trust/crypto/signatures.ts";
-import { until } from "../mesh.ts";
+import { until } from "../support/mesh.ts";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
 const SMALL = { segmentBytes: 3_000, segments: 4 };
@@ -282,7 +282,7 @@ test("what cannot be written is not done", () => {
 });
 
 test("whoever kills the process takes nothing out of the log, and what was begun is in it", async () => {
-  const agent = fileURLToPath(new URL("../puppet-agent.mjs", import.meta.url));
+  const agent = fileURLToPath(new URL("../agents/puppet-agent.mjs", import.meta.url));
   const words = ["--sectors", "1", "--clusters", "1", "--agents", "4", "--workers", "1"];
   const mesh = spawn(
     process.execPath,

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Answer, Mesh, ReadToken, TokenWish } from "../../index.ts";
-import { call, startMesh, until } from "../mesh.ts";
+import { call, startMesh, until } from "../support/mesh.ts";
 
 const CLERK = "sector-1/cluster-1/agent-1";
 const OTHER = "sector-2/cluster-1/agent-1";

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { call, createMesh, SMALL, settled, until } from "../mesh.ts";
+import { call, createMesh, SMALL, settled, until } from "../support/mesh.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "mesh-child-refs-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));

@@ -1,8 +1,8 @@
 // Breakers on the real runtime, under a clock of the test's own: what opens them, whom they keep out, how they close.
 import { describe, expect, test } from "vitest";
 import { ready } from "../../api/actor/result.ts";
-import { Guarded } from "../guarded.ts";
-import { call, readyValue, startMesh } from "../mesh.ts";
+import { Guarded } from "../support/guarded.ts";
+import { call, readyValue, startMesh } from "../support/mesh.ts";
 
 const CLUSTER = "sector-1/cluster-1";
 

@@ -15,8 +15,8 @@ import { adoptLog, logFiles, SqliteLog } from "../../conflicts/store/sqlite-log.
 import { openSqlite } from "../../platform/sqlite.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { signHead } from "../../trust/crypto/signed-head.ts";
-import { conflict, conflictLogContract, resolved } from "../conflict-log-contract.ts";
-import { printedSeed, randomOf } from "../mesh.ts";
+import { conflict, conflictLogContract, resolved } from "../support/conflict-log-contract.ts";
+import { printedSeed, randomOf } from "../support/mesh.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-conflicts-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -6,7 +6,7 @@ import { afterAll, afterEach, assert, describe, test } from "vitest";
 import type { ConflictDetail, Mesh, MeshOptions, RecordedConflict } from "../../index.ts";
 import { logFiles } from "../../conflicts/store/sqlite-log.ts";
 import { openSqlite } from "../../platform/sqlite.ts";
-import { call, startMesh, until } from "../mesh.ts";
+import { call, startMesh, until } from "../support/mesh.ts";
 
 const A = "sector-1/cluster-1/agent-1";
 const B = "sector-3/cluster-1/agent-1";

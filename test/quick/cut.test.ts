@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
-import { cutOf, messageTo, snapshotOf } from "../cut.ts";
-import { call, SMALL, settled, startMesh } from "../mesh.ts";
+import { cutOf, messageTo, snapshotOf } from "../support/cut.ts";
+import { call, SMALL, settled, startMesh } from "../support/mesh.ts";
 
 const BOOKS = {
   next: {},

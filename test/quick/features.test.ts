@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { call, createMesh, until } from "../mesh.ts";
-import { Program } from "../program.ts";
+import { call, createMesh, until } from "../support/mesh.ts";
+import { Program } from "../support/program.ts";
 
 const { readCut } = await import(new URL("../../dist/index.js", import.meta.url).href);
 

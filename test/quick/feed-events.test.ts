@@ -1,7 +1,7 @@
 // What a real mesh reports to the dashboard's event stream and charts.
 import { expect, onTestFinished, test } from "vitest";
 import { FeedSource } from "../../console/http/feed-source.ts";
-import { startMesh, until } from "../mesh.ts";
+import { startMesh, until } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 

@@ -11,8 +11,8 @@ import {
   FRAME_FULL,
   sequenceOf,
 } from "../../dashboard/wire.ts";
-import { FakeMesh } from "../fake-mesh.ts";
-import { until } from "../mesh.ts";
+import { FakeMesh } from "../support/fake-mesh.ts";
+import { until } from "../support/mesh.ts";
 
 const TOKEN = "t".repeat(43);
 

@@ -7,8 +7,8 @@ import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { healthOf } from "../../console/reports/health.ts";
 import { metricsOf } from "../../console/reports/metrics.ts";
-import { agentModule, call, startMesh, until } from "../mesh.ts";
-import { BIN, Program } from "../program.ts";
+import { agentModule, call, startMesh, until } from "../support/mesh.ts";
+import { BIN, Program } from "../support/program.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 const DURABLE = { durable: true };

@@ -1,7 +1,7 @@
 // `mesh.heal` on real threads: what it finds, what it does, what it sees afterwards.
 import { describe, expect, test } from "vitest";
 import type { HealFinding, HealResult, Mesh, MeshOptions } from "../../index.ts";
-import { call, startMesh, until } from "../mesh.ts";
+import { call, startMesh, until } from "../support/mesh.ts";
 
 const SECTOR = "sector-2";
 const CLUSTER = `${SECTOR}/cluster-1`;

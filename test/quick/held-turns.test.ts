@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { Count } from "../../mailbox/layout.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
-import { twoThreads } from "../two-threads.ts";
+import { twoThreads } from "../support/two-threads.ts";
 
 const SENDER = 0;
 const SLOW = 1;

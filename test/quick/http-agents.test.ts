@@ -3,8 +3,8 @@ import { createHmac, generateKeyPairSync, verify } from "node:crypto";
 import { assert, describe, test } from "vitest";
 import type { HttpAgentOptions, Mesh } from "../../index.ts";
 import { HttpPool, type HttpReply } from "../../adapters/shared/http-pool.ts";
-import { createMesh, pause, readyValue, SMALL, until } from "../mesh.ts";
-import { type Heard, say, startOtherSide } from "../other-side.ts";
+import { createMesh, pause, readyValue, SMALL, until } from "../support/mesh.ts";
+import { type Heard, say, startOtherSide } from "../support/other-side.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const SECRET = "known to both sides only";

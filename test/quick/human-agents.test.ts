@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Answer, HumanAgentOptions, HumanDecision, Mesh, MeshOptions } from "../../index.ts";
-import { createMesh, readyValue, SMALL, until } from "../mesh.ts";
-import { type OtherSide, say, startOtherSide } from "../other-side.ts";
+import { createMesh, readyValue, SMALL, until } from "../support/mesh.ts";
+import { type OtherSide, say, startOtherSide } from "../support/other-side.ts";
 
 const ANNA = "sector-1/cluster-1/agent-1";
 const HOUR_MS = 3_600_000;

@@ -17,7 +17,7 @@ import type { NodeSide } from "../../nodes/gateway/node-endpoint.ts";
 import { Chance } from "../../simulator/random.ts";
 import { type NodeLine, NodeServer } from "../../simulator/node-network.ts";
 import { VirtualTime } from "../../simulator/virtual-time.ts";
-import { JournalDesk } from "../journal-desk.ts";
+import { JournalDesk } from "../support/journal-desk.ts";
 
 const LOG = { debug() {}, info() {}, warn() {}, error() {} };
 const DEAF = {

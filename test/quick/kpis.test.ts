@@ -1,7 +1,7 @@
 // The score of a running mesh: what operations, deaths of workers and time leave behind.
 import { expect, test } from "vitest";
-import { until } from "../mesh.ts";
-import { AGENTS, onlyFast, start } from "../punctual.ts";
+import { until } from "../support/mesh.ts";
+import { AGENTS, onlyFast, start } from "../support/punctual.ts";
 
 test("operations, conflicts and recoveries are counted where they belong", async () => {
   await using mesh = await start({ topology: onlyFast() });

@@ -5,7 +5,7 @@ import { runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { OPERATION_MARKS } from "../../coordination/operation-mark.ts";
 import type { GroupLoad, LiveOperation, Mesh } from "../../index.ts";
-import { SMALL, startMesh, until } from "../mesh.ts";
+import { SMALL, startMesh, until } from "../support/mesh.ts";
 
 let mesh: Mesh;
 beforeAll(async () => {

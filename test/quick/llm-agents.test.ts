@@ -2,8 +2,8 @@
 import type { ServerResponse } from "node:http";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Answer, LlmAgentOptions, LlmAnswer, Mesh } from "../../index.ts";
-import { type ChatServer, measuredRequests, startChatServer } from "../chat-server.ts";
-import { createMesh, readyValue, SMALL, until } from "../mesh.ts";
+import { type ChatServer, measuredRequests, startChatServer } from "../support/chat-server.ts";
+import { createMesh, readyValue, SMALL, until } from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 

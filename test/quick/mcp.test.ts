@@ -13,7 +13,7 @@ import type { CallToolResult } from "@modelcontextprotocol/sdk/types.js";
 import { afterEach, assert, beforeEach, test } from "vitest";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
-const PUPPETS = fileURLToPath(new URL("../puppet-agent.mjs", import.meta.url));
+const PUPPETS = fileURLToPath(new URL("../agents/puppet-agent.mjs", import.meta.url));
 const SIZE = ["--sectors", "2", "--clusters", "2", "--agents", "3", "--workers", "1"];
 const AGENT = "sector-1/cluster-1/agent-1";
 

@@ -3,7 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import { COMMANDS } from "../../console/commands.ts";
-import { OperatorWorld } from "../operator-world.ts";
+import { OperatorWorld } from "../support/operator-world.ts";
 
 let world: OperatorWorld;
 const inData = (...names: readonly string[]): string => join(world.dataDir, ...names);

@@ -5,7 +5,7 @@ import { FRAME_DATA } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather, GatherPlan } from "../../operations/orchestrator/gather.ts";
-import { operationPlan, type TwoThreads, twoThreads } from "../two-threads.ts";
+import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threads.ts";
 
 const ALL = Int32Array.from({ length: 8 }, (_, agent) => agent);
 

@@ -1,12 +1,12 @@
 /** Model-written, model-labelled sentences: understood as labelled, and never misread as a change. */
 import { assert, describe, test } from "vitest";
-import { BROAD } from "../model-written-broad.ts";
-import { BROAD_IDLE } from "../model-written-broad-idle.ts";
-import { EVERYDAY, EVERYDAY_IDLE } from "../model-written-everyday.ts";
-import { FORMAL, FORMAL_IDLE } from "../model-written-formal.ts";
-import { HELD_OUT, HELD_OUT_IDLE } from "../model-written-held-out.ts";
-import { ON_CALL, ON_CALL_IDLE } from "../model-written-on-call.ts";
-import { SMALL_TALK } from "../model-written-small-talk.ts";
+import { BROAD } from "../support/sentences/model-written-broad.ts";
+import { BROAD_IDLE } from "../support/sentences/model-written-broad-idle.ts";
+import { EVERYDAY, EVERYDAY_IDLE } from "../support/sentences/model-written-everyday.ts";
+import { FORMAL, FORMAL_IDLE } from "../support/sentences/model-written-formal.ts";
+import { HELD_OUT, HELD_OUT_IDLE } from "../support/sentences/model-written-held-out.ts";
+import { ON_CALL, ON_CALL_IDLE } from "../support/sentences/model-written-on-call.ts";
+import { SMALL_TALK } from "../support/sentences/model-written-small-talk.ts";
 import {
   expected,
   listed,
@@ -14,7 +14,7 @@ import {
   type Phrasing,
   shown,
   understood,
-} from "../phrasing-judge.ts";
+} from "../support/phrasing-judge.ts";
 
 interface Table {
   readonly name: string;

@@ -7,7 +7,7 @@ import type { Case, Finding } from "../../conflicts/strategies/conflict-resolver
 import { strategyHold } from "../../conflicts/strategies/strategy-hold.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
 import { Resends } from "../../operations/orchestrator/resends.ts";
-import { operationPlan, type TwoThreads, twoThreads } from "../two-threads.ts";
+import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threads.ts";
 
 const ALL = Int32Array.from({ length: 8 }, (_, agent) => agent);
 

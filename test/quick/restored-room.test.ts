@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
 import { custodyBytesFor } from "../../runtime/config/custody-size.ts";
-import { call, createMesh, SMALL } from "../mesh.ts";
+import { call, createMesh, SMALL } from "../support/mesh.ts";
 
 const MIB = 1024 ** 2;
 const directory = mkdtempSync(join(tmpdir(), "mesh-room-"));

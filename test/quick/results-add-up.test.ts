@@ -1,7 +1,7 @@
 // Every agent of a selection is in exactly one count of a result, with a reason if it was left out.
 import { afterEach, describe, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
-import { call, randomOf, SMALL, startMesh, until } from "../mesh.ts";
+import { call, randomOf, SMALL, startMesh, until } from "../support/mesh.ts";
 
 let mesh: Mesh;
 afterEach(() => mesh?.stop());
@@ -36,8 +36,8 @@ describe("the default class mix", () => {
     expect(forecast).toMatchObject({ selected: 2, scheduled: 2 });
   });
 
-  const puppet = new URL("../puppet-agent.mjs", import.meta.url);
-  const punctual = new URL("../punctual-agent.mjs", import.meta.url);
+  const puppet = new URL("../agents/puppet-agent.mjs", import.meta.url);
+  const punctual = new URL("../agents/punctual-agent.mjs", import.meta.url);
   const classes = { CLASS_A_EDGE: 38, CLASS_F_HUMAN: 2 };
   test.each([
     ["shares", { topology: { ...SMALL.topology, classes } }],

@@ -8,7 +8,7 @@ import {
   FrameKind,
 } from "../../mailbox/frame.ts";
 import { FULL, Ring, ringBytes } from "../../mailbox/ring.ts";
-import { type ContractRing, ringContract } from "../ring-contract.ts";
+import { type ContractRing, ringContract } from "../support/ring-contract.ts";
 
 class OwnRing implements ContractRing {
   readonly maxBodyBytes: number;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
-import { call, settled, startMesh, until } from "../mesh.ts";
+import { call, settled, startMesh, until } from "../support/mesh.ts";
 
 const PAYER = "sector-1/cluster-1/agent-1";
 const NEAR = "sector-1/cluster-1/agent-2";

@@ -1,6 +1,6 @@
 // Safeguards with default options on real threads: they spare healthy agents, and still find failing ones.
 import { expect, test } from "vitest";
-import { startMesh, until } from "../mesh.ts";
+import { startMesh, until } from "../support/mesh.ts";
 
 const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 30 };
 const CLUSTER = "sector-1/cluster-1";

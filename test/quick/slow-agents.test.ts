@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { assert, expect, test } from "vitest";
 import { localLine } from "../../console/command/line.ts";
 import { Repl } from "../../console/repl.ts";
-import { startMesh } from "../mesh.ts";
-import { Person } from "../person.ts";
+import { startMesh } from "../support/mesh.ts";
+import { Person } from "../support/person.ts";
 
 const [SLOW, SLOWER] = ["sector-1/cluster-1/agent-1", "sector-3/cluster-1/agent-1"];
 

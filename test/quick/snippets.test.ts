@@ -16,8 +16,8 @@ import { afterAll, assert, describe, test } from "vitest";
 import { parse } from "yaml";
 import { readConfig } from "../../console/command/config.ts";
 import { metricsOf } from "../../console/reports/metrics.ts";
-import { FakeMesh } from "../fake-mesh.ts";
-import { type Block, blocksOf, consoleOf, fileName, PAGES } from "../snippets.ts";
+import { FakeMesh } from "../support/fake-mesh.ts";
+import { type Block, blocksOf, consoleOf, fileName, PAGES } from "../support/snippets.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "mesh-30k-snippets-"));

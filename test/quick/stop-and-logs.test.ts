@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, expect, test } from "vitest";
 import { serveMesh } from "../../console/serve-mesh.ts";
-import { agentModule, startMesh } from "../mesh.ts";
-import { Program } from "../program.ts";
+import { agentModule, startMesh } from "../support/mesh.ts";
+import { Program } from "../support/program.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 const START = [

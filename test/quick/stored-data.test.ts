@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { call, createMesh } from "../mesh.ts";
-import { Program } from "../program.ts";
+import { call, createMesh } from "../support/mesh.ts";
+import { Program } from "../support/program.ts";
 
 const { readCut } = await import(new URL("../../dist/index.js", import.meta.url).href);
 const FIXTURES = fileURLToPath(new URL("../fixtures/", import.meta.url));

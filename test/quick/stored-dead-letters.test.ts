@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { readCut } from "../../persistence/freeze/cut-file.ts";
-import { agentModule, call, startMesh, until } from "../mesh.ts";
+import { agentModule, call, startMesh, until } from "../support/mesh.ts";
 
 const PAYER = "sector-1/cluster-1/agent-1";
 const CLUSTER = "sector-1/cluster-2";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
-import { call, settled, startMesh, until } from "../mesh.ts";
+import { call, settled, startMesh, until } from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const TWO = "sector-1/cluster-1/agent-2";

@@ -1,7 +1,7 @@
 // Delegated tasks on their way: what is concluded from them, and giving them to others.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
-import { agentModule, createMesh, settled, until } from "../mesh.ts";
+import { agentModule, createMesh, settled, until } from "../support/mesh.ts";
 
 // The first cluster of each sector has GPUs, the second Pis; all of them are said to do inference.
 const GPUS = ["sector-1/cluster-1", "sector-2/cluster-1"];

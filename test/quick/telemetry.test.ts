@@ -12,8 +12,8 @@ import {
 } from "@opentelemetry/sdk-trace-base";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
-import { call, settled, startMesh, until } from "../mesh.ts";
-import { onlyFast } from "../punctual.ts";
+import { call, settled, startMesh, until } from "../support/mesh.ts";
+import { onlyFast } from "../support/punctual.ts";
 
 const A = "sector-1/cluster-1/agent-1";
 const B = "sector-3/cluster-1/agent-1";

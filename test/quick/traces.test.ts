@@ -4,7 +4,7 @@ import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { paint } from "../../console/terminal/style.ts";
 import type { Mesh } from "../../index.ts";
-import { settled, startMesh } from "../mesh.ts";
+import { settled, startMesh } from "../support/mesh.ts";
 
 const A = "sector-1/cluster-1/agent-1";
 const B = "sector-3/cluster-1/agent-1";

@@ -4,7 +4,7 @@ import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Conflict } from "../../api/mesh/conflict-log.ts";
-import { startMesh, until } from "../mesh.ts";
+import { startMesh, until } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 const CLUSTER = "sector-2/cluster-1";

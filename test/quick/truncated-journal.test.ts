@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { segmentName } from "../../persistence/journal/journal-segments.ts";
-import { call, startMesh } from "../mesh.ts";
+import { call, startMesh } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 const root = mkdtempSync(join(tmpdir(), "truncated-"));

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { projectWith, ROOT } from "../project.ts";
+import { projectWith, ROOT } from "../support/project.ts";
 
 test("correct programs compile against the built declarations, and wrong ones do not", async () => {
   const source = readFileSync(join(ROOT, "test/fixtures/typed-agents.ts"), "utf8");

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { readCut } from "../../dist/index.js";
-import { exactValues } from "../exact-values.ts";
-import { call, startMesh, until } from "../mesh.ts";
+import { exactValues } from "../support/exact-values.ts";
+import { call, startMesh, until } from "../support/mesh.ts";
 
 const [FIRST, SAME_THREAD, OTHER_THREAD] = [1, 2, 4].map((n) => `sector-${n}/cluster-1/agent-1`);
 

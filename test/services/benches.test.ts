@@ -4,7 +4,7 @@ import { beforeAll, expect, test } from "vitest";
 import { BENCHES } from "../../bench/benches.ts";
 import { firstPaint } from "../../bench/first-paint.ts";
 import type { Figure } from "../../bench/harness.ts";
-import { type ProgramName, testWith } from "../programs.ts";
+import { type ProgramName, testWith } from "../support/programs.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const LIMIT_MS = 60_000;

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, test, vi } from "vitest";
 import { freePort } from "../../bench/nats-server.ts";
-import { type Ended, Program } from "../program.ts";
-import { testWith } from "../programs.ts";
-import { blocksOf, consoleOf, fileName } from "../snippets.ts";
-import { type Places, placed, Terminal } from "../terminal.ts";
+import { type Ended, Program } from "../support/program.ts";
+import { testWith } from "../support/programs.ts";
+import { blocksOf, consoleOf, fileName } from "../support/snippets.ts";
+import { type Places, placed, Terminal } from "../support/terminal.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const SMALL = ["--sectors", "2", "--clusters", "2", "--agents", "3", "--workers", "1"];
@@ -133,7 +133,7 @@ test("a reader who has seen enough is no error", async () => {
   assert.equal(talk, "");
 });
 
-const PUPPETS = ["--agent", fileURLToPath(new URL("../puppet-agent.mjs", import.meta.url))];
+const PUPPETS = ["--agent", fileURLToPath(new URL("../agents/puppet-agent.mjs", import.meta.url))];
 
 test("start --run has real agents cascade, answer and do tasks: a document each, and then an end", async () => {
   const lines = [

@@ -6,8 +6,8 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from "vitest";
 import { openBrowser } from "../../bench/browser.ts";
 import type { Mesh, MeshServer } from "../../index.ts";
-import { readyValue, startMesh, until } from "../mesh.ts";
-import { testWith } from "../programs.ts";
+import { readyValue, startMesh, until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("chromium");
 const { serveMesh } = await import(new URL("../../dist/index.js", import.meta.url).href);

@@ -6,9 +6,9 @@ import { type Command, meshCommand } from "../../console/command/command.ts";
 import { choice, flag, text } from "../../console/command/values.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { HttpServer } from "../../console/http-server.ts";
-import { FakeMesh } from "../fake-mesh.ts";
-import { until } from "../mesh.ts";
-import { testWith } from "../programs.ts";
+import { FakeMesh } from "../support/fake-mesh.ts";
+import { until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("chromium");
 

@@ -5,8 +5,8 @@ import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, describe } from "vitest";
 import { openBrowser } from "../../bench/browser.ts";
 import type { Mesh, MeshServer } from "../../index.ts";
-import { createMesh, readyValue, SMALL, until } from "../mesh.ts";
-import { testWith } from "../programs.ts";
+import { createMesh, readyValue, SMALL, until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("chromium");
 

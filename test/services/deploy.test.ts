@@ -24,10 +24,10 @@ import { flagOf, SETTINGS, variableOf } from "../../console/command/settings.ts"
 import { COMMANDS } from "../../console/commands.ts";
 import { openapiOf } from "../../console/http/openapi.ts";
 import { STORE_PASSWORD } from "../../conflicts/store/store-plan.ts";
-import { selfSigned } from "../certificate.ts";
-import { testWith } from "../programs.ts";
-import { blocksOf, consoleOf, PAGES } from "../snippets.ts";
-import { Terminal } from "../terminal.ts";
+import { selfSigned } from "../support/certificate.ts";
+import { testWith } from "../support/programs.ts";
+import { blocksOf, consoleOf, PAGES } from "../support/snippets.ts";
+import { Terminal } from "../support/terminal.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "mesh-deploy-"));

@@ -23,8 +23,8 @@ import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import { whyNoNamespaces } from "../../adapters/isolated/isolated-namespaces.ts";
-import { testWith } from "../programs.ts";
-import { type Block, blocksOf, fileName, PAGES, shape } from "../snippets.ts";
+import { testWith } from "../support/programs.ts";
+import { type Block, blocksOf, fileName, PAGES, shape } from "../support/snippets.ts";
 
 const test = testWith("curl");
 

@@ -2,10 +2,10 @@
 import { assert } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer } from "../../index.ts";
-import { type ChatServer, startChatServer } from "../chat-server.ts";
-import { until } from "../mesh.ts";
-import { NodeProcess } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { type ChatServer, startChatServer } from "../support/chat-server.ts";
+import { until } from "../support/mesh.ts";
+import { NodeProcess } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, test } from "vitest";
-import { INITIALIZE } from "../mcp-initialize.ts";
-import { blocksOf } from "../snippets.ts";
+import { INITIALIZE } from "../support/mcp-initialize.ts";
+import { blocksOf } from "../support/snippets.ts";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "mesh-30k-mcp-config-"));

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { testWith } from "../programs.ts";
-import { blocksOf, consoleOf, shape } from "../snippets.ts";
-import { placed, Terminal } from "../terminal.ts";
+import { testWith } from "../support/programs.ts";
+import { blocksOf, consoleOf, shape } from "../support/snippets.ts";
+import { placed, Terminal } from "../support/terminal.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-30k-multi-node-docs-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -6,11 +6,11 @@ import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import { freePort, NatsServer, natsProgram } from "../../bench/nats-server.ts";
 import type { Mesh, NatsAgentOptions } from "../../index.ts";
-import { createMesh, readyValue, SMALL, until } from "../mesh.ts";
-import { testWith } from "../programs.ts";
-import { RawNats } from "../raw-nats.ts";
-import { consoleOf, shape } from "../snippets.ts";
-import { placed, Terminal } from "../terminal.ts";
+import { createMesh, readyValue, SMALL, until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
+import { RawNats } from "../support/raw-nats.ts";
+import { consoleOf, shape } from "../support/snippets.ts";
+import { placed, Terminal } from "../support/terminal.ts";
 
 const test = testWith("nats-server", "python3");
 

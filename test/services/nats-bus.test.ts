@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
 import type { NodeBus } from "../../nodes/transport/node-bus.ts";
-import { testWith } from "../programs.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

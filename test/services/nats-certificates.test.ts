@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import { TierCertificates, type TierRequest } from "../../trust/keys/tier-certificates.ts";
-import { testWith } from "../programs.ts";
-import { pingServer, startTlsServer, type TlsServer } from "../tls-server.ts";
+import { testWith } from "../support/programs.ts";
+import { pingServer, startTlsServer, type TlsServer } from "../support/tls-server.ts";
 
 const test = testWith("nats-server");
 

@@ -6,10 +6,10 @@ import { afterAll, assert, beforeAll, describe } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
-import { createMesh, until } from "../mesh.ts";
-import { makeOperator } from "../nats-operator.ts";
-import { Person } from "../person.ts";
-import { testWith } from "../programs.ts";
+import { createMesh, until } from "../support/mesh.ts";
+import { makeOperator } from "../support/nats-operator.ts";
+import { Person } from "../support/person.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

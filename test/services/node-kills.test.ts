@@ -1,8 +1,8 @@
 // Nodes of one mesh that end under load and come back: their sectors go on elsewhere, with all that was promised, once.
 import { expect } from "vitest";
-import { printedSeed, randomOf } from "../mesh.ts";
-import { killNodes } from "../node-kills.ts";
-import { testWith } from "../programs.ts";
+import { printedSeed, randomOf } from "../support/mesh.ts";
+import { killNodes } from "../proofs/node-kills.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

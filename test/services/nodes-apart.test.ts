@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Forecast, MeshStatus, NodeStatus } from "../../index.ts";
-import { Cable } from "../cable.ts";
-import { until } from "../mesh.ts";
-import { count, NodeProcess, sectorsOf } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { Cable } from "../support/cable.ts";
+import { until } from "../support/mesh.ts";
+import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

@@ -18,9 +18,9 @@ import type {
   ReloadResult,
   Trace,
 } from "../../index.ts";
-import { until } from "../mesh.ts";
-import { type Counted, count, NodeProcess, sectorsOf } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { until } from "../support/mesh.ts";
+import { type Counted, count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
@@ -77,7 +77,7 @@ async function freeze(file: string, nodes?: MeshOptions["nodes"]): Promise<void>
 }
 
 beforeAll(async () => {
-  copyFileSync(new URL("../node-agent.mjs", import.meta.url), module);
+  copyFileSync(new URL("../agents/node-agent.mjs", import.meta.url), module);
   const file = join(folder, "frozen.mesh");
   server = await NatsServer.start();
   const secret = "what the nodes of the tests all share";

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { call, startMesh, until } from "../mesh.ts";
-import { testWith } from "../programs.ts";
+import { call, startMesh, until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 const AGENTS = ["sector-1/cluster-1/agent-1", "sector-2/cluster-1/agent-1"];

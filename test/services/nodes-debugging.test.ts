@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { call, startMesh, until } from "../mesh.ts";
-import { testWith } from "../programs.ts";
+import { call, startMesh, until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

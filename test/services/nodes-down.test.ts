@@ -7,9 +7,9 @@ import { connect } from "@nats-io/transport-node";
 import { afterEach, assert, beforeEach, describe } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { GrowResult, MeshStatus, ShrinkResult } from "../../index.ts";
-import { until } from "../mesh.ts";
-import { count, NodeProcess, sectorsOf } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { until } from "../support/mesh.ts";
+import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

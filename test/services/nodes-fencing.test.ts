@@ -8,9 +8,9 @@ import { connect } from "@nats-io/transport-node";
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
-import { Cable } from "../cable.ts";
-import { count, NodeProcess, sectorsOf } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { Cable } from "../support/cable.ts";
+import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 const PATIENT = { timeout: 60_000, interval: 100 };
@@ -30,7 +30,7 @@ async function startServer(options = []) {
 
 function startNode(name, url, nodes = {}) {
   const node = new NodeProcess(name, url, {
-    agent: fileURLToPath(new URL("../relay-agent.mjs", import.meta.url)),
+    agent: fileURLToPath(new URL("../agents/relay-agent.mjs", import.meta.url)),
     topology: { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 },
     workers: 1,
     dataDir: directory(),

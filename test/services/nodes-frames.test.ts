@@ -7,10 +7,10 @@ import { createMesh, type MeshStatus } from "../../index.ts";
 import { streamedSubject } from "../../nodes/transport/frame-stream.ts";
 import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
 import { SILENT } from "../../simulator/simulation.ts";
-import { Cable } from "../cable.ts";
-import { until } from "../mesh.ts";
-import { count, NodeProcess } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { Cable } from "../support/cable.ts";
+import { until } from "../support/mesh.ts";
+import { count, NodeProcess } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
@@ -138,7 +138,7 @@ describe("frames through JetStream", () => {
   });
 
   test("are one of two ways, and no other is taken", async () => {
-    const agent = new URL("../node-agent.mjs", import.meta.url);
+    const agent = new URL("../agents/node-agent.mjs", import.meta.url);
     const options = { join: server.url, secret: "s".repeat(32), frames: "kafka" as "core" };
     const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 };
     await expect(

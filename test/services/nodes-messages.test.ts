@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer, MeshStatus } from "../../index.ts";
-import { type Counted, count, NodeProcess } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { type Counted, count, NodeProcess } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

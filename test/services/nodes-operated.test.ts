@@ -7,9 +7,9 @@ import { NatsServer } from "../../bench/nats-server.ts";
 import type { AgentImpedance } from "../../coordination/index.ts";
 import type { CircuitStatus, HealResult, Inspection, MeshStatus, Why } from "../../index.ts";
 import type { Conflict as RecordedConflict } from "../../api/mesh/conflict-log.ts";
-import { until } from "../mesh.ts";
-import { count, NodeProcess } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { until } from "../support/mesh.ts";
+import { count, NodeProcess } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

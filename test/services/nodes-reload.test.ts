@@ -6,9 +6,9 @@ import { pathToFileURL } from "node:url";
 import { assert } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer, ReloadResult } from "../../index.ts";
-import { until } from "../mesh.ts";
-import { NodeProcess } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { until } from "../support/mesh.ts";
+import { NodeProcess } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

@@ -1,9 +1,9 @@
 // Results and KPIs add up over several nodes.
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { until } from "../mesh.ts";
-import { NodeProcess, sectorsOf } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { until } from "../support/mesh.ts";
+import { NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

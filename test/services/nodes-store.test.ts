@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { assert } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Mesh } from "../../index.ts";
-import { startMesh, until } from "../mesh.ts";
-import { OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
-import { testWith } from "../programs.ts";
+import { startMesh, until } from "../support/mesh.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server", "postgresql");
 

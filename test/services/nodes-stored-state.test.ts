@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Mesh } from "../../index.ts";
-import { call, startMesh } from "../mesh.ts";
-import { testWith } from "../programs.ts";
+import { call, startMesh } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 const AGENTS = ["sector-1/cluster-1/agent-1", "sector-2/cluster-1/agent-1"];

@@ -13,10 +13,10 @@ import type {
   MeshStatus,
   Threat,
 } from "../../index.ts";
-import { pause, until } from "../mesh.ts";
-import { type Counted, count, NodeProcess, sectorsOf } from "../mesh-node.ts";
-import { say, startOtherSide } from "../other-side.ts";
-import { testWith } from "../programs.ts";
+import { pause, until } from "../support/mesh.ts";
+import { type Counted, count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { say, startOtherSide } from "../support/other-side.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
@@ -270,7 +270,7 @@ test("a message has the same idempotency key when another node takes it over", a
 });
 
 test("what is isolated for a threat stays so at whoever has its sector next, until a person lifts it", async () => {
-  const agent = new URL("../perjured-agent.mjs", import.meta.url).href;
+  const agent = new URL("../agents/perjured-agent.mjs", import.meta.url).href;
   const [a, b] = [start("a", { agent }), start("b", { agent })];
   await Promise.all([a.ready, b.ready]);
   const sector = await sectorOf(b, "a");

@@ -10,10 +10,10 @@ import { afterAll, assert, beforeAll } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { connectNats } from "../../platform/nats-transport.ts";
 import { TierCertificates } from "../../trust/keys/tier-certificates.ts";
-import { createMesh, startMesh, until } from "../mesh.ts";
-import { Person } from "../person.ts";
-import { testWith } from "../programs.ts";
-import { startTlsServer, type TlsServer } from "../tls-server.ts";
+import { createMesh, startMesh, until } from "../support/mesh.ts";
+import { Person } from "../support/person.ts";
+import { testWith } from "../support/programs.ts";
+import { startTlsServer, type TlsServer } from "../support/tls-server.ts";
 
 const test = testWith("nats-server");
 

@@ -1,9 +1,9 @@
 import { deepStrictEqual } from "node:assert";
 import { onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { exactValues } from "../exact-values.ts";
-import { agentModule, call, createMesh, SMALL, until } from "../mesh.ts";
-import { testWith } from "../programs.ts";
+import { exactValues } from "../support/exact-values.ts";
+import { agentModule, call, createMesh, SMALL, until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

@@ -22,10 +22,10 @@ import type {
   ShrinkResult,
   Verification,
 } from "../../index.ts";
-import { Cable } from "../cable.ts";
-import { until } from "../mesh.ts";
-import { type Count, type Counted, count, NodeProcess, sectorsOf } from "../mesh-node.ts";
-import { testWith } from "../programs.ts";
+import { Cable } from "../support/cable.ts";
+import { until } from "../support/mesh.ts";
+import { type Count, type Counted, count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
@@ -304,7 +304,7 @@ describe("two nodes", () => {
 
     // Of the build, as the nodes are.
     const { createMesh, readCut } = (await import(BUILD)) as typeof import("../../index.ts");
-    const agent = new URL("../node-agent.mjs", import.meta.url);
+    const agent = new URL("../agents/node-agent.mjs", import.meta.url);
     const mesh = await createMesh({ agent, from: await readCut(file), workers: 1, log: "silent" });
     try {
       const total = async (address: string): Promise<unknown> => {

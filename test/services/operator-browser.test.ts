@@ -11,9 +11,9 @@ import { HttpServer } from "../../console/http-server.ts";
 import { readAudit } from "../../console/operator/audit-check.ts";
 import { Gate } from "../../console/operator/authorizer.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { FakeMesh } from "../fake-mesh.ts";
-import { until } from "../mesh.ts";
-import { testWith } from "../programs.ts";
+import { FakeMesh } from "../support/fake-mesh.ts";
+import { until } from "../support/mesh.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("chromium");
 

@@ -15,9 +15,9 @@ import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
-import { machineCertificates } from "../own-certificates.ts";
-import { consoleOf } from "../snippets.ts";
-import { Terminal } from "../terminal.ts";
+import { machineCertificates } from "../support/own-certificates.ts";
+import { consoleOf } from "../support/snippets.ts";
+import { Terminal } from "../support/terminal.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** What packing must neither copy nor touch: other tests run on this tree's build meanwhile. */

@@ -18,13 +18,13 @@ import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
 import { SCHEMA_VERSION, schemaSql } from "../../conflicts/store/postgres-schema.ts";
 import { SqliteLog } from "../../conflicts/store/sqlite-log.ts";
 import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
-import { conflict, conflictLogContract, resolved } from "../conflict-log-contract.ts";
-import { filters, groups } from "../entry-groups.ts";
-import { printedSeed } from "../mesh.ts";
-import { OWNER, OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
-import { testWith } from "../programs.ts";
-import { consoleOf } from "../snippets.ts";
-import { Terminal } from "../terminal.ts";
+import { conflict, conflictLogContract, resolved } from "../support/conflict-log-contract.ts";
+import { filters, groups } from "../support/entry-groups.ts";
+import { printedSeed } from "../support/mesh.ts";
+import { OWNER, OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
+import { testWith } from "../support/programs.ts";
+import { consoleOf } from "../support/snippets.ts";
+import { Terminal } from "../support/terminal.ts";
 
 const test = testWith("postgresql");
 

@@ -10,11 +10,11 @@ import type { Mesh } from "../../index.ts";
 import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
 import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
 import { TierCertificates } from "../../trust/keys/tier-certificates.ts";
-import { createMesh, printedSeed, randomOf, startMesh, until } from "../mesh.ts";
-import { Person } from "../person.ts";
-import { OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
-import { testWith } from "../programs.ts";
-import { CONFLICTING, killStore } from "../store-kills.ts";
+import { createMesh, printedSeed, randomOf, startMesh, until } from "../support/mesh.ts";
+import { Person } from "../support/person.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
+import { testWith } from "../support/programs.ts";
+import { CONFLICTING, killStore } from "../proofs/store-kills.ts";
 
 const test = testWith("postgresql");
 

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, expect } from "vitest";
 import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
 import { SCHEMA_VERSION, schemaSql } from "../../conflicts/store/postgres-schema.ts";
 import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
-import { conflict } from "../conflict-log-contract.ts";
-import { OWNER, OWNER_PASSWORD, PostgresServer } from "../postgres-server.ts";
-import { testWith } from "../programs.ts";
+import { conflict } from "../support/conflict-log-contract.ts";
+import { OWNER, OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("postgresql");
 

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { assert, beforeAll, describe, test } from "vitest";
-import { EvidenceTap, NOW_MS, TrustLanes } from "../../test/trust-lanes.ts";
+import { EvidenceTap, NOW_MS, TrustLanes } from "../../test/support/trust-lanes.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { EVIDENCE_FORMAT, type Evidence, verifyEvidence } from "./evidence.ts";
 import { fingerprintOf, issueAgent, issueRoot, issueSector, issueSession } from "./identity.ts";

@@ -9,7 +9,7 @@ import {
   readerInto,
   replay,
   TrustLanes,
-} from "../../test/trust-lanes.ts";
+} from "../../test/support/trust-lanes.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { LaneSigner } from "./lane-signer.ts";
 import { passingConductor, SessionOffice } from "../authority/session-issuer.ts";

@@ -1,0 +1,91 @@
+// An agent for operations: it notes what it received and when it acted, and works as long as it is told.
+import { conflict, defineAgent, ready } from "../../dist/index.js";
+
+/** What has been begun on this thread: tasks, and agents' first tries. */
+const begun = new Set();
+/** By task: tells who has begun it that somebody else has, too. */
+const joined = new Map();
+
+const works = {
+  /** Sleeps, and gives up at the deadline. */
+  work: async (_state, { ms, value }, ctx) => {
+    if (ms > 0) await ctx.timers.sleep(ms);
+    return ready(value ?? ctx.address);
+  },
+  /** The same for one agent, all others are fast. */
+  workUnless: async (_state, { who, ms }, ctx) => {
+    if (ctx.address === who) await ctx.timers.sleep(ms);
+    return ready();
+  },
+  /** One agent is slow, another one cannot do it, all others are fast. */
+  workBeside: (state, { torn, ...message }, ctx) =>
+    ctx.address === torn
+      ? conflict({ type: "DATA_CONTRADICTION" })
+      : works.workUnless(state, message, ctx),
+  /** Works on whatever its deadline. */
+  dawdle: async (_state, { ms }) => {
+    await new Promise((resolve) => setTimeout(resolve, ms));
+    return ready();
+  },
+  /** Who is given the task first takes its time over it, all others cannot do it. */
+  workFirst: async (_state, { task, ms }, ctx) => {
+    if (begun.has(task)) return conflict({ type: "CAPABILITY_MISMATCH" });
+    begun.add(task);
+    await ctx.timers.sleep(ms);
+    return ready(ctx.address);
+  },
+  /** Who is given the task first cannot do it, and says so when another one is at it. */
+  workSecond: async (_state, { task, ms }, ctx) => {
+    if (!joined.has(task)) {
+      await new Promise((resolve) => joined.set(task, resolve));
+      return conflict({ type: "CAPABILITY_MISMATCH" });
+    }
+    joined.get(task)();
+    await ctx.timers.sleep(ms);
+    return ready(ctx.address);
+  },
+  /** One agent is slow; the others answer, and what they do when they are asked once more is said too. */
+  answerOnce: async (state, { who, ms, then }, ctx) => {
+    if (ctx.address === who) await ctx.timers.sleep(ms);
+    const times = state.received.filter((id) => id === ctx.envelope.operation.id).length;
+    if (times > 1 && then === "conflict") return conflict({ type: "DATA_CONTRADICTION" });
+    if (times > 1 && then === "fail") throw new Error("told to fail");
+    return ready(`${ctx.address}, ${times}`);
+  },
+  conflict: (_state, { detail }) => conflict(detail),
+  conflictAt: (_state, { who, detail }, ctx) =>
+    who.includes(ctx.address) ? conflict(detail) : ready(),
+  fail: () => {
+    throw new Error("told to fail");
+  },
+  /** Some fail, each the first time. */
+  failOnceAt: (_state, { who }, ctx) => {
+    if (!who.includes(ctx.address) || begun.has(ctx.address)) return ready();
+    begun.add(ctx.address);
+    throw new Error("told to fail");
+  },
+  block: (_state, { ms }, ctx) => {
+    const endMs = ctx.clock.nowMs() + ms;
+    while (ctx.clock.nowMs() < endMs);
+  },
+  envelope: (_state, _message, ctx) => {
+    const { operation } = ctx.envelope;
+    return ready({ ...operation, whole: operation?.message(), message: undefined });
+  },
+};
+
+export default defineAgent({
+  capabilities: ["punctual"],
+  init: () => ({ received: [], acted: [] }),
+  snapshot: (state) => state,
+  restore: (state) => state,
+  receive(state, message, ctx) {
+    if (message.do === "seen") return ready(state);
+    state.received.push(ctx.envelope.operation?.id ?? "told");
+    return works[message.do](state, message, ctx);
+  },
+  act(state, message, ctx) {
+    state.acted.push({ id: ctx.envelope.operation.id, atMs: ctx.clock.nowMs() });
+    if (message.failsToAct) throw new Error("told to fail when it acts");
+  },
+});

@@ -1,0 +1,116 @@
+// An engine for containers, and a shell in which `docker` speaks to it: the machine's own Docker, or else Podman, which
+// answers to the same words, with images and containers in a folder that goes with it.
+import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { makeImages } from "./container-images.ts";
+import { until } from "../support/mesh.ts";
+import { BIN } from "../support/program.ts";
+
+const NEEDED = ["podman", "crun", "debootstrap", "docker-compose", "unshare"];
+
+const answers = (program: string, ...words: string[]): boolean =>
+  spawnSync(program, words, { stdio: "ignore" }).status === 0;
+
+/**
+ * Runs as long as the engine does. Its processes are a room of their own, so that all that Podman leaves running
+ * ends with it; so are its mounts, for crun does not take two kinds of cgroups at once.
+ */
+const SERVICE = `
+umount /sys/fs/cgroup/unified 2>/dev/null
+podman --root "$1/images" --runroot "$1/run" system service --time=0 "$DOCKER_HOST" &
+# Where no systemd does it, somebody has to ask the containers for their health.
+while sleep 2; do
+  for container in $(docker ps -q); do docker healthcheck run $container; done
+done`;
+
+export class ContainerEngine implements AsyncDisposable {
+  /** What a row of a proof has to say of it. */
+  readonly name: string;
+  readonly #folder = mkdtempSync(join(tmpdir(), "mesh-engine-"));
+  readonly #env: NodeJS.ProcessEnv = { ...process.env };
+  #service: ChildProcess | undefined;
+
+  private constructor() {
+    const bin = join(this.#folder, "bin");
+    mkdirSync(bin);
+    const program = (name: string, text: string): void =>
+      writeFileSync(join(bin, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+    program("mesh-30k", `exec node ${BIN} "$@"`);
+    this.#env.PATH = `${bin}:${process.env.PATH}`;
+    if (answers("docker", "info") && answers("docker", "compose", "version")) {
+      this.name = "Docker";
+      return;
+    }
+    this.name = "Podman, NATS and PostgreSQL of Debian 12";
+    const podman = `exec podman --remote --url "$DOCKER_HOST" "$@"`;
+    program("docker", `[ "$1" = compose ] && shift && exec docker-compose "$@"\n${podman}`);
+    // No limits above those that who starts it has, and no cgroups but its own.
+    const limits = `default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]\ncgroups = "disabled"`;
+    const config = join(this.#folder, "containers.conf");
+    const network = `network_backend = "netavark"\nnetwork_config_dir = "${this.#folder}/networks"`;
+    writeFileSync(config, `[containers]\n${limits}\n[network]\n${network}\n`);
+    Object.assign(this.#env, {
+      CONTAINERS_CONF: config,
+      DOCKER_HOST: `unix://${join(this.#folder, "socket")}`,
+      // It builds as Docker did before BuildKit, and keeps health checks in images of Docker's format alone.
+      DOCKER_BUILDKIT: "0",
+      BUILDAH_FORMAT: "docker",
+      BUILDAH_ISOLATION: "chroot",
+      DISABLE_HC_SYSTEMD: "true",
+    });
+  }
+
+  /** Why there can be none here; undefined where there can. */
+  static whyNone(): string | undefined {
+    if (answers("docker", "info") && answers("docker", "compose", "version")) return undefined;
+    const missing = NEEDED.filter((name) => spawnSync("which", [name]).status !== 0);
+    if (missing.length === 0 && process.getuid?.() === 0) return undefined;
+    return (
+      "expected Docker with compose, or root with Podman (apt-get install podman crun netavark aardvark-dns iptables " +
+      `debootstrap) and docker-compose 2 or newer on the PATH; not there: ${missing.join(", ") || "root"}`
+    );
+  }
+
+  static async start(): Promise<ContainerEngine> {
+    const engine = new ContainerEngine();
+    if (engine.name === "Docker") return engine;
+    try {
+      const options = { env: engine.#env, detached: true, stdio: "ignore" } as const;
+      const room = ["--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
+      const words = [...room, "bash", "-c", SERVICE, "bash", engine.#folder];
+      engine.#service = spawn("unshare", words, options);
+      await until("Podman", () => spawnSync("docker", ["info"], { env: engine.#env }).status === 0);
+      const images = join(engine.#folder, "context");
+      mkdirSync(images);
+      await makeImages(images, (...lines) => engine.type(images, ...lines));
+      return engine;
+    } catch (error) {
+      await engine[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  /** Types lines in a folder, of which each has to succeed, and gives what they said. */
+  type(cwd: string, ...lines: readonly string[]): Promise<string> {
+    const options = { cwd, env: this.#env, maxBuffer: 2 ** 26 };
+    return new Promise((resolve, reject) => {
+      execFile("bash", ["-ec", lines.join("\n")], options, (error, out, talk) => {
+        if (error === null) resolve(out + talk);
+        else reject(new Error(`${lines.join("\n")}\n${(out + talk).slice(-2_000)}`));
+      });
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#service?.pid !== undefined) {
+      const ended = new Promise((resolve) => this.#service?.once("close", resolve));
+      // Takes down what its network has made outside of the room.
+      await this.type(this.#folder, "docker rm -af || true");
+      process.kill(-this.#service.pid, "SIGKILL");
+      await ended;
+    }
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}

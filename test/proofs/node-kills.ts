@@ -1,0 +1,85 @@
+// Nodes of one mesh end under load, one after the other, and come back; every message that a node said to have accepted
+// is looked for afterwards.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { NatsServer } from "../../bench/nats-server.ts";
+import type { FrameWay } from "../../index.ts";
+import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
+import { pause } from "../support/mesh.ts";
+
+export interface NodeKills extends Kept {
+  readonly kills: number;
+  /** Of these, how often the node's disk was gone as well. */
+  readonly disks: number;
+  /** From a kill until agents of all sectors of that node answered elsewhere, ms. */
+  readonly awayMs: readonly number[];
+  /** And until they had worked off what was told to them by then, ms. */
+  readonly behindMs: readonly number[];
+}
+
+interface Options {
+  readonly kills: number;
+  /**
+   * How a node ends: `lost` until others have its sectors, `missed` by nobody because it is back at once, or `stopped`,
+   * when it hands over what it has. `young` is the node that came last, lost while sectors are on their way to it.
+   * Default lost.
+   */
+  readonly ending?: "lost" | "missed" | "stopped" | "young";
+  readonly nodes: number;
+  readonly leaseMs: number;
+  /** 30,000 agents, not 40. */
+  readonly isFullSize?: boolean;
+  readonly frames?: FrameWay;
+  readonly random: () => number;
+  readonly tell?: (line: string) => void;
+}
+
+export async function killNodes(options: Options): Promise<NodeKills> {
+  const {
+    kills,
+    nodes,
+    leaseMs,
+    random,
+    tell,
+    frames,
+    ending = "lost",
+    isFullSize = false,
+  } = options;
+  const folder = mkdtempSync(join(tmpdir(), "mesh-node-kills-"));
+  const server = await NatsServer.start();
+  const fleet = new LoadedFleet({ join: server.url, folder, nodes, leaseMs, isFullSize, frames });
+  const awayMs: number[] = [];
+  const behindMs: number[] = [];
+  let disks = 0;
+  try {
+    const names = Array.from({ length: nodes }, (_, i) => `n${i}`);
+    await Promise.all(names.map((name) => fleet.start(name)));
+    const isYoung = ending === "young";
+    const isLost = isYoung || ending === "lost";
+    for (let kill = 0; kill < kills; kill++) {
+      await fleet.whole();
+      await pause(isYoung ? random() * 900 : 500 + random() * 500);
+      const hosts = await fleet.hosts(fleet.witnesses);
+      // Sectors may still be on their way to the node that came last: these have to answer in time, too.
+      const known = hosts.filter((host) => host !== null);
+      const name = isYoung ? names[0] : (known[Math.floor(random() * known.length)] ?? names[0]);
+      const away = fleet.witnesses.filter((_, i) => hosts[i] === name || hosts[i] === null);
+      const withDisk = isYoung ? kill % 2 === 1 : isLost && random() < 0.5;
+      if (withDisk) disks++;
+      const killedMs = performance.now();
+      await (ending === "stopped" ? fleet.stop(name) : fleet.kill(name, withDisk));
+      if (ending !== "missed") await fleet.answered(away);
+      awayMs.push(performance.now() - killedMs);
+      if (isLost) await fleet.answered(away);
+      behindMs.push(performance.now() - killedMs);
+      tell?.(`${name}${withDisk ? " and its disk" : ""}: ${Math.round(awayMs[kill])} ms`);
+      await fleet.start(name);
+    }
+    return { kills, disks, awayMs, behindMs, ...(await fleet.account()) };
+  } finally {
+    await fleet.end();
+    await server.stop();
+    rmSync(folder, { recursive: true, force: true });
+  }
+}

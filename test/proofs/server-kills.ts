@@ -1,0 +1,110 @@
+// NATS servers of one cluster are killed with their disks under nodes that go on talking, and come back.
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Kvm } from "@nats-io/kv";
+import { connect } from "@nats-io/transport-node";
+import { NatsServer } from "../../bench/nats-server.ts";
+import type { FrameWay, Incident, MeshStatus } from "../../index.ts";
+import { DEFAULT_LEASE_MS } from "../../nodes/leases/lease-records.ts";
+import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
+import { pause, until } from "../support/mesh.ts";
+import { sectorsOf } from "../support/mesh-node.ts";
+
+const NODES = ["a", "b"];
+/** So that in half a minute less waits for an agent than there is room for: `tell` would wait, too. */
+const REST_MS = 120;
+/** Between two askings of an agent on its own node, ms. */
+const ASK_MS = 50;
+
+export interface ServerKills extends Kept {
+  /** Questions to agents of a node's own while the servers were away; who did not answer is among the faults. */
+  readonly answered: number;
+  /** From when the servers were started again until each node had its sectors and nothing waited, ms. */
+  readonly backMs: number;
+}
+
+/** The server that leads where the leases are. */
+async function leaderOf(servers: readonly NatsServer[]): Promise<NatsServer> {
+  const connection = await connect({ servers: servers.map(({ url }) => url) });
+  try {
+    const { streams } = await new Kvm(connection).js.jetstreamManager();
+    const { cluster } = await streams.info("KV_mesh");
+    return servers[Number(/\d+/.exec(cluster?.leader ?? ""))];
+  } finally {
+    await connection.close();
+  }
+}
+
+/** Asks agents on their own nodes for so long; gives how many answered, and who did not. */
+async function askAtHome(
+  fleet: LoadedFleet,
+  forMs: number,
+): Promise<{ answered: number; silent: string[] }> {
+  const hosts = await fleet.hosts(fleet.targets);
+  const silent: string[] = [];
+  let answered = 0;
+  const endMs = performance.now() + forMs;
+  for (let i = 0; performance.now() < endMs; i = (i + 1) % fleet.targets.length) {
+    const host = hosts[i];
+    const node = host === null ? undefined : fleet.nodes.get(host);
+    if ((await fleet.answers(fleet.targets[i], node)) === undefined) silent.push(fleet.targets[i]);
+    else answered++;
+    await pause(ASK_MS);
+  }
+  return { answered, silent };
+}
+
+async function isSettled(fleet: LoadedFleet): Promise<boolean> {
+  for (const node of fleet.nodes.values()) {
+    const { nodes } = await node.do<MeshStatus>("status");
+    const shares = Object.values(await sectorsOf(node));
+    const isShared = shares.length === NODES.length && shares.every((own) => own === shares[0]);
+    if (nodes?.connected !== true || nodes.unhosted > 0 || !isShared) return false;
+  }
+  return true;
+}
+
+/** Kills the one that leads, or all three, for `outageMs`. */
+export async function killServers(
+  which: "one" | "all",
+  outageMs: number,
+  frames?: FrameWay,
+): Promise<ServerKills> {
+  const folder = mkdtempSync(join(tmpdir(), "mesh-server-kills-"));
+  const servers = await NatsServer.cluster(3);
+  const urls = servers.map(({ url }) => url).join(",");
+  // As long a lease as it is unless somebody says so: a cluster that elects answers nobody for seconds.
+  const timing = { leaseMs: DEFAULT_LEASE_MS, restMs: REST_MS };
+  const fleet = new LoadedFleet({ join: urls, folder, nodes: NODES.length, frames, ...timing });
+  try {
+    await Promise.all(NODES.map((name) => fleet.start(name)));
+    await until("each has its sectors", () => isSettled(fleet));
+    const killed = which === "all" ? servers : [await leaderOf(servers)];
+    await Promise.all(killed.map((server) => server.kill(true)));
+    const { answered, silent } = await askAtHome(fleet, outageMs);
+    // Two of three are a cluster: one node hears agents of the other before the third is back.
+    if (which === "one") await fleet.answered(fleet.targets);
+    const startedMs = performance.now();
+    await Promise.all(killed.map((server) => server.start()));
+    await until("each has its sectors again", () => isSettled(fleet), 60_000);
+    const kept = await fleet.account();
+    const backMs = performance.now() - startedMs;
+    const incidents = await Promise.all(
+      [...fleet.nodes.values()].map((node) => node.do<Incident[]>("incidents")),
+    );
+    const alarms = incidents
+      .flat()
+      .flatMap(({ error }) => (/was refused/.test(error) ? [error] : []));
+    const faults = [
+      ...alarms.slice(0, 3),
+      ...silent.slice(0, 3).map((each) => `${each} did not answer`),
+      ...kept.faults,
+    ];
+    return { ...kept, answered, backMs, faults };
+  } finally {
+    await fleet.end();
+    await Promise.all(servers.map((server) => server.stop()));
+    rmSync(folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,88 @@
+// The targets of the specification (part 11) over an hour of virtual time, and what that hour takes.
+import type { Kpi } from "../../coordination/kpi.ts";
+import type { FaultProfile } from "../../simulator/faults.ts";
+import type { SimulationOutcome } from "../../simulator/simulation.ts";
+import type { Load } from "../../simulator/workload.ts";
+import { count, number, type Proof, type Row } from "./proof.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** What happens in an hour besides heartbeats. */
+interface Hour {
+  readonly name: string;
+  readonly faults: string;
+  /** Where it is not that of `simulate`. */
+  readonly load?: Partial<Load>;
+  /** Processor time that it may take, of all threads, s. */
+  readonly withinS?: number;
+}
+
+const FAULTY: Hour = { name: "the load of `simulate`, faults: default", faults: "default" };
+const QUIET: Hour = { name: "the load of `simulate`, faults: none", faults: "none" };
+const CASCADES: Hour = {
+  name: "heartbeats and a cascade a minute",
+  faults: "none",
+  load: { scatterEveryMs: 0, askEveryMs: 0, delegateEveryMs: 0, tellEveryMs: 0 },
+  withinS: 60,
+};
+
+/** Of the build: what an hour takes is to be what it takes its users. */
+const built = (path: string) => import(new URL(`../../dist/${path}`, import.meta.url).href);
+
+export const simulatedHour: Proof = {
+  name: "simulated-hour",
+  question: "Are the targets of the specification met in an hour with faults, and how long is one?",
+  run: async ({ full, seed }) => {
+    const [agents, forMs] = full ? [30_000, HOUR_MS] : [3_000, HOUR_MS / 2];
+    const cascades = await hour(agents, forMs, CASCADES, seed);
+    const faulty = await hour(agents, forMs, FAULTY, seed);
+    const quiet = await hour(agents, forMs, QUIET, seed);
+    const kpis = Object.values(faulty.kpis).filter((each): each is Kpi => "sense" in Object(each));
+    return [...kpis.map(rowOf), faulty.row, quiet.row, cascades.row];
+  },
+};
+
+async function hour(
+  agents: number,
+  forMs: number,
+  { name: what, faults, load, withinS = Number.POSITIVE_INFINITY }: Hour,
+  seed: number,
+): Promise<{ readonly kpis: SimulationOutcome["kpis"]; readonly row: Row }> {
+  const { simulate } = await built("simulator/simulation.js");
+  const { shapeOf, loadWithin } = await built("simulator/shape.js");
+  const { FAULT_PROFILES } = await built("simulator/faults.js");
+  const { loadTraceMix } = await built("adapters/trace/traces.js");
+  const shape = shapeOf(agents);
+  const before = process.cpuUsage();
+  const { kpis, violation, events }: SimulationOutcome = await simulate({
+    ...shape,
+    load: { ...loadWithin(shape.load, forMs), ...load },
+    forMs,
+    faults: FAULT_PROFILES.find(({ name }: FaultProfile) => name === faults),
+    traces: await loadTraceMix(),
+    seed,
+  });
+  const { user, system } = process.cpuUsage(before);
+  const tookS = (user + system) / 1e6;
+  const goal = Number.isFinite(withinS) ? `, to be at most ${withinS}` : "";
+  const took = `${Math.round(tookS)} s of one core${goal}`;
+  const row = {
+    fault: `${forMs / 60_000} minutes of ${number.format(agents)} agents, ${what}`,
+    count: count(events, "events"),
+    outcome: violation === undefined ? `every invariant held; ${took}` : JSON.stringify(violation),
+    holds: violation === undefined && tookS <= withinS,
+  };
+  return { kpis, row };
+}
+
+function rowOf({ name, value, target, sense, unit, count: cases, met }: Kpi): Row {
+  const shown = (one: number): string =>
+    unit === "ms" ? `${number.format(Math.round(one))} ms` : `${(one * 100).toFixed(1)} %`;
+  const found = value === undefined ? "nothing to measure" : shown(value);
+  return {
+    fault: name,
+    count: number.format(Math.round(cases)),
+    outcome: `${found}; to be ${sense.replace("-", " ")} ${shown(target)}`,
+    holds: met !== false,
+  };
+}

@@ -1,0 +1,78 @@
+// The picture of a mesh without agents: what a test has put into it, and what was read of it.
+import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
+import type { Topology } from "../../coordination/topology.ts";
+import type {
+  AgentOperations,
+  CellColumn,
+  EndedOperation,
+  GroupLevel,
+  GroupLoad,
+  Live,
+  LiveOperation,
+} from "../../api/mesh/live-api.ts";
+
+/** What a test may set of `mesh.live`. */
+export class FakeLive implements Live {
+  /** The bytes of all columns. */
+  bytes: Uint8Array = new Uint8Array(0);
+  /** Which columns were read. */
+  readonly reads: CellColumn[] = [];
+  out: readonly LiveOperation[] = [];
+  past: readonly EndedOperation[] = [];
+  arrivalErrorsMs: readonly number[] = [];
+  /** What differs from an idle group, by its place from 0. */
+  load: (group: number) => Partial<GroupLoad> = () => ({});
+  readonly #topology: Topology;
+
+  constructor(topology: Topology) {
+    this.#topology = topology;
+  }
+
+  cells(column: CellColumn, into: Uint8Array): void {
+    this.reads.push(column);
+    into.set(this.bytes.subarray(0, into.length));
+  }
+
+  operations(): readonly LiveOperation[] {
+    return this.out;
+  }
+
+  /** All agents take part in all that is out. */
+  operationsOf(): AgentOperations {
+    return { count: this.out.length, newest: this.out };
+  }
+
+  endedOperations(): readonly EndedOperation[] {
+    return this.past;
+  }
+
+  get endedCount(): number {
+    return this.past.length;
+  }
+
+  /** All active and idle, with as many messages waiting as the group's place from 0, but for what a test has set. */
+  loads(level: GroupLevel): readonly GroupLoad[] {
+    const { sectors, clusters, agentsPerSector, agentsPerCluster } = this.#topology;
+    const isCluster = level === "cluster";
+    const total = isCluster ? agentsPerCluster : agentsPerSector;
+    return Array.from({ length: isCluster ? clusters : sectors }, (_, group) => ({
+      address: isCluster ? clusterAddress(this.#topology, group) : sectorAddress(group),
+      agents: { total, active: total, degraded: 0, offline: 0, quarantined: 0 },
+      busy: 0,
+      messages: group,
+      bytes: 100 * group,
+      handledPerS: 0,
+      meanImpedance: 100,
+      meanDelayMs: 100,
+      ...this.load(group),
+    }));
+  }
+
+  arrivalErrorsBelow(boundsMs: readonly number[]): ReturnType<Live["arrivalErrorsBelow"]> {
+    return {
+      count: this.arrivalErrorsMs.length,
+      sumMs: this.arrivalErrorsMs.reduce((sum, ms) => sum + ms, 0),
+      below: boundsMs.map((bound) => this.arrivalErrorsMs.filter((ms) => ms < bound).length),
+    };
+  }
+}

@@ -1,0 +1,52 @@
+// The program as people start it: the bin file, the built package, a process of its own.
+import { type ChildProcess, spawn } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { assert } from "vitest";
+
+/** What `node` is given to run mesh-30k. */
+export const BIN: string = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
+
+/** How it ended. */
+export interface Ended {
+  readonly code: number | null;
+  readonly out: string;
+  readonly talk: string;
+}
+
+/** The surroundings of a program in a folder of its own. */
+export function environmentOf(cwd: string): Record<string, string> {
+  return { ...(process.env as Record<string, string>), XDG_STATE_HOME: cwd, MESH_SOURCE: "0" };
+}
+
+/** One that runs, until it has ended or is killed by whoever started it. */
+export class Program {
+  readonly child: ChildProcess;
+  readonly ended: Promise<Ended>;
+  out = "";
+  talk = "";
+
+  /** `input`: all that it is told; "nothing" is /dev/null, and without it the pipe stays open. */
+  constructor(cwd: string, words: readonly string[], input?: string | "nothing") {
+    this.child = spawn(process.execPath, [BIN, ...words], {
+      cwd,
+      env: environmentOf(cwd),
+      stdio: [input === "nothing" ? "ignore" : "pipe", "pipe", "pipe"],
+    });
+    this.child.stdout?.on("data", (chunk) => (this.out += chunk));
+    this.child.stderr?.on("data", (chunk) => (this.talk += chunk));
+    if (input !== undefined && input !== "nothing") this.child.stdin?.end(input);
+    this.ended = new Promise((resolve) => {
+      this.child.on("close", (code) => resolve({ code, out: this.out, talk: this.talk }));
+    });
+  }
+
+  /** Resolves when it has said this on either stream; the test's own time-out is the bound. */
+  async says(pattern: RegExp): Promise<RegExpExecArray> {
+    for (;;) {
+      const said = pattern.exec(this.talk) ?? pattern.exec(this.out);
+      if (said !== null) return said;
+      if (this.child.exitCode !== null) assert.fail(`${pattern}: ${this.talk}`);
+      await new Promise((resolve) => setTimeout(resolve, 10));
+    }
+  }
+}

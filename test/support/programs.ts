@@ -1,0 +1,50 @@
+// The programs besides Node that service tests need.
+import { spawnSync } from "node:child_process";
+import { type TestAPI, test } from "vitest";
+import { findChromium } from "../../bench/browser.ts";
+import { natsProgram } from "../../bench/nats-server.ts";
+import { postgresDirectory } from "./postgres-server.ts";
+
+export type ProgramName =
+  | "chromium"
+  | "curl"
+  | "nats-server"
+  | "openssl"
+  | "postgresql"
+  | "python3"
+  | "systemd-analyze";
+
+function onPath(program: string, debianPackage: string): () => void {
+  return () => {
+    if (spawnSync(program, ["--help"]).error !== undefined)
+      throw new Error(`no ${program}: apt-get install ${debianPackage}`);
+  };
+}
+
+/** Each throws an error that names the package to install when its program is missing. */
+const FINDERS: Readonly<Record<ProgramName, () => unknown>> = {
+  chromium: findChromium,
+  curl: onPath("curl", "curl"),
+  "nats-server": natsProgram,
+  openssl: onPath("openssl", "openssl"),
+  postgresql: postgresDirectory,
+  python3: onPath("python3", "python3"),
+  "systemd-analyze": onPath("systemd-analyze", "systemd"),
+};
+
+/**
+ * Vitest's `test` for tests that need these programs. If one is missing, the tests are skipped and the package to
+ * install is printed. Under `CI` it throws instead, so that a skipped test is never taken for a passed one.
+ */
+export function testWith(...programs: ProgramName[]): TestAPI {
+  for (const program of programs) {
+    try {
+      FINDERS[program]();
+    } catch (error) {
+      if (process.env.CI) throw error;
+      process.stderr.write(`skipped: ${(error as Error).message}\n`);
+      return test.skipIf(true) as TestAPI;
+    }
+  }
+  return test;
+}
