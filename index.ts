@@ -16,6 +16,7 @@ export type {
   TellOptions,
   Timer,
   Timers,
+  TokenRequest,
   TokenWish,
 } from "./api/actor/context.ts";
 export type { ErrorDetails } from "./api/actor/error-details.ts";
@@ -65,13 +66,6 @@ export {
 } from "./api/actor/result.ts";
 export type { Signal } from "./api/actor/signal.ts";
 export { UnsupportedValueError } from "./api/actor/unsupported-value.ts";
-export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
-export type { ArrivalTime } from "./coordination/arrival-time.ts";
-export type { Kpi } from "./coordination/kpi.ts";
-export type { Kpis } from "./coordination/kpis.ts";
-export type { QuorumDecision } from "./coordination/quorum.ts";
-export type { Belonging } from "./mailbox/actor-resource.ts";
-export type { ValueMode } from "./mailbox/value-rewriter.ts";
 export type * from "./api/mesh/agent-api.ts";
 export type * from "./api/mesh/circuit-api.ts";
 export type * from "./api/mesh/conflict-api.ts";
@@ -94,6 +88,7 @@ export type * from "./api/mesh/log-api.ts";
 export type * from "./api/mesh/mesh-api.ts";
 export type * from "./api/mesh/mode-api.ts";
 export type {
+  FrameTransport,
   FrameWay,
   NodeOptions,
   NodeStatus,
@@ -111,7 +106,13 @@ export type * from "./api/mesh/threat-api.ts";
 export type * from "./api/mesh/trace-api.ts";
 export type * from "./api/mesh/trust-api.ts";
 export type * from "./api/mesh/why-api.ts";
-export { createMesh } from "./runtime/create-mesh.ts";
+export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
+export type { ArrivalTime } from "./coordination/arrival-time.ts";
+export type { Kpi } from "./coordination/kpi.ts";
+export type { Kpis } from "./coordination/kpis.ts";
+export type { QuorumDecision } from "./coordination/quorum.ts";
+export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
+export type { ValueMode } from "./mailbox/value-rewriter.ts";
 export {
   type AgentChange,
   type CutDiff,
@@ -119,3 +120,4 @@ export {
   type MessageChange,
 } from "./persistence/freeze/cut-diff.ts";
 export { readCut, writeCut } from "./persistence/freeze/cut-file.ts";
+export { createMesh } from "./runtime/create-mesh.ts";

@@ -23,7 +23,11 @@ const EACH: TestProjectInlineConfiguration["test"] = {
 const config: ViteUserConfig = {
   test: {
     // Once for all projects, which therefore extend nothing.
-    globalSetup: ["test/support/own-certificates.ts", "test/support/build.ts", "test/support/temporary-files.ts"],
+    globalSetup: [
+      "test/support/own-certificates.ts",
+      "test/support/build.ts",
+      "test/support/temporary-files.ts",
+    ],
     // Much of a run is waiting: of three at once two cores are never without one that works.
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },

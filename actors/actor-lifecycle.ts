@@ -18,7 +18,7 @@ import {
 import { refOf, rowOfRef } from "../coordination/child-ref.ts";
 import { seedProfile } from "../coordination/profile.ts";
 import { FLAG_LOST, FLAG_UNRESTORED } from "../coordination/registry.ts";
-import type { ChildBelonging } from "../mailbox/actor-resource.ts";
+import type { ChildResource } from "../mailbox/actor-resource.ts";
 import {
   FRAME_LENGTH,
   FRAME_TARGET,
@@ -37,19 +37,19 @@ import {
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import type { FrameMemory } from "../mailbox/ring.ts";
+import { noteActs } from "../operations/sector/pending-acts.ts";
+import { ControlHandler } from "../runtime/dispatch/control-handler.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { SupervisionTree } from "../supervisors/supervision-tree.ts";
 import { BehaviorSwap } from "./behavior-swap.ts";
 import { AgentCell } from "./cell.ts";
 import { Checkpoints } from "./checkpoints.ts";
-import { Contexts } from "./context-integrity.ts";
+import { ChildIndex } from "./child-index.ts";
+import { ChildSlots } from "./child-slots.ts";
+import { ContextIntegrity } from "./context-integrity.ts";
+import { DeathWatch } from "./death-watch.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { Failures } from "../supervisors/supervision-tree.ts";
-import { Farewells } from "./stop-hooks.ts";
-import { noteActs } from "../operations/sector/pending-acts.ts";
-import { Requests } from "../runtime/dispatch/control-handler.ts";
-import { Siblings } from "./child-index.ts";
-import { SpawnPlaces } from "./child-slots.ts";
-import { Watches } from "./death-watch.ts";
+import { StopHooks } from "./stop-hooks.ts";
 
 /** Indices [from, to). */
 interface Range {
@@ -62,7 +62,7 @@ const NONE: Range = { from: 0, to: 0 };
 /** Why an incarnation ends. */
 export type EndReason = "stopped" | "failed" | "killed" | "lost";
 
-/** Completes the error message of {@link Agents.end}: "this incarnation was …". */
+/** Completes the error message of {@link ActorLifecycle.end}: "this incarnation was …". */
 type Ending = EndReason | "restarted" | "restarting" | "relieved of its task" | "quarantined";
 
 const CLEANUP_REASONS: Readonly<Record<Ending, CleanupReason["reason"]>> = {
@@ -77,23 +77,23 @@ const CLEANUP_REASONS: Readonly<Record<Ending, CleanupReason["reason"]>> = {
 };
 
 /** The lifecycle of a thread's agents: starts, restarts and stops their incarnations. */
-export class Agents {
+export class ActorLifecycle {
   readonly capabilities: CapabilityTable;
   readonly checkpoints: Checkpoints;
-  readonly failures: Failures;
-  readonly watches: Watches;
-  readonly contexts: Contexts;
+  readonly failures: SupervisionTree;
+  readonly watches: DeathWatch;
+  readonly contexts: ContextIntegrity;
   readonly swap: BehaviorSwap;
   readonly #dispatcher: Dispatcher;
-  readonly #requests: Requests;
+  readonly #requests: ControlHandler;
   readonly #cells: (AgentCell | undefined)[] = [];
   /** Indexed by position in the spawn range. */
   readonly #spawned: (AgentCell | undefined)[] = [];
   #behaviors: Behavior[] = [];
   #range: Range = NONE;
-  readonly #places: SpawnPlaces;
-  #siblings = new Siblings(0, 0);
-  readonly farewells: Farewells;
+  readonly #places: ChildSlots;
+  #siblings = new ChildIndex(0, 0);
+  readonly stopHooks: StopHooks;
   /** Incarnations whose `init` or `restore` has not returned a state: there is nothing to clean up. */
   readonly #stateless = new WeakSet<AgentCell>();
   /** Cleanup reasons that are more specific than the argument of {@link end}. */
@@ -104,13 +104,13 @@ export class Agents {
     this.#dispatcher = dispatcher;
     this.capabilities = createCapabilityTable(dispatcher.plan.capabilities);
     this.checkpoints = new Checkpoints(dispatcher);
-    this.failures = new Failures(dispatcher);
-    this.watches = new Watches(dispatcher);
-    this.contexts = new Contexts(dispatcher);
+    this.failures = new SupervisionTree(dispatcher);
+    this.watches = new DeathWatch(dispatcher);
+    this.contexts = new ContextIntegrity(dispatcher);
     this.swap = new BehaviorSwap(dispatcher);
-    this.farewells = new Farewells(dispatcher);
-    this.#requests = new Requests(dispatcher);
-    this.#places = new SpawnPlaces(dispatcher);
+    this.stopHooks = new StopHooks(dispatcher);
+    this.#requests = new ControlHandler(dispatcher);
+    this.#places = new ChildSlots(dispatcher);
   }
 
   /** The dead-letter code for a message to a stopped agent. */
@@ -140,7 +140,7 @@ export class Agents {
     this.#range = range;
     if (plan.threads > 1 && view.thread > 0) {
       this.#places.survey();
-      this.#siblings = new Siblings(this.#places.from, this.#places.to);
+      this.#siblings = new ChildIndex(this.#places.from, this.#places.to);
     }
     const pending: Promise<void>[] = [];
     for (let agent = range.from; agent < range.to; agent++) {
@@ -178,7 +178,7 @@ export class Agents {
     await Promise.all(pending);
   }
 
-  #giveUpChild({ child }: ChildBelonging): void {
+  #giveUpChild({ child }: ChildResource): void {
     const { registry } = this.#dispatcher.view;
     registry.state[child] = STOPPED;
     registry.flags[child] |= FLAG_LOST;
@@ -259,7 +259,7 @@ export class Agents {
     bornIn = Number.NaN,
   ): Promise<void> | undefined {
     const { registry, routes } = this.#dispatcher.view;
-    const cleaning = this.farewells.pendingOf(this.cellOf(agent));
+    const cleaning = this.stopHooks.pendingOf(this.cellOf(agent));
     const cell = new AgentCell(this.#dispatcher, agent, behavior);
     cell.parent = parent;
     if (parent >= 0) routes.setParent(agent, parent);
@@ -300,7 +300,7 @@ export class Agents {
     cell.busy = true;
     this.#stateless.add(cell);
     await cleaning;
-    await new Promise<void>((resolve) => this.#dispatcher.standstill.whenGoing(resolve));
+    await new Promise<void>((resolve) => this.#dispatcher.freezeBarrier.whenGoing(resolve));
     if (!cell.alive) return;
     cell.busy = false;
     this.#stateless.delete(cell);
@@ -335,7 +335,7 @@ export class Agents {
         if (this.cellOf(child)?.parent === cell.self) this.stopIndex(child, "stopped");
     };
     const named = this.#name(cell.self);
-    this.farewells.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
+    this.stopHooks.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
     try {
       const state = this.#load(cell);
       if (!(state instanceof Promise)) finish(state);
@@ -380,7 +380,7 @@ export class Agents {
       (value) => {
         if (!cell.alive) {
           const why = this.#endings.get(cell) ?? { reason: "stopped" };
-          this.farewells.cleanUp(cell, cell.behavior, value, why);
+          this.stopHooks.cleanUp(cell, cell.behavior, value, why);
           return;
         }
         this.#stateless.delete(cell);
@@ -389,7 +389,7 @@ export class Agents {
         this.#dispatcher.nudge();
       },
       (error) => {
-        this.#dispatcher.standstill.whenGoing(() => {
+        this.#dispatcher.freezeBarrier.whenGoing(() => {
           if (cell.alive) this.#failedToStart(cell, error);
         });
       },
@@ -422,14 +422,15 @@ export class Agents {
     }
     this.end(cell, "stopped");
     this.#dispatcher.view.registry.flags[cell.self] |= FLAG_UNRESTORED;
-    const { mailboxes, operations, burials } = this.#dispatcher;
+    const { mailboxes, operations, deadLetterRouter } = this.#dispatcher;
     const waiting: number[] = [];
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self))
       waiting.push(slot);
     this.#close(cell, STOPPED, DeadLetterCode.STOPPED, "failed");
     for (const slot of waiting) {
       if (operations.has(slot)) operations.skip(slot, cell.self);
-      else if (!this.holdForRestore(slot)) burials.bury(slot, DeadLetterCode.STOPPED);
+      else if (!this.holdForRestore(slot))
+        deadLetterRouter.deadLetter(slot, DeadLetterCode.STOPPED);
     }
     this.failures.restoreFailed(cell, error);
     this.#dispatcher.nudge();
@@ -464,7 +465,7 @@ export class Agents {
     return registry.state[agent] !== STOPPED && this.checkpoints.isKept(behavior);
   }
 
-  /** See {@link Failures.fail}. */
+  /** See {@link SupervisionTree.fail}. */
   fail(cell: AgentCell, error: unknown): void {
     this.failures.fail(cell, error);
   }
@@ -528,7 +529,7 @@ export class Agents {
     const cell = this.cellOf(agent);
     if (cell?.alive !== true) return;
     this.willEnd(cell, { reason: "moved" });
-    this.farewells.bid(cell);
+    this.stopHooks.bid(cell);
     this.#dispatcher.turns.cutOff(cell, false);
     this.suspend(agent);
   }
@@ -572,7 +573,7 @@ export class Agents {
       reason: this.#stopping ? "shutdown" : CLEANUP_REASONS[reason],
     };
     this.#endings.set(cell, why);
-    if (!this.#stateless.has(cell)) this.farewells.cleanUp(cell, cell.behavior, cell.state, why);
+    if (!this.#stateless.has(cell)) this.stopHooks.cleanUp(cell, cell.behavior, cell.state, why);
   }
 
   /** Stops an agent permanently: `stopped` runs, waiting messages become dead letters, and watchers are notified. */
@@ -580,7 +581,7 @@ export class Agents {
     // An agent that waits for a restart (offline) or a restore has no incarnation, but has a mailbox and watchers.
     const isOffline = this.#dispatcher.view.registry.state[cell.self] === OFFLINE;
     if (!cell.alive && !isOffline && !this.#isUnrestored(cell.self)) return;
-    if (cell.alive) this.farewells.bid(cell);
+    if (cell.alive) this.stopHooks.bid(cell);
     if (this.#stopping) this.#dispatcher.turns.cutOff(cell, true);
     this.end(cell, reason);
     this.#close(cell, STOPPED, this.stoppedCode, reason);
@@ -602,7 +603,7 @@ export class Agents {
   }
 
   #close(cell: AgentCell, state: number, code: number, reason: EndReason): void {
-    const { view, mailboxes, operations, burials } = this.#dispatcher;
+    const { view, mailboxes, operations, deadLetterRouter } = this.#dispatcher;
     const isElsewhere = view.placement[cell.self] !== view.thread;
     view.registry.state[cell.self] = state;
     // At shutdown the journal keeps the snapshot, so that the agent continues from it at the next start.
@@ -611,7 +612,7 @@ export class Agents {
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
       if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
       else if (isElsewhere) this.#dispatcher.inbox.passOn(slot);
-      else burials.bury(slot, code);
+      else deadLetterRouter.deadLetter(slot, code);
     }
     // An agent that moves to another node has not terminated.
     if (!isElsewhere) this.watches.ended(cell.context.self, reason);
@@ -665,7 +666,7 @@ export class Agents {
       if (cell !== undefined) this.stop(cell, "stopped");
     }
     this.#dispatcher.commit();
-    await this.farewells.through();
+    await this.stopHooks.through();
   }
 
   watch(watcher: number, watched: number): void {

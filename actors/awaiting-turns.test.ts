@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
+import { AwaitingTurns } from "./awaiting-turns.ts";
 import type { AgentCell } from "./cell.ts";
-import { Suspensions } from "./awaiting-turns.ts";
 
 const cell = (name: string): AgentCell => ({ name }) as unknown as AgentCell;
 
-function recorded(): { suspensions: Suspensions; heard: unknown[][] } {
+function recorded(): { suspensions: AwaitingTurns; heard: unknown[][] } {
   const heard: unknown[][] = [];
-  const suspensions = new Suspensions((who, slot, value, error) => {
+  const suspensions = new AwaitingTurns((who, slot, value, error) => {
     heard.push([(who as unknown as { name: string }).name, slot, value ?? String(error)]);
   });
   return { suspensions, heard };

@@ -53,7 +53,7 @@ class Suspension {
  * The turns of a thread that await their promises. Thousands do at once, and the collector pauses the thread to copy
  * every object that a wait allocates, so the objects are pooled.
  */
-export class Suspensions {
+export class AwaitingTurns {
   readonly #resume: Resume;
   readonly #kept: Suspension[] = [];
   #size = 0;

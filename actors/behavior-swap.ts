@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { setCapabilities } from "../coordination/capability.ts";
-import type { AgentCell } from "./cell.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { noteActs } from "../operations/sector/pending-acts.ts";
 import type { SavedState } from "../runtime/dispatch/control-handler.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { AgentCell } from "./cell.ts";
 
 /** An agent as it was before its module was reloaded. */
 interface Before {
@@ -125,7 +125,7 @@ export class BehaviorSwap {
       cell.extras.timers?.replace(timer);
     } catch (error) {
       // Fail outside the turn, which has just succeeded.
-      this.#dispatcher.standstill.whenGoing(() =>
+      this.#dispatcher.freezeBarrier.whenGoing(() =>
         queueMicrotask(() => {
           if (cell.alive) this.#dispatcher.agents.fail(cell, error);
         }),
@@ -137,7 +137,7 @@ export class BehaviorSwap {
   /** Calls `cleanup` for an agent's previous state, if `restore` has replaced it. */
   #cleanUp(cell: AgentCell, { behavior, state }: Pick<Before, "behavior" | "state">): void {
     if (Object.is(cell.state, state)) return;
-    this.#dispatcher.agents.farewells.cleanUp(cell, behavior, state, { reason: "reloaded" });
+    this.#dispatcher.agents.stopHooks.cleanUp(cell, behavior, state, { reason: "reloaded" });
   }
 
   #turnOver(agent: number, next: Behavior): void {

@@ -6,7 +6,7 @@ import type {
   TellOptions,
   Timer,
   Timers,
-  TokenWish,
+  TokenRequest,
 } from "../api/actor/context.ts";
 import { AskCycleError, deadlineError, MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Clock, Log, Random } from "../api/actor/ports.ts";
@@ -20,15 +20,15 @@ import type { Topology } from "../coordination/topology.ts";
 import { FRAME_SEQUENCE_F64 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { seededRandom } from "../platform/clock.ts";
-import { bytesOfToken, isEnclosing } from "./messaging/capability-guard.ts";
-import { isAtMessage } from "./current-message.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { isAtMessage } from "./current-message.ts";
 import { SlotEnvelope } from "./envelope.ts";
+import { bytesOfToken, isEnclosing } from "./messaging/capability-guard.ts";
+import type { TurnSends } from "./messaging/send-deduplicator.ts";
 import { checkAskOptions, deadlineAfter } from "./messaging/send-options.ts";
 import { deadlineOf } from "./turn-guards.ts";
-import type { TurnSends } from "./messaging/send-deduplicator.ts";
 
 /** Default of `ask`'s timeout, ms. */
 export const DEFAULT_ASK_MS = 5000;
@@ -224,11 +224,11 @@ export class AgentCell implements ActorContext {
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     this.#mustLive();
     this.dispatcher.readClock();
-    const { admittance, outbox } = this.dispatcher;
+    const { capabilityGuard, outbox } = this.dispatcher;
     const index = resolve(this.dispatcher, target);
     const tag = tagOf(this.dispatcher.view.topology, target);
     const receipt = isEnclosing(options)
-      ? admittance.tell(this.self, index, message, options, this, tag)
+      ? capabilityGuard.tell(this.self, index, message, options, this, tag)
       : outbox.tell(this.self, index, message, options, this, tag);
     this.dispatcher.nudge();
     return receipt;
@@ -293,7 +293,7 @@ export class AgentCell implements ActorContext {
     if (this.slot !== 0) this.more.waitsFor = String(what).slice(0, MAX_WAITS_FOR);
   }
 
-  async passOn(given: Uint8Array | string, wish: TokenWish): Promise<Uint8Array> {
+  async passOn(given: Uint8Array | string, wish: TokenRequest): Promise<Uint8Array> {
     this.#mustLive();
     const { call } = this.dispatcher.ports;
     if (call === undefined) throw new MeshError("MESH_NO_DESK", NO_DESK);
@@ -373,7 +373,7 @@ export function openAsk(
   if (signal?.aborted) return Promise.reject(signal.reason);
   let sent = message;
   if (isEnclosing(options)) {
-    const enclosed = dispatcher.admittance.enclose(asker, target, message, options, "ask");
+    const enclosed = dispatcher.capabilityGuard.enclose(asker, target, message, options, "ask");
     if ("type" in enclosed) return Promise.resolve({ state: -1, conflict: enclosed });
     sent = enclosed;
   }

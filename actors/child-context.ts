@@ -1,5 +1,5 @@
 import type { Behavior } from "../api/actor/behavior.ts";
-import type { ActorContext, AskOptions, TellOptions, TokenWish } from "../api/actor/context.ts";
+import type { ActorContext, AskOptions, TellOptions, TokenRequest } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
@@ -93,7 +93,7 @@ export class ChildContext implements ActorContext {
     this.#cell.waitsFor(what);
   }
 
-  passOn(token: Uint8Array | string, grant: TokenWish): Promise<Uint8Array> {
+  passOn(token: Uint8Array | string, grant: TokenRequest): Promise<Uint8Array> {
     return this.#cell.passOn(token, grant);
   }
 

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Siblings } from "./child-index.ts";
+import { ChildIndex } from "./child-index.ts";
 
 test("a parent's children are those it spawned and who have not left, the youngest first", () => {
   const step = fc.record({ parent: fc.integer({ min: 0, max: 3 }), child: fc.nat(19) });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
-      const siblings = new Siblings(100, 120);
+      const siblings = new ChildIndex(100, 120);
       const parents = new Map<number, number>();
       const model = new Map<number, number[]>();
       for (const { parent, child: place } of steps) {

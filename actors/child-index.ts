@@ -2,7 +2,7 @@
  * The children of each parent, as a doubly linked list in two arrays: 8 bytes per slot of the thread's spawn range. A
  * parent may have a million children, and any of them may be removed at any time.
  */
-export class Siblings {
+export class ChildIndex {
   readonly #from: number;
   /** By place: the child spawned before and after it by the same parent, as place + 1; 0 for none. */
   readonly #older: Int32Array;

@@ -3,11 +3,11 @@ import { NOT_STARTED, STOPPED } from "../coordination/agent-state.ts";
 import { ChildTags } from "../coordination/child-ref.ts";
 import { FLAG_LOST } from "../coordination/registry.ts";
 import { seededRandom } from "../platform/clock.ts";
-import type { ThreadView } from "../thread/memory.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadView } from "../thread/memory.ts";
 
 /** A thread's registry rows for spawned children. Empty until {@link survey} is called. */
-export class SpawnPlaces {
+export class ChildSlots {
   readonly #view: ThreadView;
   readonly #dispatcher: Dispatcher;
   #tags: ChildTags | undefined;

@@ -1,12 +1,12 @@
-import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { AgentCell } from "./cell.ts";
 
 /**
  * Detects CONTEXT_CORRUPTION in this thread's agents. A context is hashed when its agent is first ready, and checked at
  * each heartbeat and each start. On a mismatch the agent is restarted. If the hash still differs, the context's source
  * has changed, and the agent is quarantined.
  */
-export class Contexts {
+export class ContextIntegrity {
   readonly #dispatcher: Dispatcher;
   /** Agents that were restarted for a mismatch and have not passed the check since. */
   readonly #reloading = new Set<number>();

@@ -1,14 +1,14 @@
 import { NOT_STARTED, QUARANTINED, STOPPED, VACANT_SEAT } from "../coordination/agent-state.ts";
 import { refOf, rowOfRef, tagOf } from "../coordination/child-ref.ts";
 import { FLAG_LOST } from "../coordination/registry.ts";
-import type { EndReason } from "./actor-lifecycle.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { EndReason } from "./actor-lifecycle.ts";
 
 /**
  * Death watch. A watch is kept on the watched actor's thread. A watch across threads is registered there by a request,
  * which is repeated when that thread is replaced. Actors are named by ref, not by row.
  */
-export class Watches {
+export class DeathWatch {
   readonly #dispatcher: Dispatcher;
   /** By watched actor of this thread. */
   readonly #watchers = new Map<number, Set<number>>();

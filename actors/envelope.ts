@@ -1,6 +1,5 @@
 import type { Envelope, OperationEnvelope, Priority } from "../api/actor/context.ts";
 import { rowOfRef, senderRefOf } from "../coordination/child-ref.ts";
-import { firstNameAt } from "../mailbox/origin-id.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DEADLINE_F64,
@@ -14,8 +13,9 @@ import {
   framePriority,
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import { causationIdOf, messageIdOf } from "../thread/message-id.ts";
+import { firstNameAt } from "../mailbox/origin-id.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { causationIdOf, messageIdOf } from "../thread/message-id.ts";
 
 /**
  * The envelope of the message in `slot`. Rarely used fields are getters on the class, because defining accessors on
@@ -73,6 +73,6 @@ export class SlotEnvelope implements Envelope {
   }
 
   get granted(): readonly string[] {
-    return this.#dispatcher.admittance.granted(this.#self, this.#slot);
+    return this.#dispatcher.capabilityGuard.granted(this.#self, this.#slot);
   }
 }

@@ -2,18 +2,18 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { QUARANTINED, STOPPED } from "../coordination/agent-state.ts";
 import { refOf } from "../coordination/child-ref.ts";
 import {
-  type Belonging,
-  belongingIn,
-  type ChildBelonging,
-  keepBelonging,
-  type TimerBelonging,
-  type WatchBelonging,
+  type ActorResource,
+  type ChildResource,
+  keepResource,
+  resourceIn,
+  type TimerResource,
+  type WatchResource,
 } from "../mailbox/actor-resource.ts";
 import { CONTROL_UNKEPT } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import type { AgentCell } from "./cell.ts";
 import { CellTimers } from "./cell-timers.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 
 /** Locates a behavior in another process: the index of an agent module, and the name of its export. */
 export interface Origin {
@@ -22,15 +22,15 @@ export interface Origin {
 }
 
 /** The behaviors that the mesh's agent modules export, mapped to their origins and back (key: `module name`). */
-export interface Breeds {
+export interface BehaviorCatalog {
   readonly origins: ReadonlyMap<Behavior, Origin>;
   readonly behaviors: ReadonlyMap<string, Behavior>;
 }
 
-const NO_BREEDS: Breeds = { origins: new Map(), behaviors: new Map() };
+const NO_BREEDS: BehaviorCatalog = { origins: new Map(), behaviors: new Map() };
 
-/** The key of {@link Breeds.behaviors}. */
-export function breedKey({ module, name }: Origin): string {
+/** The key of {@link BehaviorCatalog.behaviors}. */
+export function behaviorKey({ module, name }: Origin): string {
   return `${module} ${name}`;
 }
 
@@ -39,15 +39,15 @@ export function breedKey({ module, name }: Origin): string {
  * copied to custody only while it is frozen. Main reads them there for a cut. They are restored by the first worker of
  * a mesh that starts from a cut, or by the replacement of a worker that died while frozen.
  */
-export class Belongings {
+export class ResourceSnapshots {
   readonly #dispatcher: Dispatcher;
   /** The behaviors from which spawned children can be recreated in another process. */
-  breeds: Breeds = NO_BREEDS;
+  catalog: BehaviorCatalog = NO_BREEDS;
   /** Custody slots that were saved or adopted. */
   #slots: number[] = [];
-  readonly #timers = new Map<number, TimerBelonging[]>();
-  readonly #children = new Map<number, ChildBelonging>();
-  #watches: WatchBelonging[] = [];
+  readonly #timers = new Map<number, TimerResource[]>();
+  readonly #children = new Map<number, ChildResource>();
+  #watches: WatchResource[] = [];
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
@@ -96,13 +96,13 @@ export class Belongings {
   #keepChild({ self, parent, origin }: AgentCell): boolean {
     const state = this.#dispatcher.view.registry.state[self];
     if (state === QUARANTINED || state === STOPPED) return false;
-    const from = this.breeds.origins.get(origin);
+    const from = this.catalog.origins.get(origin);
     return from !== undefined && this.#keep({ kind: "child", child: self, parent, ...from });
   }
 
-  #keep(belonging: Belonging): boolean {
+  #keep(belonging: ActorResource): boolean {
     const { view, ledger } = this.#dispatcher;
-    const slot = keepBelonging(view.custody, belonging, ledger.cycle);
+    const slot = keepResource(view.custody, belonging, ledger.cycle);
     if (slot === FULL) return false;
     this.#slots.push(slot);
     return true;
@@ -118,7 +118,7 @@ export class Belongings {
   adopt(slots: readonly number[]): void {
     this.#slots = [];
     for (const slot of slots) {
-      const belonging = belongingIn(this.#dispatcher.view.custody, slot);
+      const belonging = resourceIn(this.#dispatcher.view.custody, slot);
       if (belonging.kind === "sent") {
         this.#dispatcher.sends.adopt(slot, belonging);
         continue;
@@ -149,13 +149,13 @@ export class Belongings {
   }
 
   /** The saved children, each after its parent and its older siblings. */
-  get children(): Iterable<ChildBelonging> {
+  get children(): Iterable<ChildResource> {
     return this.#children.values();
   }
 
   /** The behavior of a child; undefined when no agent module exports it any more. */
-  behaviorOf(child: ChildBelonging): Behavior | undefined {
-    return this.breeds.behaviors.get(breedKey(child));
+  behaviorOf(child: ChildResource): Behavior | undefined {
+    return this.catalog.behaviors.get(behaviorKey(child));
   }
 
   /** Restores the timers of an agent that has started, unless it has started timers of its own. */

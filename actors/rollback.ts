@@ -2,8 +2,8 @@ import { isRefusal } from "../api/actor/refusal.ts";
 import { asResult } from "../api/actor/result.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { AgentCell } from "./cell.ts";
 
 /**
  * Drops what the open turn of an agent with `snapshot` has changed, without a restart: its state, and the timers,

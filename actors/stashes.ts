@@ -1,15 +1,9 @@
 /** Stashed messages: still owned by their agents, but out of the mailbox. */
 import { MeshError } from "../api/actor/errors.ts";
-import {
-  FRAME_LENGTH,
-  FRAME_TYPE,
-  FrameKind,
-  frameKind,
-  framePriority,
-} from "../mailbox/frame.ts";
+import { FRAME_LENGTH, FRAME_TYPE, FrameKind, frameKind, framePriority } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { AgentCell } from "./cell.ts";
 
 /** The stashes of a thread's agents. */
 export class Stashes {

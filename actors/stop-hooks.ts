@@ -1,14 +1,14 @@
 import type { Behavior, CleanupReason } from "../api/actor/behavior.ts";
 import { describeError, summaryOf } from "../api/actor/error-details.ts";
-import type { AgentCell } from "./cell.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { isThenable } from "./awaiting-turns.ts";
+import type { AgentCell } from "./cell.ts";
 
 /** How long an asynchronous `stopped` or `cleanup` holds up what follows it, ms. */
 const HOOK_MS = 5_000;
 
 /** Calls the hooks of agents that end, `stopped` and `cleanup`. What they throw is logged, and is not a failure. */
-export class Farewells {
+export class StopHooks {
   readonly #dispatcher: Dispatcher;
   /** Asynchronous hooks that are still running. */
   readonly #open = new Set<Promise<void>>();

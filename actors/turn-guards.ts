@@ -10,11 +10,11 @@ import {
   frameKind,
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { extendedDeadline } from "../thread/debugger-pauses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import type { AgentCell } from "./cell.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
-import { extendedDeadline } from "../thread/debugger-pauses.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 
 /** The flag of a liveness probe, shifted to its position in a frame's type word. */
 export const PROBE: number = FrameFlag.PROBE << 16;
@@ -24,7 +24,7 @@ export const NO_BAR = -1;
 const { REVOKED } = RouteMark;
 
 /** Why the message in `slot` gets no turn: a {@link DeadLetterCode}, or {@link NO_BAR}. */
-export function barOf(dispatcher: Dispatcher, cell: AgentCell, slot: number): number {
+export function skipReason(dispatcher: Dispatcher, cell: AgentCell, slot: number): number {
   const { view, nowMs, trust, operations } = dispatcher;
   const { words, doubles } = view.custody;
   const at = slot + SLOT_FRAME;
@@ -34,7 +34,7 @@ export function barOf(dispatcher: Dispatcher, cell: AgentCell, slot: number): nu
   const isOver = deadlineMs !== 0 && deadlineMs <= nowMs && deadlineOf(view, slot) <= nowMs;
   if (isOver && !(kind === FrameKind.OPERATION && operations.mayAct(slot, cell.self)))
     return DeadLetterCode.EXPIRED;
-  if (isShunned(view.routes.marks, cell, type)) return DeadLetterCode.REVOKED;
+  if (isRevoked(view.routes.marks, cell, type)) return DeadLetterCode.REVOKED;
   const isWord = kind === FrameKind.TELL || kind === FrameKind.ASK;
   const sender = words[at + FRAME_SOURCE];
   if (!isWord || sender < 0 || trust === undefined || view.routes.isClear) return NO_BAR;
@@ -58,7 +58,7 @@ export function deadlineOf({ custody, threadDoubles }: ThreadView, slot: number)
 }
 
 /** Whether the agent's keys are revoked, so that it may neither get nor answer a message of this type. */
-export function isShunned(marks: Uint16Array, { identity }: AgentCell, type: number): boolean {
-  const isRevoked = (marks[identity] & REVOKED) !== 0;
-  return isRevoked && frameKind(type) !== FrameKind.SIGNAL && (type & PROBE) === 0;
+export function isRevoked(marks: Uint16Array, { identity }: AgentCell, type: number): boolean {
+  const isMarked = (marks[identity] & REVOKED) !== 0;
+  return isMarked && frameKind(type) !== FrameKind.SIGNAL && (type & PROBE) === 0;
 }

@@ -5,7 +5,7 @@ import type { Signal } from "../api/actor/signal.ts";
 import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
 import { observeOutcome } from "../coordination/profile.ts";
 import { RouteMark } from "../coordination/routes.ts";
-import { EnclosedMessage } from "../mailbox/authorized-message.ts";
+import { AuthorizedMessage } from "../mailbox/authorized-message.ts";
 import {
   FRAME_LENGTH,
   FRAME_SEQUENCE_F64,
@@ -26,18 +26,18 @@ import {
   SLOT_FRAME,
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { turnsMsPerCommit } from "../thread/commit-size.ts";
+import { AwaitingTurns, isThenable } from "./awaiting-turns.ts";
 import { type AgentCell, forgetTurn } from "./cell.ts";
 import { SnapshotError } from "./checkpoints.ts";
-import { turnsMsACommit } from "../thread/commit-size.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { failureText, MAX_REASON } from "./messaging/failure-text.ts";
-import { confirmTurn, rollBackTurn } from "./rollback.ts";
 import { isTraced } from "./messaging/spans.ts";
+import { confirmTurn, rollBackTurn } from "./rollback.ts";
 import { unstashRunning } from "./stashes.ts";
-import { isThenable, Suspensions } from "./awaiting-turns.ts";
 import { isTimeoutError } from "./timeout-error.ts";
-import { barOf, isShunned, NO_BAR, PROBE } from "./turn-guards.ts";
+import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
 import { TurnTimes } from "./turn-times.ts";
 
 /** Consecutive turns of one agent before the next agent is served: trades fairness against throughput. */
@@ -46,7 +46,7 @@ const TURNS_AN_AGENT = 16;
  * Turns before the cycle commits and checks timers, lanes and the event loop again. Each commit may wake another
  * thread, which costs as much as a hundred short turns.
  */
-const TURNS_A_CYCLE = 2048;
+const TURNS_PER_CYCLE = 2048;
 /**
  * What turns do after an `await` runs between two cycles, where no time budget applies. So a backlog begins with few
  * suspended turns a cycle, which double while the gap between cycles stays short and halve when it does not. Otherwise
@@ -62,7 +62,7 @@ const CYCLE_WITH_RELEASES_MS = 0.25;
 const { FROZEN } = RouteMark;
 
 /** Runs agents' turns, one message at a time per agent, and records each turn's outcome. */
-export class Turns {
+export class TurnRunner {
   readonly times: TurnTimes;
   readonly #dispatcher: Dispatcher;
   readonly #marks: Uint16Array;
@@ -70,7 +70,7 @@ export class Turns {
   #sinceMs = 0;
   /** Turns that the next cycle may suspend, while there is a backlog; 0 when the last cycle left none. */
   #suspendable = 0;
-  readonly #suspensions = new Suspensions((cell, slot, value, error) =>
+  readonly #suspensions = new AwaitingTurns((cell, slot, value, error) =>
     this.#resume(cell, slot, value, error),
   );
 
@@ -98,12 +98,12 @@ export class Turns {
   run(): number {
     const { runQueue, releases, trust } = this.#dispatcher;
     const startMs = this.#dispatcher.nowMs;
-    const budgetMs = releases.size > 0 ? CYCLE_WITH_RELEASES_MS : turnsMsACommit(trust);
+    const budgetMs = releases.size > 0 ? CYCLE_WITH_RELEASES_MS : turnsMsPerCommit(trust);
     const suspendable = this.#mostSuspensions(startMs - this.#sinceMs);
     const mostSuspended = this.#suspensions.size + suspendable;
     this.#sinceMs = startMs;
     let turns = 0;
-    while (runQueue.length > 0 && turns < TURNS_A_CYCLE) {
+    while (runQueue.length > 0 && turns < TURNS_PER_CYCLE) {
       turns += this.#serve(runQueue.shift());
       if (this.#dispatcher.nowMs - startMs > budgetMs || this.#suspensions.size >= mostSuspended)
         break;
@@ -115,7 +115,7 @@ export class Turns {
   #mostSuspensions(gapMs: number): number {
     if (this.#suspendable === 0) return FIRST_SUSPENSIONS;
     return gapMs < SHORT_GAP_MS
-      ? Math.min(TURNS_A_CYCLE, 2 * this.#suspendable)
+      ? Math.min(TURNS_PER_CYCLE, 2 * this.#suspendable)
       : Math.max(FEWEST_SUSPENSIONS, this.#suspendable >> 1);
   }
 
@@ -157,16 +157,16 @@ export class Turns {
   }
 
   #turn(cell: AgentCell, slot: number): void {
-    const { view, inbox, operations, burials, sends, spans, nowMs } = this.#dispatcher;
+    const { view, inbox, operations, deadLetterRouter, sends, spans, nowMs } = this.#dispatcher;
     const { control, custody } = view;
     const { words } = custody;
     const at = slot + SLOT_FRAME;
     const type = words[at + FRAME_TYPE];
     const kind = frameKind(type);
-    const bar = barOf(this.#dispatcher, cell, slot);
+    const bar = skipReason(this.#dispatcher, cell, slot);
     if (bar !== NO_BAR) {
       if (kind === FrameKind.OPERATION) operations.skip(slot, cell.self);
-      else burials.bury(slot, bar);
+      else deadLetterRouter.deadLetter(slot, bar);
       return;
     }
     if (kind === FrameKind.OPERATION && operations.isKnown(slot, cell.self)) return;
@@ -175,7 +175,7 @@ export class Turns {
       message = inbox.decodeWhole(words, custody.bytes, at);
     } catch (error) {
       if (kind === FrameKind.OPERATION) operations.refuse(slot, cell.self, error);
-      else burials.bury(slot, DeadLetterCode.UNDECODABLE);
+      else deadLetterRouter.deadLetter(slot, DeadLetterCode.UNDECODABLE);
       return;
     }
     control[CONTROL_TURNS]++;
@@ -241,12 +241,12 @@ export class Turns {
     if ((type & PROBE) !== 0) return this.#answerProbe(cell);
     if (kind === FrameKind.OPERATION && this.#dispatcher.operations.isActing(slot, cell.self))
       return behavior.act?.(state, message, cell.context);
-    this.#dispatcher.ports.overhear?.(cell.address, EnclosedMessage.contentOf(message));
+    this.#dispatcher.ports.overhear?.(cell.address, AuthorizedMessage.contentOf(message));
     // Fast path: without guards and tokens, the cost is one field test and one `instanceof`.
-    if (behavior.guarded === undefined && !(message instanceof EnclosedMessage))
+    if (behavior.guarded === undefined && !(message instanceof AuthorizedMessage))
       return behavior.receive(state, message, cell.context);
-    const refusal = this.#dispatcher.admittance.refusal(cell, slot, message);
-    return refusal ?? behavior.receive(state, EnclosedMessage.contentOf(message), cell.context);
+    const refusal = this.#dispatcher.capabilityGuard.refusal(cell, slot, message);
+    return refusal ?? behavior.receive(state, AuthorizedMessage.contentOf(message), cell.context);
   }
 
   /**
@@ -315,11 +315,11 @@ export class Turns {
   #resume(cell: AgentCell, slot: number, value: unknown, error: unknown): void {
     // The incarnation may have ended meanwhile: its message was dealt with then.
     if (!cell.alive || cell.slot !== slot || !cell.busy) return;
-    const { view, ports, arrivals, standstill } = this.#dispatcher;
+    const { view, ports, arrivals, freezeBarrier } = this.#dispatcher;
     const sends = cell.extras?.sends;
     if (sends !== undefined) sends.isSettled = true;
-    if (standstill.stands) {
-      standstill.whenGoing(() => this.#resume(cell, slot, value, error));
+    if (freezeBarrier.stands) {
+      freezeBarrier.whenGoing(() => this.#resume(cell, slot, value, error));
       return;
     }
     const nowMs = ports.clock.nowMs();
@@ -396,7 +396,7 @@ export class Turns {
       if (extras.stopping === true) agents.failures.ended(cell);
       return;
     }
-    if (isShunned(this.#marks, cell, type)) {
+    if (isRevoked(this.#marks, cell, type)) {
       this.#discard(cell, prepared);
       this.spend(cell, "its keys were revoked while it worked");
       if (extras?.stopping === true) agents.failures.ended(cell);
@@ -442,7 +442,7 @@ export class Turns {
       this.#dispatcher.finish(slot, true);
     }
     if (extras?.measured !== undefined && extras.measured !== UNMEASURED) {
-      this.#dispatcher.arrivals.ownWord.turned(cell.self, extras.measured);
+      this.#dispatcher.arrivals.selfReported.turned(cell.self, extras.measured);
     }
     this.#endTurn(cell);
     if (extras?.stopping === true) agents.failures.ended(cell);
@@ -495,7 +495,7 @@ export class Turns {
 
   /** Ends the turn with its handler's refusal. The agent has worked as it should, so its reliability does not fall. */
   #refuse(cell: AgentCell, refusal: RefusalError): void {
-    const { view, answers, operations, outbox, burials, ledger, plan } = this.#dispatcher;
+    const { view, answers, operations, outbox, deadLetterRouter, ledger, plan } = this.#dispatcher;
     const { slot } = cell;
     const reason = reasonOf(refusal, plan.maxPayloadBytes);
     unstashRunning(cell);
@@ -511,14 +511,14 @@ export class Turns {
       ledger.counts[Count.HANDLED]++;
       this.#dispatcher.finish(slot, true);
     } else {
-      burials.bury(slot, DeadLetterCode.REFUSED);
+      deadLetterRouter.deadLetter(slot, DeadLetterCode.REFUSED);
     }
     this.#endTurn(cell);
   }
 
   /** The handler gave up because its message's deadline passed or its caller aborted: no failure of the agent. */
   #expireRunning(cell: AgentCell): void {
-    const { view, answers, operations, burials } = this.#dispatcher;
+    const { view, answers, operations, deadLetterRouter } = this.#dispatcher;
     const slot = cell.slot;
     unstashRunning(cell);
     const waitedFor = cell.extras?.waitsFor;
@@ -530,7 +530,7 @@ export class Turns {
       return;
     }
     if (kind === FrameKind.ASK) answers.expire(slot);
-    burials.bury(slot, DeadLetterCode.EXPIRED);
+    deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
   }
 
   /** Consumes the message of a turn that will not complete. An asker gets the reason and what was `thrown`. */

@@ -1,6 +1,6 @@
+import type { FrameTransport } from "../api/mesh/node-api.ts";
 import type { TopologyOptions } from "../coordination/topology.ts";
 import type { Mesh } from "../index.ts";
-import type { FrameWay } from "../api/mesh/node-api.ts";
 import type { TrustLevel } from "../trust/lanes/trust-plan.ts";
 import { startMesh } from "./mesh.ts";
 
@@ -10,7 +10,7 @@ export interface LinkNode {
   readonly name: string;
   /** Default: that of a mesh. */
   readonly trust?: TrustLevel;
-  readonly frames?: FrameWay;
+  readonly frames?: FrameTransport;
   /** The same at both. */
   readonly topology: TopologyOptions;
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import type { ActorRef } from "../api/actor/ref.ts";
-import type { FrameWay } from "../api/mesh/node-api.ts";
+import type { FrameTransport } from "../api/mesh/node-api.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../trust/lanes/trust-plan.ts";
 import type { TellFigures, TellOrder } from "./agent-tell.ts";
 import { perSecond } from "./exchange.ts";
@@ -39,7 +39,7 @@ async function ours(measured: Measured): Promise<void> {
 }
 
 /** What is signed: nothing, what goes from node to node, and what goes from thread to thread as well. */
-async function meshPerSecond(trust: TrustLevel, frames: FrameWay = "core"): Promise<number> {
+async function meshPerSecond(trust: TrustLevel, frames: FrameTransport = "core"): Promise<number> {
   let rate = Number.NaN;
   await onTwoNodes("agent-tell", { trust, frames, topology: TWO_AGENTS }, async (mesh) => {
     const agents = [1, 2].map((sector) => `sector-${sector}/cluster-1/agent-1`);

@@ -10,8 +10,8 @@ export class MainShare {
   #isWorking = false;
 
   constructor(meshes: readonly SimulatedMesh[]) {
-    for (const { threads, headquarters } of meshes) {
-      const { dispatcher } = headquarters;
+    for (const { threads, mainServices } of meshes) {
+      const { dispatcher } = mainServices;
       const cycle = dispatcher.cycle.bind(dispatcher);
       dispatcher.cycle = () => this.#time(cycle);
       const inside = threads.inside.bind(threads);

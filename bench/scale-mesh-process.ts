@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Errands, errand } from "../simulator/load-agents.ts";
+import { errand, LoadAgents } from "../simulator/load-agents.ts";
 import { shapeOf } from "../simulator/shape.ts";
 import { meshWorld, passUntil, SimulatedMesh } from "../simulator/simulated-mesh.ts";
 import { MainShare } from "./main-share.ts";
@@ -46,29 +46,29 @@ answer(await measure(asked));
 async function measure({ agents, idleMs, messages, turns }: MeshScaleQuestion): Promise<MeshScale> {
   const before = liveBytes();
   const world = meshWorld(1, agents);
-  const errands = new Errands(agents);
+  const errands = new LoadAgents(agents);
   const own = { behavior: errands.behavior, number: 1, hasNodes: false };
   const mesh = new SimulatedMesh(world, { ...shapeOf(agents), ...own });
-  const { headquarters } = mesh;
+  const { mainServices } = mesh;
   const pass = async (ms: number, isDone = () => false): Promise<void> => {
     await passUntil(world, () => [mesh], world.time.currentMs + ms, isDone);
-    assert.equal(world.witness.violation, undefined);
+    assert.equal(world.oracle.violation, undefined);
   };
   await mesh.start();
-  mesh.keepHouse();
+  mesh.runHousekeeping();
   await pass(SETTLE_MS);
   const residentBytes = liveBytes().resident - before.resident;
 
-  const beats = headquarters.status().heartbeats;
+  const beats = mainServices.status().heartbeats;
   const idle = await usedBy(() => pass(idleMs));
-  const beaten = (headquarters.status().heartbeats - beats) / agents;
+  const beaten = (mainServices.status().heartbeats - beats) / agents;
   assert.ok(Math.abs(beaten - idleMs / HEARTBEAT_MS) <= 1, `${beaten} heartbeats an agent`);
 
   const run = async (hands: number): Promise<void> => {
     const handled = errands.handled + ERRANDS * hands;
     mesh.inside(() => {
       for (let i = 0; i < ERRANDS; i++)
-        headquarters.tell(Math.floor((i * agents) / ERRANDS), errand(hands - 1));
+        mainServices.tell(Math.floor((i * agents) / ERRANDS), errand(hands - 1));
     });
     await pass(LONGEST_MS, () => errands.handled >= handled);
     assert.equal(errands.handled, handled);
@@ -81,7 +81,7 @@ async function measure({ agents, idleMs, messages, turns }: MeshScaleQuestion): 
     const payload = takesMs === undefined ? errand(0) : { ...errand(0), takesMs };
     let ready: number | undefined;
     mesh.inside(() => {
-      headquarters.orchestrator
+      mainServices.orchestrator
         .cascade({ payload, at: "now" }, { strategy: "wave" })
         .then((result) => (ready = result.ready));
     });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { Errands, errand } from "../simulator/load-agents.ts";
 import { type Carried, type Traffic, WORDS } from "../simulator/line-traffic.ts";
+import { errand, LoadAgents } from "../simulator/load-agents.ts";
 import { NodeFleet } from "../simulator/node-fleet.ts";
 import { shapeOf } from "../simulator/shape.ts";
 import { MainShare } from "./main-share.ts";
@@ -29,7 +29,7 @@ export interface NodeSecond {
 }
 
 /** What one of several nodes costs, on average. */
-export interface NodesScale {
+export interface DistributedScale {
   readonly nodes: number;
   readonly agentsEach: number;
   readonly residentBytes: number;
@@ -48,11 +48,11 @@ const WARM = 2;
 const asked = question<NodesScaleQuestion>();
 answer(await measure(asked));
 
-async function measure(options: NodesScaleQuestion): Promise<NodesScale> {
+async function measure(options: NodesScaleQuestion): Promise<DistributedScale> {
   const { nodes, agentsEach, idleMs, workMs, told } = options;
   const agents = nodes * agentsEach;
   const before = liveBytes().resident;
-  const errands = new Errands(agents);
+  const errands = new LoadAgents(agents);
   const fleet = new NodeFleet({
     seed: 1,
     nodes,
@@ -85,7 +85,7 @@ async function measure(options: NodesScaleQuestion): Promise<NodesScale> {
     for (let beat = 0; beat < beats; beat++) {
       for (const { mesh } of fleet.nodes)
         mesh.inside(() => {
-          for (let i = 0; i < each; i++) mesh.headquarters.tell(errands.next(), errand(0));
+          for (let i = 0; i < each; i++) mesh.mainServices.tell(errands.next(), errand(0));
         });
       await fleet.pass(BEAT_MS);
     }
@@ -98,7 +98,7 @@ async function measure(options: NodesScaleQuestion): Promise<NodesScale> {
     const [{ mesh }] = fleet.nodes;
     let ready: number | undefined;
     mesh.inside(() => {
-      mesh.headquarters.orchestrator
+      mesh.mainServices.orchestrator
         .cascade({ payload: errand(0), at: "now" }, { strategy: "wave" })
         .then((result) => (ready = result.ready));
     });

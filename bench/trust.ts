@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { createTopology } from "../coordination/topology.ts";
 import { lanesBytes } from "../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../mailbox/layout.ts";
-import { EvidenceTap } from "../trust/lanes/evidence-tap.ts";
+import { passingConductor, SessionIssuer } from "../trust/authority/session-issuer.ts";
 import { KeyStore } from "../trust/keys/key-store.ts";
-import { passingConductor, SessionOffice } from "../trust/authority/session-issuer.ts";
+import { EvidenceTap } from "../trust/lanes/evidence-tap.ts";
 import {
   COUNT_SIGNED,
   COUNT_VERIFIED,
@@ -96,7 +96,7 @@ async function run({ messages, ...traffic }: Traffic, way?: Way): Promise<Outcom
 function trustOf({ level, from }: Way): NonNullable<TrustData["trust"]> {
   const conductor = passingConductor(nowMs());
   const memory = new SharedArrayBuffer(TrustMemory.bytes(THREADS, ROWS));
-  const office = new SessionOffice(new TrustMemory(memory, THREADS, ROWS), conductor);
+  const office = new SessionIssuer(new TrustMemory(memory, THREADS, ROWS), conductor);
   const plan: TrustPlan = {
     level,
     meshId: conductor.meshId,

@@ -1,7 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Log } from "../api/actor/ports.ts";
-import type { OperationEntry } from "../coordination/conflict-entry.ts";
 import type { Conflicts, HumanInbox, Quarantine } from "../api/mesh/conflict-api.ts";
 import {
   type ConflictLog,
@@ -11,29 +10,30 @@ import {
 } from "../api/mesh/conflict-log.ts";
 import type { AuditStore, StoreStatus } from "../api/mesh/store-api.ts";
 import type { Traces } from "../api/mesh/trace-api.ts";
-import type { ConflictNewsItem } from "./conflict-reporter.ts";
+import type { OperationEntry } from "../coordination/conflict-entry.ts";
 import type { Incidents } from "../inspection/incidents.ts";
-import type { Later } from "../platform/scheduler.ts";
-import type { StorePlan } from "./store/store-plan.ts";
-import { ConflictDesk } from "./conflict-service.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
+import type { ConflictNewsItem } from "./conflict-reporter.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";
-import { Strategist, type StrategyPorts } from "./strategies/conflict-resolver.ts";
+import { ConflictService } from "./conflict-service.ts";
 import { QuestionInbox } from "./human-inbox.ts";
+import { QuarantineStore } from "./quarantine-store.ts";
 import { openLog } from "./store/log-client.ts";
 import { MemoryLog } from "./store/memory-log.ts";
-import { QuarantineStore } from "./quarantine-store.ts";
+import type { StorePlan } from "./store/store-plan.ts";
+import { ConflictResolver, type StrategyPorts } from "./strategies/conflict-resolver.ts";
 
 /** Time allowed for the final writes when the mesh stops, ms. */
 const CLOSE_MS = 5000;
 
-/** Dependencies of {@link ConflictFacets}. */
+/** Dependencies of {@link ConflictFacade}. */
 export interface ConflictPorts extends Omit<StrategyPorts, "log"> {
   readonly dataDir: string | undefined;
   /** A database shared by several nodes, used instead of the data directory. */
   readonly store?: StorePlan | undefined;
   readonly nowMs: () => number;
-  readonly later: Later;
+  readonly later: Scheduler;
   /** Opens a custom log instead of the default one, which is in the data directory or else in memory. */
   readonly openLog: (() => Promise<ConflictLog>) | undefined;
   readonly incidents: Incidents;
@@ -46,14 +46,14 @@ export interface ConflictPorts extends Omit<StrategyPorts, "log"> {
  * The conflict, quarantine and inbox APIs of a mesh, which share one log. Created with the mesh, before the log is
  * open: until then writes are queued, and reads reject with MESH_STARTING.
  */
-export class ConflictFacets {
+export class ConflictFacade {
   readonly conflicts: Conflicts;
   readonly quarantine: Quarantine;
   readonly inbox: HumanInbox;
   /** Mesh-wide message traces; set only in a multi-node mesh. */
   tracesOfNodes: Traces | undefined;
   readonly #ports: ConflictPorts;
-  readonly #desk: ConflictDesk;
+  readonly #desk: ConflictService;
   readonly #questions: QuestionInbox;
   readonly #store: QuarantineStore;
   readonly #recorder: ConflictRecorder;
@@ -76,26 +76,26 @@ export class ConflictFacets {
         this.#broken = undefined;
         ports.lines.warn({ lost }, "the log of conflicts can be written again");
         // If the log is not readable yet, it is recounted when the quarantine is nearly full.
-        this.#store.countAnew().catch(() => {});
+        this.#store.resetCounts().catch(() => {});
       },
       onRefusal: (error) => this.#tell(error.message),
     });
     const recorder = this.#recorder;
     this.#questions = new QuestionInbox({ log, recorder, nowMs, newId });
     this.#store = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
-    const strategist = new Strategist({
+    const resolver = new ConflictResolver({
       ...ports,
       log,
       traceOverNodes: (messageId) => this.tracesOfNodes?.of(messageId),
     });
-    this.#desk = new ConflictDesk({
+    this.#desk = new ConflictService({
       ...ports,
       topology: ports.view.topology,
       newId,
       log,
       recorder,
       quarantine: this.#store,
-      strategist,
+      resolver,
       reviews: new ConflictReviews(this.#questions, log),
     });
     this.#questions.on("decided", (item) => this.#desk.onReviewed(item));
@@ -122,7 +122,7 @@ export class ConflictFacets {
         ? { count }
         : await log.append([{ entry: { kind: "genesis", logId, atMs: nowMs() } }]);
     this.#recorder.begin(head.count);
-    await this.#store.countAnew();
+    await this.#store.resetCounts();
     await this.#questions.begin();
     await this.#desk.adopt();
   }

@@ -1,7 +1,7 @@
 import { MeshError } from "../api/actor/errors.ts";
-import { whyUnwritable } from "../coordination/written-value.ts";
 import type { Append, ConflictLog, HeldSums } from "../api/mesh/conflict-log.ts";
-import type { Later } from "../platform/scheduler.ts";
+import { whyUnwritable } from "../coordination/written-value.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
 import { recordableEntry } from "./recordable.ts";
 
 /** Maximum entries waiting to be written. */
@@ -48,7 +48,7 @@ interface Group {
 export class ConflictRecorder {
   readonly #log: ConflictLog;
   readonly #nowMs: () => number;
-  readonly #later: Later;
+  readonly #later: Scheduler;
   readonly #listener: RecorderListener;
   #waiting: Waiting[] = [];
   #bytes = 0;
@@ -68,7 +68,7 @@ export class ConflictRecorder {
   #closed = false;
 
   /** `later` schedules the retries. */
-  constructor(log: ConflictLog, nowMs: () => number, later: Later, listener: RecorderListener) {
+  constructor(log: ConflictLog, nowMs: () => number, later: Scheduler, listener: RecorderListener) {
     this.#log = log;
     this.#nowMs = nowMs;
     this.#later = later;

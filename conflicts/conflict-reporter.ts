@@ -9,8 +9,8 @@ import {
   framePriority,
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import { causationIdOf } from "../thread/message-id.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { causationIdOf } from "../thread/message-id.ts";
 
 /** A shard's report to main of a turn that ended in CONFLICT. */
 export interface ConflictNewsItem {
@@ -51,7 +51,7 @@ const MAX_TEXT = 200;
  * worker's death loses both or neither. If all buffers are full, a conflict is only counted, and the count is sent with
  * the next report.
  */
-export class ConflictNews {
+export class ConflictReporter {
   readonly #dispatcher: Dispatcher;
   #unnamed = 0;
 

@@ -1,8 +1,8 @@
-import type { ConflictRecord, Resolution } from "../coordination/conflict-entry.ts";
 import type { InboxItem } from "../api/mesh/conflict-api.ts";
 import type { Conflict, ConflictLog } from "../api/mesh/conflict-log.ts";
-import type { Finding } from "./strategies/conflict-resolver.ts";
+import type { ConflictRecord, Resolution } from "../coordination/conflict-entry.ts";
 import type { QuestionInbox } from "./human-inbox.ts";
+import type { Finding } from "./strategies/conflict-resolver.ts";
 
 /** The inbox item kind of a review. */
 const KIND = "conflict-review";

@@ -1,20 +1,20 @@
 import { assert, describe, test } from "vitest";
 import type { Log } from "../api/actor/ports.ts";
 import { ACCEPTED } from "../api/actor/receipt.ts";
-import { createTopology } from "../coordination/topology.ts";
-import { conflict, resolved } from "../test/support/conflict-log-contract.ts";
-import { until } from "../test/support/mesh.ts";
 import { type ConflictLog, promised } from "../api/mesh/conflict-log.ts";
+import { createTopology } from "../coordination/topology.ts";
 import { Incidents } from "../inspection/incidents.ts";
 import { systemLater } from "../platform/scheduler.ts";
-import { ConflictDesk } from "./conflict-service.ts";
+import { conflict, resolved } from "../test/support/conflict-log-contract.ts";
+import { until } from "../test/support/mesh.ts";
 import { MAX_QUEUED } from "./conflict-queue.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";
-import type { Finding, Strategist } from "./strategies/conflict-resolver.ts";
+import { ConflictService } from "./conflict-service.ts";
 import { QuestionInbox } from "./human-inbox.ts";
-import { MemoryLog } from "./store/memory-log.ts";
 import { QuarantineStore } from "./quarantine-store.ts";
+import { MemoryLog } from "./store/memory-log.ts";
+import type { ConflictResolver, Finding } from "./strategies/conflict-resolver.ts";
 
 const DONE: Finding = { state: "resolved", outcome: "done by an agent", steps: [] };
 const FOR_PEOPLE: Finding = { state: "review", outcome: "a person decides", steps: [] };
@@ -44,12 +44,12 @@ async function deskOver(memory: MemoryLog, strategy: () => Promise<Finding> = as
     return strategy();
   };
   const incidents = new Incidents(lines, () => {});
-  const desk = new ConflictDesk({
+  const desk = new ConflictService({
     ...ports,
     recorder,
     topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
     quarantine: new QuarantineStore({ ...ports, recorder, tell: () => ACCEPTED }),
-    strategist: { run } as unknown as Strategist,
+    resolver: { run } as unknown as ConflictResolver,
     incidents,
     lines,
     reviews: new ConflictReviews(inbox, log),

@@ -1,17 +1,5 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Log } from "../api/actor/ports.ts";
-import { addressOf, indexOfAddress, sectorAddress } from "../coordination/address.ts";
-import {
-  conflictPriority,
-  dueMs,
-  MESH_PRIORITY,
-  REVIEW_ONLY,
-  SECTOR_PRIORITY,
-  suggestStrategy,
-} from "../coordination/conflict.ts";
-import type { ConflictRecord, Resolution } from "../coordination/conflict-entry.ts";
-import { kindOf, sectorOf, type Topology } from "../coordination/topology.ts";
-import { readValue, writeValue } from "../coordination/written-value.ts";
 import {
   type ConflictCounts,
   type ConflictEvents,
@@ -29,33 +17,45 @@ import type {
   Verification,
 } from "../api/mesh/conflict-log.ts";
 import { Listeners } from "../api/mesh/listeners.ts";
-import type { ConflictNewsItem } from "./conflict-reporter.ts";
+import { addressOf, indexOfAddress, sectorAddress } from "../coordination/address.ts";
+import {
+  conflictPriority,
+  dueMs,
+  MESH_PRIORITY,
+  REVIEW_ONLY,
+  SECTOR_PRIORITY,
+  suggestStrategy,
+} from "../coordination/conflict.ts";
+import type { ConflictRecord, Resolution } from "../coordination/conflict-entry.ts";
+import { kindOf, sectorOf, type Topology } from "../coordination/topology.ts";
+import { readValue, writeValue } from "../coordination/written-value.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import { isOutside, messageIdOf } from "../thread/message-id.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
+import type { ConflictNewsItem } from "./conflict-reporter.ts";
 import { type ConflictReviews, reviewedConflict } from "./conflict-reviews.ts";
+import type { QuarantineStore } from "./quarantine-store.ts";
+import { recordableDetail } from "./recordable.ts";
 import {
+  type ConflictResolver,
   type Finding,
   ORDERED_PRIORITY,
   type SourceHolds,
-  type Strategist,
 } from "./strategies/conflict-resolver.ts";
-import type { QuarantineStore } from "./quarantine-store.ts";
-import { recordableDetail } from "./recordable.ts";
 
 /** Maximum concurrent automatic strategies. Conflicts escalated to the sector may use twice as many. */
 const AT_ONCE = 4;
 
-/** Dependencies of {@link ConflictDesk}. */
-export interface DeskPorts {
+/** Dependencies of {@link ConflictService}. */
+export interface ConflictServicePorts {
   readonly topology: Topology;
   readonly nowMs: () => number;
   readonly newId: () => string;
   readonly log: ConflictLog;
   readonly recorder: ConflictRecorder;
   readonly quarantine: QuarantineStore;
-  readonly strategist: Strategist;
+  readonly resolver: ConflictResolver;
   readonly incidents: Incidents;
   readonly lines: Log;
   readonly reviews: ConflictReviews;
@@ -68,8 +68,8 @@ export interface DeskPorts {
  * Receives conflicts. Each is recorded, its data quarantined, and it is prioritized, escalated and queued for a
  * suitable strategy. A strategy starts only after the conflict is on disk.
  */
-export class ConflictDesk implements Conflicts {
-  readonly #ports: DeskPorts;
+export class ConflictService implements Conflicts {
+  readonly #ports: ConflictServicePorts;
   readonly #listeners = new Listeners<ConflictEvents>();
   readonly #queue = new ConflictQueue();
   /** Conflicts being worked on, each with the promise of its last queued action. */
@@ -79,7 +79,7 @@ export class ConflictDesk implements Conflicts {
   #told = 0;
   #escalated = 0;
 
-  constructor(ports: DeskPorts) {
+  constructor(ports: ConflictServicePorts) {
     this.#ports = ports;
   }
 
@@ -235,7 +235,7 @@ export class ConflictDesk implements Conflicts {
   }
 
   async #resolveByItself(record: ConflictRecord): Promise<void> {
-    const { strategist, lines, mayBegin } = this.#ports;
+    const { resolver, lines, mayBegin } = this.#ports;
     const { conflictId, strategy, priority } = record;
     try {
       if (await this.#isSpokenFor(record)) return;
@@ -245,7 +245,7 @@ export class ConflictDesk implements Conflicts {
       this.#queue.push(record);
       return;
     }
-    const found = await strategist.run(record, strategy.method);
+    const found = await resolver.run(record, strategy.method);
     if (found.state !== "resolved" && !mayBegin(priority)) {
       // The agents were unreachable, so this result is not valid. Retry when they can be reached.
       this.#queue.push(record);
@@ -287,7 +287,7 @@ export class ConflictDesk implements Conflicts {
         `${conflictId} was resolved meanwhile by ${last.by}: ${last.outcome}`,
       );
     const { method = strategy.method } = options;
-    const found = await this.#ports.strategist.run(record, method, ORDERED_PRIORITY);
+    const found = await this.#ports.resolver.run(record, method, ORDERED_PRIORITY);
     return this.#conclude(record, { method, by }, found);
   }
 

@@ -1,13 +1,13 @@
 import { assert, test } from "vitest";
 import { MeshError } from "../api/actor/errors.ts";
 import { ACCEPTED } from "../api/actor/receipt.ts";
-import { recordOf, resolved } from "../test/support/conflict-log-contract.ts";
-import { until } from "../test/support/mesh.ts";
 import { type ConflictLog, promised } from "../api/mesh/conflict-log.ts";
 import { systemLater } from "../platform/scheduler.ts";
+import { recordOf, resolved } from "../test/support/conflict-log-contract.ts";
+import { until } from "../test/support/mesh.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
-import { MemoryLog } from "./store/memory-log.ts";
 import { QuarantineStore } from "./quarantine-store.ts";
+import { MemoryLog } from "./store/memory-log.ts";
 
 test("a full quarantine lets go of what resolved conflicts left, of nothing open, and of no record", async () => {
   const memory = new MemoryLog();
@@ -66,7 +66,7 @@ test("what was taken and could not be recorded takes no room, and bytes are coun
     return recorder.record({ entry: { kind: "conflict", record: recordOf(n) }, data });
   };
   const refused = [1, 2, 3].map((n) => take(n)?.catch((error: MeshError) => error.code));
-  await store.countAnew();
+  await store.resetCounts();
   assert.equal(store.counts().held, 3, "what waits to be recorded is counted too");
   recorder.begin(0);
   assert.deepEqual(await Promise.all(refused), Array(3).fill("MESH_UNRECORDABLE"));

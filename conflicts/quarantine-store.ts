@@ -2,10 +2,15 @@ import type { Priority } from "../api/actor/context.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ConflictDetail } from "../api/actor/result.ts";
+import type {
+  Quarantine,
+  QuarantinedData,
+  QuarantinedItem,
+  Release,
+} from "../api/mesh/conflict-api.ts";
+import type { ConflictLog } from "../api/mesh/conflict-log.ts";
 import type { QuarantineNote } from "../coordination/conflict-entry.ts";
 import { readValue, whyUnwritable, writeValue } from "../coordination/written-value.ts";
-import type { Quarantine, QuarantinedData, QuarantinedItem, Release } from "../api/mesh/conflict-api.ts";
-import type { ConflictLog } from "../api/mesh/conflict-log.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 import { ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
 
@@ -61,7 +66,7 @@ export class QuarantineStore implements Quarantine {
   }
 
   /** Recounts the stored and pending data, because accepted data may be dropped while the log cannot be written. */
-  async countAnew(): Promise<void> {
+  async resetCounts(): Promise<void> {
     const { log, recorder } = this.#ports;
     const held = await log.heldSums();
     const waiting = recorder.waitingData;
@@ -188,7 +193,7 @@ export class QuarantineStore implements Quarantine {
 
   #makeRoom(): void {
     this.#making ??= this.#evict()
-      .then(() => this.countAnew())
+      .then(() => this.resetCounts())
       // The recorder reports log failures.
       .catch(() => {})
       .finally(() => {

@@ -1,7 +1,7 @@
 /** The `attach` command: opens a REPL on a mesh that runs in another process. */
 import { type FaceCommand, faceCommand, type Parameter } from "./command/command.ts";
 import { dataFolder } from "./command/config.ts";
-import { type Face, say } from "./command/front-end.ts";
+import { type FrontEnd, say } from "./command/front-end.ts";
 import { choice, text } from "./command/values.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { type LanguageModel, languageModel, MODEL_PARAMETERS } from "./grammar/language-model.ts";
@@ -50,7 +50,7 @@ export const attachCommand: FaceCommand = faceCommand({
 });
 
 async function attach(
-  face: Face,
+  face: FrontEnd,
   { data, role }: { readonly data: string | undefined; readonly role: Role | undefined },
   model: LanguageModel | undefined,
 ): Promise<ReplOutcome> {

@@ -14,12 +14,12 @@ import { notUnderstood } from "./catalog/say-command.ts";
 import { isWhyReport, type WhyReport } from "./catalog/why-command.ts";
 import { whomOf } from "./command/blast-radius.ts";
 import type { Command } from "./command/command.ts";
-import { undoTargetOf } from "./command/undo-entries.ts";
 import type { Call } from "./command/method-call.ts";
 import { isForRepl, type TypedLine } from "./command/typed-line.ts";
+import { undoTargetOf } from "./command/undo-entries.ts";
 import { writtenCommand } from "./command/written-command.ts";
-import { mayForbid } from "./grammar/negation-guard.ts";
 import { LanguageModelError } from "./grammar/language-model.ts";
+import { mayForbid } from "./grammar/negation-guard.ts";
 import { replyIn } from "./grammar/reply.ts";
 import {
   keepingState,

@@ -6,7 +6,7 @@ import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";
 import { COMMANDS } from "./commands.ts";
-import { openHttpFace } from "./http-front-end.ts";
+import { openHttpFrontEnd } from "./http-front-end.ts";
 
 const SMALL = ["--sectors", "3", "--clusters", "2", "--agents", "4", "--no-repl"];
 const URL_SAID = /dashboard (http:\/\/127\.0\.0\.1:\d+\/\?token=\S+)/;
@@ -82,7 +82,7 @@ describe("start", () => {
     const port = await takenPort();
     const plan = { address: { host: "127.0.0.1", port }, tokenFile: undefined, isNamed: false };
     const mesh = Promise.resolve(new FakeMesh().mesh);
-    const { server, sentence } = await openHttpFace(plan, COMMANDS, mesh);
+    const { server, sentence } = await openHttpFrontEnd(plan, COMMANDS, mesh);
     try {
       assert.match(sentence, new RegExp(`^port ${port} is taken; dashboard http://127.0.0.1:`));
       assert.notEqual(server.address.port, port);

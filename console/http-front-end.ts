@@ -5,7 +5,7 @@ import type { ListenAddress } from "./command/listen-address.ts";
 import { randomToken, tokenFromFile } from "./http/http-token.ts";
 import type { TlsFiles } from "./http/tls-files.ts";
 import { HttpServer } from "./http-server.ts";
-import { Gate } from "./operator/authorizer.ts";
+import { Authorizer } from "./operator/authorizer.ts";
 import { INVITED_MS } from "./operator/logins.ts";
 import { codeOf } from "./terminal/exit.ts";
 
@@ -22,19 +22,19 @@ export interface HttpPlan {
 }
 
 /** An open HTTP front end. */
-export interface HttpFace {
+export interface HttpFrontEnd {
   readonly server: HttpServer;
   /** The startup message with the dashboard URL. */
   readonly sentence: string;
 }
 
 /** Starts the server. Falls back to a free port if the default port is in use. */
-export async function openHttpFace(
+export async function openHttpFrontEnd(
   plan: HttpPlan,
   commands: readonly Command[],
   mesh: Promise<Mesh>,
-  gate: Gate = new Gate(),
-): Promise<HttpFace> {
+  gate: Authorizer = new Authorizer(),
+): Promise<HttpFrontEnd> {
   const { address, tokenFile, isNamed, name, tls } = plan;
   const token = tokenFile === undefined ? randomToken() : tokenFromFile(tokenFile);
   const open = (at: ListenAddress): Promise<HttpServer> =>
@@ -52,7 +52,7 @@ export async function openHttpFace(
 /**
  * The dashboard URL message. If login is required and no operator is enrolled, it holds an invitation for the first.
  */
-function sentenceOf(server: HttpServer, gate: Gate): string {
+function sentenceOf(server: HttpServer, gate: Authorizer): string {
   const isInvited = gate.options.requireLogin === true && !gate.logins.isEnrolled;
   if (!isInvited || server.loginOrigin === "") {
     const isOpen = gate.tokenRole !== "none";

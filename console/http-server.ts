@@ -19,7 +19,6 @@ import {
 } from "./command/command.ts";
 import { meshCommandNamed } from "./command/line.ts";
 import { type ListenAddress, writeAddress } from "./command/listen-address.ts";
-import { Admission } from "./http/request-auth.ts";
 import { Assets } from "./http/assets.ts";
 import { Feed, MAX_VIEWERS } from "./http/feed.ts";
 import {
@@ -34,10 +33,11 @@ import { HttpCommands } from "./http/http-commands.ts";
 import { tokenOf } from "./http/http-guard.ts";
 import { isLoginPath, LoginRoutes } from "./http/login-routes.ts";
 import { openapiOf } from "./http/openapi.ts";
-import { RENEWAL_LOOK_MS, TLS_VERSIONS, type TlsFiles } from "./http/tls-files.ts";
 import { BACKGROUND_HEADER } from "./http/principal.ts";
+import { RequestAuth } from "./http/request-auth.ts";
+import { RENEWAL_LOOK_MS, TLS_VERSIONS, type TlsFiles } from "./http/tls-files.ts";
 import { McpHttp } from "./mcp/mcp-http.ts";
-import { Gate } from "./operator/authorizer.ts";
+import { Authorizer } from "./operator/authorizer.ts";
 import { gateMetrics, metricsOf } from "./reports/metrics.ts";
 import { statusDocument } from "./reports/status.ts";
 import { ConsoleError, sentenceOf } from "./terminal/exit.ts";
@@ -60,7 +60,7 @@ export interface HttpServerOptions {
   /** Resolves when the mesh has started. Until then `/readyz` reports not ready. */
   readonly mesh: Promise<Mesh>;
   /** Authorizes and audits every command. Default: a gate that keeps its state in memory. */
-  readonly gate?: Gate | undefined;
+  readonly gate?: Authorizer | undefined;
   /** Host name that browsers use. Authenticators are enrolled for this name. */
   readonly name?: string | undefined;
   /** If set, the server accepts only TLS 1.3. */
@@ -72,12 +72,12 @@ export interface HttpServerOptions {
 export class HttpServer {
   readonly #server: Server;
   readonly #options: HttpServerOptions;
-  readonly #admission: Admission;
+  readonly #admission: RequestAuth;
   readonly #assets = new Assets();
   readonly #commands: HttpCommands;
   readonly #mcp: McpHttp;
   readonly #a2a: A2aHttp;
-  readonly #gate: Gate;
+  readonly #gate: Authorizer;
   readonly #logins: LoginRoutes;
   readonly #nowMs: () => number;
   #mesh: Mesh | undefined;
@@ -90,9 +90,9 @@ export class HttpServer {
     this.#options = options;
     this.#nowMs = options.nowMs ?? (() => systemClock.nowMs());
     const { commands, name, tls, token, address } = options;
-    this.#gate = options.gate ?? new Gate();
+    this.#gate = options.gate ?? new Authorizer();
     const gate = this.#gate;
-    this.#admission = new Admission({
+    this.#admission = new RequestAuth({
       gate,
       token,
       name,
@@ -221,7 +221,7 @@ export class HttpServer {
       } else if (place !== undefined) await this.#answerA2a(place, query, request, response);
       else if (name === undefined) this.#answer(path, query, request, response);
       else {
-        const { caller } = this.#admission.visitor(request, query);
+        const { caller } = this.#admission.principal(request, query);
         const command = this.#commandNamed(name);
         allow(request, ["GET", "HEAD", "POST"]);
         const isWatch = request.headers[BACKGROUND_HEADER] !== undefined;
@@ -256,11 +256,11 @@ export class HttpServer {
         sendJson(response, 200, openapiOf(this.#commands.routed));
         return;
       case "/metrics":
-        this.#admission.visitor(request, query);
+        this.#admission.principal(request, query);
         this.#metrics(response);
         return;
       case "/v1/commands":
-        this.#admission.visitor(request, query);
+        this.#admission.principal(request, query);
         sendJson(response, 200, this.#table());
         return;
       case "/v1/feed":
@@ -357,7 +357,7 @@ export class HttpServer {
       if (path !== "/v1/feed") {
         throw new HttpError(404, "CONSOLE_NOT_FOUND", `no WebSocket at ${path.slice(0, 100)}`);
       }
-      const { session } = this.#admission.visitor(request, query, "dashboard");
+      const { session } = this.#admission.principal(request, query, "dashboard");
       this.#running();
       const feed = this.#feed as Feed;
       if (feed.viewers >= MAX_VIEWERS) {

@@ -4,9 +4,9 @@ import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { isDiskFull } from "../platform/disk-full.ts";
 import { readWords } from "./command/arguments.ts";
 import { dataFolder } from "./command/config.ts";
-import { type Face, printJson } from "./command/front-end.ts";
+import { type FrontEnd, printJson } from "./command/front-end.ts";
 import { commandNamed } from "./command/help-commands.ts";
-import type { MeshLine } from "./command/line.ts";
+import type { MeshConnection } from "./command/line.ts";
 import { perform, report } from "./command/perform.ts";
 import { COMMANDS } from "./commands.ts";
 import { ControlClient } from "./control/control-client.ts";
@@ -26,9 +26,9 @@ const ALIASES: Readonly<Record<string, string>> = {
  */
 export async function main(
   argv: readonly string[],
-  surroundings: Partial<Face> = {},
+  surroundings: Partial<FrontEnd> = {},
 ): Promise<number> {
-  const face: Face = { ...processFace(), ...surroundings };
+  const face: FrontEnd = { ...processFrontEnd(), ...surroundings };
   const guards = surroundings.stdout === undefined ? guardProcess(face, argv[0]) : undefined;
   try {
     return await runLine(argv, face);
@@ -41,13 +41,13 @@ export async function main(
   }
 }
 
-async function runLine(argv: readonly string[], face: Face): Promise<number> {
+async function runLine(argv: readonly string[], face: FrontEnd): Promise<number> {
   const [first = "help", ...words] = argv;
   const command = commandNamed(face.commands, ALIASES[first] ?? first);
   const invocation = readWords(command, words);
-  const told: Face = { ...face, json: invocation.json, data: invocation.data };
-  let line: MeshLine | undefined;
-  const reach = async (): Promise<MeshLine> => {
+  const told: FrontEnd = { ...face, json: invocation.json, data: invocation.data };
+  let line: MeshConnection | undefined;
+  const reach = async (): Promise<MeshConnection> => {
     line = await ControlClient.connect(dataFolder(told, told.data), told.env);
     return line;
   };
@@ -59,7 +59,7 @@ async function runLine(argv: readonly string[], face: Face): Promise<number> {
   }
 }
 
-function processFace(): Face {
+function processFrontEnd(): FrontEnd {
   return {
     stdin: process.stdin,
     stdout: process.stdout,
@@ -97,7 +97,7 @@ function stdinEnds(): boolean {
  * Reports uncaught errors without a stack trace, and exits normally when the reader closes the pipe. Output to a full
  * disk is dropped, except the result of a command other than `start`, which then fails.
  */
-function guardProcess(face: Face, command: string | undefined): () => void {
+function guardProcess(face: FrontEnd, command: string | undefined): () => void {
   const onError = (error: unknown): void => {
     report(face, new Error(`unexpected: ${sentenceOf(error)}`, { cause: error }));
     if (face.env.MESH_DEBUG === "1") process.stderr.write(`${(error as Error)?.stack ?? error}\n`);

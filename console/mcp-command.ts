@@ -3,8 +3,8 @@ import { systemClock } from "../platform/clock.ts";
 import { ROLE_PARAMETER } from "./attach.ts";
 import { type FaceCommand, faceCommand } from "./command/command.ts";
 import { dataFolder } from "./command/config.ts";
-import { type Face, say } from "./command/front-end.ts";
-import type { MeshLine } from "./command/line.ts";
+import { type FrontEnd, say } from "./command/front-end.ts";
+import type { MeshConnection } from "./command/line.ts";
 import { text } from "./command/values.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { loadMcpSdk, type McpSdk } from "./mcp/mcp-sdk.ts";
@@ -35,7 +35,11 @@ export const mcpCommand: FaceCommand = faceCommand({
   toJson: () => undefined,
 });
 
-async function serve(face: Face, data: string | undefined, role: Role | undefined): Promise<void> {
+async function serve(
+  face: FrontEnd,
+  data: string | undefined,
+  role: Role | undefined,
+): Promise<void> {
   const sdk = await loadMcpSdk();
   const line = await ControlClient.connect(dataFolder(face, data), face.env);
   try {
@@ -46,7 +50,7 @@ async function serve(face: Face, data: string | undefined, role: Role | undefine
   }
 }
 
-async function serveLine(face: Face, line: MeshLine, sdk: McpSdk): Promise<void> {
+async function serveLine(face: FrontEnd, line: MeshConnection, sdk: McpSdk): Promise<void> {
   const { commands, stdin, stdout } = face;
   const session = new McpSession({ line, commands, nowMs: () => systemClock.nowMs() });
   const server = await sdk.serveStreams(session, stdin, stdout, (trouble) => {

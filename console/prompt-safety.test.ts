@@ -6,7 +6,7 @@ import { assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";
 import { changesWith } from "./command/command.ts";
-import { localLine, type MeshLine, meshCommandNamed } from "./command/line.ts";
+import { localLine, type MeshConnection, meshCommandNamed } from "./command/line.ts";
 import { COMMANDS } from "./commands.ts";
 import { Repl } from "./repl.ts";
 
@@ -17,7 +17,7 @@ let cwd: string;
 let fake: FakeMesh;
 /** Every changing command that reached the mesh. */
 let changes: [string, object][];
-let line: MeshLine;
+let line: MeshConnection;
 beforeEach(() => {
   cwd = mkdtempSync(join(tmpdir(), "mesh-prompt-"));
   fake = new FakeMesh();

@@ -2,11 +2,17 @@ import { assert, describe, test } from "vitest";
 import { renderAnswer } from "./command/message.ts";
 import { box } from "./terminal/box.ts";
 import { outline } from "./terminal/outline.ts";
-import { paint } from "./terminal/style.ts";
 import { toPlain } from "./terminal/plain.ts";
 import type { Output } from "./terminal/streams.ts";
+import { paint } from "./terminal/style.ts";
 import { facts, table } from "./terminal/table.ts";
-import { cutTo, tame, tameLines, tamePage, visibleLength } from "./terminal/text-width.ts";
+import {
+  cutTo,
+  escapeControls,
+  tameLines,
+  tamePage,
+  visibleLength,
+} from "./terminal/text-width.ts";
 import { Ticker } from "./terminal/ticker.ts";
 
 const PLAIN = paint(false);
@@ -58,7 +64,7 @@ test("an outline draws its branches as tree draws folders", () => {
 
 describe("text of others", () => {
   test("shows control characters instead of obeying them, tabs apart", () => {
-    assert.equal(tame("a\x1b[2Jb\x07\x9bc\r\n\td"), "a\\x1b[2Jb\\x07\\x9bc\\x0d\\n\td");
+    assert.equal(escapeControls("a\x1b[2Jb\x07\x9bc\r\n\td"), "a\\x1b[2Jb\\x07\\x9bc\\x0d\\n\td");
   });
   test("writes no line of ours: all but its first are set in", () => {
     assert.equal(tameLines("a\nerror: b\n\n  c"), "a\n  error: b\n  \n  c");
@@ -71,7 +77,7 @@ describe("text of others", () => {
     assert.equal(tamePage(page), `${COLOUR.red("a")}\n\\x1b[2J\\x9b1mb`);
   });
   test("is not read backwards", () => {
-    assert.equal(tame("a\u202eb\u2066c\u2028d"), "a\\u202eb\\u2066c\\u2028d");
+    assert.equal(escapeControls("a\u202eb\u2066c\u2028d"), "a\\u202eb\\u2066c\\u2028d");
   });
   test("is cut by what is seen", () => {
     assert.equal(cutTo(COLOUR.red("abcdef"), 6), COLOUR.red("abcdef"));

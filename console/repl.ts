@@ -7,8 +7,8 @@ import { createInterface, type Interface } from "node:readline";
 import { type Command, changesWith } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";
-import { type Face, paintOf, print, printJson, say } from "./command/front-end.ts";
-import type { MeshLine } from "./command/line.ts";
+import { type FrontEnd, paintOf, print, printJson, say } from "./command/front-end.ts";
+import type { MeshConnection } from "./command/line.ts";
 import { type Call, isUnfinishedCall, readCall } from "./command/method-call.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { isForRepl, readTyped, type TypedLine } from "./command/typed-line.ts";
@@ -39,8 +39,8 @@ const LEAVE: readonly string[] = [".exit", "exit", "quit", ".quit"];
 export class Repl {
   /** Whether stdin is a terminal. */
   readonly interactive: boolean;
-  readonly #face: Face;
-  readonly #line: MeshLine;
+  readonly #face: FrontEnd;
+  readonly #line: MeshConnection;
   readonly #history: History;
   readonly #dialogue: Dialogue;
   /** Abort signal of the line being handled. */
@@ -58,7 +58,7 @@ export class Repl {
   #unconfirmed: string | undefined;
 
   /** `model` handles sentences that the grammar does not understand. */
-  constructor(face: Face, line: MeshLine, model?: LanguageModel) {
+  constructor(face: FrontEnd, line: MeshConnection, model?: LanguageModel) {
     this.interactive = face.stdin.isTTY === true;
     // Inside the REPL, --json and --data apply per command.
     this.#face = face;
@@ -253,8 +253,8 @@ export class Repl {
     const alone = command.needs === "mesh" && command.show !== undefined && !invocation.help;
     if (alone) this.#closeReader();
     const form: Form = this.#face.json ? "named-json" : invocation.json ? "json" : "page";
-    const reach = (): MeshLine => this.#line;
-    const told: Face = { ...this.#face, json: form !== "page" };
+    const reach = (): MeshConnection => this.#line;
+    const told: FrontEnd = { ...this.#face, json: form !== "page" };
     const onData = (data: unknown): void => {
       this.#noteStop({ command, args: invocation.args });
       this.#dialogue.noted({ command, args: invocation.args }, data);

@@ -1,13 +1,13 @@
 /** The commands of `start --run`. All are parsed before the mesh starts, then run in order. */
-import { type Face, printJson } from "./command/front-end.ts";
-import type { MeshLine } from "./command/line.ts";
+import { type FrontEnd, printJson } from "./command/front-end.ts";
+import type { MeshConnection } from "./command/line.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { readTyped, type TypedLine } from "./command/typed-line.ts";
 import { EXIT, problemOf, sentenceOf, UsageError } from "./terminal/exit.ts";
 
 /** Parses the lines. Throws UsageError for the first invalid one, so that no mesh is started in vain. */
 export function readRun(
-  { commands, json }: Pick<Face, "commands" | "json">,
+  { commands, json }: Pick<FrontEnd, "commands" | "json">,
   lines: readonly string[],
 ): TypedLine[] {
   return lines.map((line) => {
@@ -38,8 +38,8 @@ export function readRun(
  * that failed or did not run.
  */
 export async function runLines(
-  face: Face,
-  mesh: MeshLine,
+  face: FrontEnd,
+  mesh: MeshConnection,
   lines: readonly TypedLine[],
   signal: AbortSignal,
 ): Promise<number> {
@@ -51,13 +51,13 @@ export async function runLines(
 }
 
 async function runOne(
-  face: Face,
-  mesh: MeshLine,
+  face: FrontEnd,
+  mesh: MeshConnection,
   { command, invocation, words }: TypedLine,
   signal: AbortSignal,
 ): Promise<number> {
   const form: Form = face.json ? "flat-json" : invocation.json ? "json" : "page";
-  const told: Face = { ...face, json: form !== "page" };
+  const told: FrontEnd = { ...face, json: form !== "page" };
   try {
     return await perform(told, {
       ...{ command, invocation, words, form, signal },

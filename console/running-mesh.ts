@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { renderReload } from "./catalog/reload-command.ts";
-import { type Face, say } from "./command/front-end.ts";
+import { type FrontEnd, say } from "./command/front-end.ts";
 import { localLine } from "./command/line.ts";
 import { isLoopback } from "./command/listen-address.ts";
 import { meshOptions } from "./command/mesh-options.ts";
@@ -15,9 +15,9 @@ import { StopSignals } from "./command/stop-signals.ts";
 import type { TypedLine } from "./command/typed-line.ts";
 import { type Control, openControl } from "./control/control.ts";
 import { type LanguageModel, languageModel } from "./grammar/language-model.ts";
-import type { HttpFace, HttpPlan } from "./http-front-end.ts";
+import type { HttpFrontEnd, HttpPlan } from "./http-front-end.ts";
 import { allowedMakes } from "./operator/authenticator-allowlist.ts";
-import { Gate } from "./operator/authorizer.ts";
+import { Authorizer } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";
 import { Repl } from "./repl.ts";
 import { type StatusDocument, statusDocument } from "./reports/status.ts";
@@ -26,9 +26,9 @@ import type { StartOutcome } from "./start.ts";
 import { Deferred } from "./terminal/deferred.ts";
 import { ConsoleError, EXIT } from "./terminal/exit.ts";
 import { formatDuration, formatMoment, formatNumber } from "./terminal/format.ts";
-import { paint } from "./terminal/style.ts";
 import { Progress } from "./terminal/progress.ts";
-import { tame } from "./terminal/text-width.ts";
+import { paint } from "./terminal/style.ts";
+import { escapeControls } from "./terminal/text-width.ts";
 
 /** Extra time after the drain deadline for the mesh to kill what is still running. */
 const STOP_GRACE_MS = 10_000;
@@ -36,13 +36,13 @@ const STOP_GRACE_MS = 10_000;
 /** The entry points for commands, and the gate that authorizes them. */
 interface Doors {
   readonly control: Control;
-  readonly http: HttpFace | undefined;
-  readonly gate: Gate;
+  readonly http: HttpFrontEnd | undefined;
+  readonly gate: Authorizer;
 }
 
 /** One run of `start`. */
 export class RunningMesh {
-  readonly #face: Face;
+  readonly #face: FrontEnd;
   readonly #settings: Settings;
   /** The settings as environment variables, for starting a copy of this mesh. */
   readonly #variables: Variables;
@@ -62,7 +62,7 @@ export class RunningMesh {
   readonly #fresh: boolean;
 
   constructor(
-    face: Face,
+    face: FrontEnd,
     settings: Settings,
     lines: readonly TypedLine[],
     begin: {
@@ -91,7 +91,7 @@ export class RunningMesh {
     ready.promise.catch(() => {});
     const gate = this.#makeGate();
     const control = await this.#openControl(ready.promise, gate);
-    let http: HttpFace | undefined;
+    let http: HttpFrontEnd | undefined;
     try {
       // Only now does this process hold the lock on the data directory.
       gate.open();
@@ -118,22 +118,22 @@ export class RunningMesh {
   }
 
   /** Runs before the boot, so that a port in use fails fast. */
-  async #openHttp(mesh: Promise<Mesh>, gate: Gate): Promise<HttpFace | undefined> {
+  async #openHttp(mesh: Promise<Mesh>, gate: Authorizer): Promise<HttpFrontEnd | undefined> {
     if (this.#http === undefined) return undefined;
     // Load the HTTP code only when it is needed.
-    const { openHttpFace } = await import("./http-front-end.ts");
-    return openHttpFace(this.#http, this.#face.commands, mesh, gate);
+    const { openHttpFrontEnd } = await import("./http-front-end.ts");
+    return openHttpFrontEnd(this.#http, this.#face.commands, mesh, gate);
   }
 
   #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
     return { exitCode, status, seen: this.#typed, ran: this.#lines.length > 0 };
   }
 
-  #makeGate(): Gate {
+  #makeGate(): Authorizer {
     const { data, requireLogin, tokenRole, socketRole, authenticators, authenticatorRoots } =
       this.#settings;
     const isBeyond = this.#http !== undefined && !isLoopback(this.#http.address.host);
-    return new Gate({
+    return new Authorizer({
       dataDir: data,
       env: this.#face.env,
       requireLogin: requireLogin === true || isBeyond,
@@ -143,7 +143,7 @@ export class RunningMesh {
     });
   }
 
-  #openControl(mesh: Promise<Mesh>, gate: Gate): Promise<Control> {
+  #openControl(mesh: Promise<Mesh>, gate: Authorizer): Promise<Control> {
     const { data, sectors, clusters, agents } = this.#settings;
     const { env, commands } = this.#face;
     const workers = Math.min(this.#settings.workers ?? availableParallelism(), sectors);
@@ -269,7 +269,7 @@ export class RunningMesh {
     }
   }
 
-  async #runLines(mesh: Mesh, gate: Gate, signal: AbortSignal): Promise<void> {
+  async #runLines(mesh: Mesh, gate: Authorizer, signal: AbortSignal): Promise<void> {
     if (this.#lines.length === 0) return;
     const line = localLine(mesh, this.#face.commands, { gate, caller: ownerOf("run") });
     this.#failed = await runLines(this.#face, line, this.#lines, signal);
@@ -311,9 +311,11 @@ export class RunningMesh {
       mesh.on("threat", ({ id, kind, subject, state, responses }) => {
         const done = responses.at(-1);
         const what = state === "open" ? (done ?? "found") : state;
-        tell(`${id}: ${kind} of ${tame(subject)}: ${tame(what)}`);
+        tell(`${id}: ${kind} of ${escapeControls(subject)}: ${escapeControls(what)}`);
       }),
-      mesh.on("workerLost", ({ worker, reason }) => tell(`${worker} lost: ${tame(reason)}`)),
+      mesh.on("workerLost", ({ worker, reason }) =>
+        tell(`${worker} lost: ${escapeControls(reason)}`),
+      ),
       mesh.on("workerBack", ({ worker, afterMs, redelivered }) => {
         tell(
           `${worker} back after ${formatDuration(afterMs)}, ` +

@@ -57,7 +57,7 @@ export async function serveMesh(mesh: Mesh, options: ServeOptions = {}): Promise
   if (isBeyond && tls === undefined)
     throw new InvalidOptionError("host", host, "an address of this machine, or tls beside it");
   // Import lazily, so that programs that never serve a mesh do not load the server.
-  const [{ COMMANDS }, { HttpServer }, { randomToken }, { Gate }] = await Promise.all([
+  const [{ COMMANDS }, { HttpServer }, { randomToken }, { Authorizer }] = await Promise.all([
     import("./commands.ts"),
     import("./http-server.ts"),
     import("./http/http-token.ts"),
@@ -71,7 +71,7 @@ export async function serveMesh(mesh: Mesh, options: ServeOptions = {}): Promise
     commands: COMMANDS.filter(({ name }) => name !== "operators" && name !== "sessions"),
     mesh: Promise.resolve(mesh),
     // This gate keeps its audit log in memory only.
-    gate: new Gate({ tokenRole: options.tokenRole ?? (isBeyond ? "observe" : "admin") }),
+    gate: new Authorizer({ tokenRole: options.tokenRole ?? (isBeyond ? "observe" : "admin") }),
     ...(tls !== undefined && {
       tls: { cert: Buffer.from(tls.cert), key: Buffer.from(tls.key), renewed: () => undefined },
     }),

@@ -5,7 +5,7 @@ import { readCut } from "../persistence/freeze/cut-file.ts";
 import { reserveFor } from "../runtime/config/reserve.ts";
 import { type FaceCommand, faceCommand, type Parameter } from "./command/command.ts";
 import { type Config, readConfig } from "./command/config.ts";
-import type { Face } from "./command/front-end.ts";
+import type { FrontEnd } from "./command/front-end.ts";
 import { isLoopback, type ListenAddress, writeAddress } from "./command/listen-address.ts";
 import { flagOf, NOT_SHARED, SETTINGS, type Settings } from "./command/settings.ts";
 import { flag, lines, text } from "./command/values.ts";
@@ -64,7 +64,10 @@ export const startCommand: FaceCommand = faceCommand({
   exitCode: ({ exitCode }) => exitCode,
 });
 
-async function start(face: Face, args: Readonly<Record<string, unknown>>): Promise<StartOutcome> {
+async function start(
+  face: FrontEnd,
+  args: Readonly<Record<string, unknown>>,
+): Promise<StartOutcome> {
   const { config: file, noRepl, noHttp, fresh, beside, run = [], ...flags } = args;
   const typed = readRun(face, run as readonly string[]);
   const config = readConfig({

@@ -1,19 +1,19 @@
 import { assert, beforeEach, describe, test } from "vitest";
 import type { GrowResult } from "../api/mesh/scale-api.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
-import { localLine, type MeshLine } from "./command/line.ts";
+import { localLine, type MeshConnection } from "./command/line.ts";
 import { COMMANDS } from "./commands.ts";
-import { Gate } from "./operator/authorizer.ts";
+import { Authorizer } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 
 let fake: FakeMesh;
-let gate: Gate;
-let line: MeshLine;
+let gate: Authorizer;
+let line: MeshConnection;
 beforeEach(() => {
   fake = new FakeMesh();
-  gate = new Gate();
+  gate = new Authorizer();
   line = localLine(fake.mesh, COMMANDS, { gate, caller: ownerOf("repl") });
 });
 

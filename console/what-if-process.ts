@@ -1,7 +1,7 @@
-/** Child process for `what-if`: reads a {@link RehearsalTask} from stdin and writes JSON lines to stdout. */
+/** Child process for `what-if`: reads a {@link WhatIfTask} from stdin and writes JSON lines to stdout. */
 import { FAULT_PROFILES } from "../simulator/faults.ts";
-import { type OperableMesh, rehearse } from "../simulator/what-if.ts";
-import type { RehearsalLine, RehearsalTask } from "./catalog/what-if-run.ts";
+import { type OperableMesh, simulateWhatIf } from "../simulator/what-if.ts";
+import type { WhatIfLine, WhatIfTask } from "./catalog/what-if-run.ts";
 import { readTyped } from "./command/typed-line.ts";
 import { COMMANDS } from "./commands.ts";
 import type { OperationDocument } from "./reports/operation-report.ts";
@@ -11,22 +11,22 @@ import { toPlain } from "./terminal/plain.ts";
 /** Virtual time between progress lines, ms. */
 const TOLD_EVERY_MS = 10_000;
 
-function say(line: RehearsalLine): void {
+function say(line: WhatIfLine): void {
   process.stdout.write(`${JSON.stringify(toPlain(line))}\n`);
 }
 
-async function taskOf(input: AsyncIterable<Uint8Array>): Promise<RehearsalTask> {
+async function taskOf(input: AsyncIterable<Uint8Array>): Promise<WhatIfTask> {
   const parts: Uint8Array[] = [];
   for await (const part of input) parts.push(part);
-  return JSON.parse(Buffer.concat(parts).toString()) as RehearsalTask;
+  return JSON.parse(Buffer.concat(parts).toString()) as WhatIfTask;
 }
 
-async function tryOut({ line, picture, ...task }: RehearsalTask): Promise<RehearsalLine> {
+async function tryOut({ line, picture, ...task }: WhatIfTask): Promise<WhatIfLine> {
   const { command, invocation } = readTyped(COMMANDS, line);
   if (command.needs !== "mesh") throw new Error(`${command.name} needs no mesh`);
   let last: OperationDocument | undefined;
   let toldMs = 0;
-  const outcome = await rehearse({
+  const outcome = await simulateWhatIf({
     ...task,
     picture,
     faults: FAULT_PROFILES.find(({ name }) => name === task.faults) ?? FAULT_PROFILES[0],

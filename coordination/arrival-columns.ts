@@ -74,14 +74,14 @@ export const MEMBER_LEVELS = 64;
 export const CLASS_FLOATS: number = MEMBER_LEVEL + MEMBER_LEVELS;
 
 export const CLASSES = 6;
-const AGENTS_A_CLUSTER = 30;
+const AGENTS_PER_CLUSTER = 30;
 
 /** Bytes of one agent's own state. */
 export const ARRIVAL_BYTES_PER_AGENT: number = FLOATS * 4 + SHORTS * 2 + SAMPLE * 2;
 
 /** Number of cluster slots for `agents` agents: one per class in each cluster. */
 export function clusterSlots(agents: number): number {
-  return Math.ceil(agents / AGENTS_A_CLUSTER) * CLASSES;
+  return Math.ceil(agents / AGENTS_PER_CLUSTER) * CLASSES;
 }
 
 /** Bytes of the whole state. */

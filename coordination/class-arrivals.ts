@@ -313,8 +313,8 @@ function moveQueueCost(
 }
 
 /** Weight knots per unit of ln weight. Coarse knots capture the trend, fine ones local differences. */
-const KNOTS_A_LN = 4;
-const DETAILS_A_LN = 32;
+const KNOTS_PER_LN = 4;
+const DETAILS_PER_LN = 32;
 const WEIGHT_STEP = 1 / 16;
 const DETAIL_STEP = 1 / 10;
 /** Costs decay slightly, so that the level absorbs what all weights share. Otherwise the two could drift apart. */
@@ -331,8 +331,8 @@ function weightKnot(ln: number, knots: number, apart: number): number {
 export function weightCost(classes: Float32Array, classIndex: number, ln: number): number {
   const own = classIndex * CLASS_FLOATS;
   return (
-    knotted(classes, own + WEIGHT_COST, weightKnot(ln, WEIGHT_KNOTS, KNOTS_A_LN)) +
-    knotted(classes, own + WEIGHT_DETAIL, weightKnot(ln, DETAIL_KNOTS, DETAILS_A_LN))
+    knotted(classes, own + WEIGHT_COST, weightKnot(ln, WEIGHT_KNOTS, KNOTS_PER_LN)) +
+    knotted(classes, own + WEIGHT_DETAIL, weightKnot(ln, DETAIL_KNOTS, DETAILS_PER_LN))
   );
 }
 
@@ -353,13 +353,13 @@ export function observeWeight(
   moveKnots(
     classes,
     own + WEIGHT_COST,
-    weightKnot(ln, WEIGHT_KNOTS, KNOTS_A_LN),
+    weightKnot(ln, WEIGHT_KNOTS, KNOTS_PER_LN),
     off * WEIGHT_STEP,
   );
   moveKnots(
     classes,
     own + WEIGHT_DETAIL,
-    weightKnot(ln, DETAIL_KNOTS, DETAILS_A_LN),
+    weightKnot(ln, DETAIL_KNOTS, DETAILS_PER_LN),
     off * DETAIL_STEP,
   );
 }

@@ -46,6 +46,8 @@ export type { ArrivalErrors, KpiSet, RecoveryTimes } from "./kpi-period.ts";
 export {
   KpiBook,
   type KpiBookOptions,
+  KpiStats,
+  type KpiStatsOptions,
   type Kpis,
   type OperationKpis,
   type PeriodKpis,

@@ -105,7 +105,7 @@ export class KpiPeriod {
   readonly #counts = Object.fromEntries(COUNTS.map((name) => [name, 0])) as Counts;
   #measuredMs = 0;
   #availableMs = 0;
-  /** The owning `KpiBook`'s version at this period's last change. */
+  /** The owning `KpiStats`'s version at this period's last change. */
   version = 0;
   // A histogram is large, and most hours have no cascade.
   #errors: Histogram | undefined;

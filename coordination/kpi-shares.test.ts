@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { KpiShares } from "./kpi-shares.ts";
-import { KpiBook } from "./kpis.ts";
+import { KpiStats } from "./kpis.ts";
 import type { OperationRecord } from "./operation-record.ts";
 
 const HOUR_MS = 3_600_000;
@@ -14,8 +14,8 @@ function cascade(endedMs: number, hits: number, quorumMs: number): OperationReco
 }
 
 /** Two nodes' books, and the one that would have been told all of it. */
-function books(): { own: KpiBook; other: KpiBook; whole: KpiBook } {
-  const [own, other, whole] = [new KpiBook(), new KpiBook(), new KpiBook()];
+function books(): { own: KpiStats; other: KpiStats; whole: KpiStats } {
+  const [own, other, whole] = [new KpiStats(), new KpiStats(), new KpiStats()];
   for (const [book, hour, hits, quorumMs] of [
     [own, 0, 9, 100],
     [other, 1, 5, 700],
@@ -59,7 +59,7 @@ test("what is told in small parts, as it changes, comes to the same", () => {
 });
 
 test("the availability is that of the one that has measured longest, for all measure one mesh", () => {
-  const [own, other] = [new KpiBook(), new KpiBook()];
+  const [own, other] = [new KpiStats(), new KpiStats()];
   for (let minute = 0; minute <= 10; minute++)
     other.sampleAvailability(NOON + minute * 60_000, minute < 5 ? 1 : 0);
   for (let minute = 8; minute <= 10; minute++) own.sampleAvailability(NOON + minute * 60_000, 0);

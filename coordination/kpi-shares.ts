@@ -2,10 +2,10 @@
 import { KpiPeriod, type KpiPeriodJson } from "./kpi-period.ts";
 import { DAYS, HOURS, type Kpis, MINUTES, type OperationKpis, type PeriodKpis } from "./kpis.ts";
 
-/** The period lengths that a `KpiBook` keeps: its whole lifetime, minutes, hours and days. */
+/** The period lengths that a `KpiStats` keeps: its whole lifetime, minutes, hours and days. */
 export type KpiSpan = "all" | "minute" | "hour" | "day";
 
-/** The counters of one period in a `KpiBook`. */
+/** The counters of one period in a `KpiStats`. */
 export interface SpanTally {
   readonly span: KpiSpan;
   /** The period's start, ms of the mesh clock; 0 for `all`. */
@@ -13,7 +13,7 @@ export interface SpanTally {
   readonly tally: KpiPeriodJson;
 }
 
-/** The changes in a `KpiBook` since a given version. */
+/** The changes in a `KpiStats` since a given version. */
 export interface KpiChanges {
   readonly spans: readonly SpanTally[];
   /** Operations that ended since then, oldest first. */

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { KpiBook, type Kpis } from "./kpis.ts";
+import { KpiStats, type Kpis } from "./kpis.ts";
 import type { OperationRecord } from "./operation-record.ts";
 
 const HOUR_MS = 3_600_000;
@@ -23,9 +23,9 @@ function operation(changes: Partial<OperationRecord> = {}): OperationRecord {
   };
 }
 
-let book: KpiBook;
+let book: KpiStats;
 beforeEach(() => {
-  book = new KpiBook();
+  book = new KpiStats();
 });
 
 const INDICATORS = [
@@ -121,7 +121,7 @@ describe("operations", () => {
   });
 
   test("are listed one by one, newest first, the last so many", () => {
-    book = new KpiBook({ operations: 2 });
+    book = new KpiStats({ operations: 2 });
     for (const elapsedMs of [1, 2, 3]) book.addOperation(operation({ elapsedMs }), [elapsedMs]);
     const { operations, coordinationSuccessRate } = book.kpis(NOON);
     expect(operations.map((entry) => entry.elapsedMs)).toEqual([3, 2]);
@@ -183,7 +183,7 @@ describe("availability", () => {
   });
 
   test("time in which nobody looked has not been measured", () => {
-    book = new KpiBook({ sampleHoldsMs: 5000 });
+    book = new KpiStats({ sampleHoldsMs: 5000 });
     book.sampleAvailability(NOON, 1);
     book.sampleAvailability(NOON + 10 * HOUR_MS, 0);
     expect(book.kpis(NOON).meshAvailability).toMatchObject({ value: 1, count: 5000 });

@@ -53,8 +53,8 @@ export interface ArrivalErrorCounts {
   readonly below: readonly number[];
 }
 
-/** Limits of a {@link KpiBook}. */
-export interface KpiBookOptions {
+/** Limits of a {@link KpiStats}. */
+export interface KpiStatsOptions {
   /** Recent operations listed individually, 0–10,000. Default 100. */
   readonly operations?: number;
   /**
@@ -65,7 +65,7 @@ export interface KpiBookOptions {
 }
 
 /** Stores the indicators in bounded memory: about 20 kB for each minute, hour and day that has cascades. */
-export class KpiBook {
+export class KpiStats {
   readonly #overall = new KpiPeriod();
   readonly #minutes = new TimeSlots(MINUTE_MS, MINUTES, () => new KpiPeriod());
   readonly #hours = new TimeSlots(HOUR_MS, HOURS, () => new KpiPeriod());
@@ -79,7 +79,7 @@ export class KpiBook {
   /** Increases with each change. */
   #version = 0;
 
-  constructor(options: KpiBookOptions = {}) {
+  constructor(options: KpiStatsOptions = {}) {
     this.#maxOperations = wholeNumber("operations", options.operations ?? 100, 0, 10_000);
     this.#sampleHoldsMs = wholeNumber("sampleHoldsMs", options.sampleHoldsMs ?? 60_000, 1, DAY_MS);
   }
@@ -196,3 +196,11 @@ function withoutVersion({ version, ...kpis }: OperationKpis & { version: number 
 function periodKpis(slot: { readonly fromMs: number; readonly value: KpiPeriod }): PeriodKpis {
   return { fromMs: slot.fromMs, ...slot.value.kpis() };
 }
+
+/** @deprecated Use {@link KpiStats}. */
+export const KpiBook: typeof KpiStats = KpiStats;
+/** @deprecated Use {@link KpiStats}. */
+export type KpiBook = KpiStats;
+
+/** @deprecated Use {@link KpiStatsOptions}. */
+export type KpiBookOptions = KpiStatsOptions;

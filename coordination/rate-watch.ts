@@ -22,7 +22,7 @@ export const RATE_SETTINGS: RateSettings = Object.freeze({
 });
 
 /** Weight of one second in the usual rate, which adapts within about five minutes. */
-const LEARNED_A_S = 1 / 300;
+const LEARNED_PER_S = 1 / 300;
 
 /** The state of a flood at one check. */
 export interface RateNews {
@@ -92,7 +92,7 @@ export class RateWatch {
       this.#quietSinceMs = nowMs;
       return { state: "begins", ...news };
     }
-    const learned = 1 - (1 - LEARNED_A_S) ** Math.min(seconds, 3600);
+    const learned = 1 - (1 - LEARNED_PER_S) ** Math.min(seconds, 3600);
     this.#usual = Math.max(leastUsual, this.#usual + (rate - this.#usual) * learned);
     return undefined;
   }

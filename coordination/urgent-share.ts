@@ -5,7 +5,7 @@
  */
 
 /** Most priority-3 messages that an agent may send per second. */
-export const URGENT_A_SECOND = 100;
+export const URGENT_PER_SECOND = 100;
 
 /** Counts per sender in one-second windows, each starting at a message. Allocates nothing after construction. */
 export class UrgentShare {
@@ -23,7 +23,7 @@ export class UrgentShare {
       this.#sent.fill(0);
       this.#endsMs = nowMs + 1000;
     }
-    if (this.#sent[sender] >= URGENT_A_SECOND) return false;
+    if (this.#sent[sender] >= URGENT_PER_SECOND) return false;
     this.#sent[sender]++;
     return true;
   }

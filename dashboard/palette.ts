@@ -28,7 +28,7 @@ export interface Palette {
 type Rgb = readonly [red: number, green: number, blue: number];
 
 /** Each step of the impedance byte is 4 points. An agent above 800 points counts as slow. */
-const POINTS_A_STEP = 4;
+const POINTS_PER_STEP = 4;
 const SLOW_STEP = 200;
 const HIGHEST_STEP = 250;
 const NOT_UP = 255;
@@ -140,7 +140,7 @@ function impedancePalette(theme: Theme): Palette {
     nameOf: (byte) => {
       if (byte === NOT_UP) return "not up";
       if (byte === VACANT) return "vacant";
-      return byte >= HIGHEST_STEP ? "impedance 1,000" : `impedance ${byte * POINTS_A_STEP}`;
+      return byte >= HIGHEST_STEP ? "impedance 1,000" : `impedance ${byte * POINTS_PER_STEP}`;
     },
   };
 }

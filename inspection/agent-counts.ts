@@ -1,3 +1,4 @@
+import type { AgentCounts } from "../api/mesh/live-api.ts";
 import {
   ACTIVE,
   DEGRADED,
@@ -7,7 +8,6 @@ import {
 } from "../coordination/agent-state.ts";
 import { FLAG_DEGRADED } from "../coordination/registry.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../coordination/routes.ts";
-import type { AgentCounts } from "../api/mesh/live-api.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Counts the agents of the rows [from, to). */

@@ -1,3 +1,7 @@
+import { childStampAt } from "../actors/messaging/child-stamp.ts";
+import { DEAD_LETTER_REASONS, STORED_LETTER } from "../actors/messaging/dead-letter-code.ts";
+import type { CutDeadLetter } from "../api/mesh/cut.ts";
+import type { DeadLetter, DeadLetterReason, DeadLetters } from "../api/mesh/mesh-api.ts";
 import { addressOf } from "../coordination/address.ts";
 import { refWithTag } from "../coordination/child-ref.ts";
 import type { Topology } from "../coordination/topology.ts";
@@ -13,10 +17,6 @@ import {
   frameFlags,
   framePriority,
 } from "../mailbox/frame.ts";
-import type { CutDeadLetter } from "../api/mesh/cut.ts";
-import type { DeadLetter, DeadLetterReason, DeadLetters } from "../api/mesh/mesh-api.ts";
-import { childStampAt } from "../actors/messaging/child-stamp.ts";
-import { DEAD_LETTER_REASONS, STORED_LETTER } from "../actors/messaging/dead-letter-code.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
 /** Non-durable letters kept for listing and replay; older ones are only counted. */
@@ -51,7 +51,7 @@ export interface DeadLetterHost {
 }
 
 /** Stores undeliverable messages with the reason. It keeps the durable ones and the latest others, and counts all. */
-export class DeadLetterOffice implements DeadLetters {
+export class DeadLetterStore implements DeadLetters {
   readonly #host: DeadLetterHost;
   #letters: DeadLetter[] = [];
   readonly #stored = new StoredLetters((record) => {

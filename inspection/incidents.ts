@@ -4,7 +4,7 @@ import type { Incident } from "../api/mesh/incident-api.ts";
 /** Incidents kept for `inspect`. */
 const KEPT = 5000;
 /** Incidents logged individually per second; the rest are counted in one line. */
-const LINES_A_SECOND = 200;
+const LINES_PER_SECOND = 200;
 
 /** Failures and their supervisors' decisions. Each is logged, listed and emitted to listeners. */
 export class Incidents {
@@ -56,16 +56,16 @@ export class Incidents {
   #write(incident: Incident): void {
     const second = Math.floor(incident.atMs / 1000);
     if (second !== this.#secondMs) {
-      if (this.#lines > LINES_A_SECOND) {
+      if (this.#lines > LINES_PER_SECOND) {
         this.#log.warn(
-          { more: this.#lines - LINES_A_SECOND },
+          { more: this.#lines - LINES_PER_SECOND },
           "more incidents in the same second; see `inspect`",
         );
       }
       this.#secondMs = second;
       this.#lines = 0;
     }
-    if (++this.#lines > LINES_A_SECOND) return;
+    if (++this.#lines > LINES_PER_SECOND) return;
     const { subject, error, decision, delayMs, exception } = incident;
     const fields = { subject, decision, delayMs, error, ...(exception && { exception }) };
     if (decision === "continue")

@@ -1,8 +1,8 @@
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
+import type { Hop, Trace, Traces } from "../api/mesh/trace-api.ts";
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import { kindOf } from "../coordination/topology.ts";
 import type { TracedMessage } from "../mailbox/message-trace.ts";
-import type { Hop, Trace, Traces } from "../api/mesh/trace-api.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { findMessage, isOutside, messageIdOf } from "../thread/message-id.ts";
 import { walkCauses } from "./causal-walk.ts";

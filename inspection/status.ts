@@ -1,4 +1,6 @@
 import type { Clock } from "../api/actor/ports.ts";
+import type { Incident } from "../api/mesh/incident-api.ts";
+import type { AgentFilter, Inspection, MeshStatus, WorkerStatus } from "../api/mesh/mesh-api.ts";
 import { addressOf } from "../coordination/address.ts";
 import { type AgentImpedance, readRow, totalDelayOf } from "../coordination/agent-impedance.ts";
 import { ACTIVE, DEGRADED, operationalState } from "../coordination/agent-state.ts";
@@ -11,6 +13,7 @@ import {
   readSectorSummary,
 } from "../coordination/summary.ts";
 import { clusterOf, kindOf, sectorOf, type Topology } from "../coordination/topology.ts";
+import { readCounts } from "../mailbox/cycle-counters.ts";
 import { controlDoublesOf, controlOf } from "../mailbox/lanes.ts";
 import {
   CONTROL_CURRENT,
@@ -23,9 +26,6 @@ import {
   Count,
   ThreadState,
 } from "../mailbox/layout.ts";
-import { readCounts } from "../mailbox/cycle-counters.ts";
-import type { Incident } from "../api/mesh/incident-api.ts";
-import type { AgentFilter, Inspection, MeshStatus, WorkerStatus } from "../api/mesh/mesh-api.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
 import { countAgents } from "./agent-counts.ts";
 

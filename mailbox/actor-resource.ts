@@ -14,7 +14,7 @@ import { SLOT_FRAME, SlotState } from "./layout.ts";
 import { FULL } from "./ring.ts";
 
 /** An agent's pending timer. */
-export interface TimerBelonging {
+export interface TimerResource {
   readonly kind: "timer";
   readonly agent: number;
   /** Time until it fires, ms; negative if overdue. */
@@ -26,7 +26,7 @@ export interface TimerBelonging {
 }
 
 /** A child that an agent has spawned, and where to load its behavior from. */
-export interface ChildBelonging {
+export interface ChildResource {
   readonly kind: "child";
   readonly child: number;
   readonly parent: number;
@@ -37,7 +37,7 @@ export interface ChildBelonging {
 }
 
 /** A death watch: `watcher` is signalled when `watched` ends. */
-export interface WatchBelonging {
+export interface WatchResource {
   readonly kind: "watch";
   readonly watcher: number;
   readonly watched: number;
@@ -48,7 +48,7 @@ export interface WatchBelonging {
  * message is not sent again. A message's turn is identified by the message's `sequence` and `createdMs`. For an
  * operation's turn, `sequence` is the number of the first attempt (negative for `act`) and `createdMs` is 0.
  */
-export interface SentBelonging {
+export interface SentResource {
   readonly kind: "sent";
   readonly agent: number;
   /** Number of earlier sends in the turn. */
@@ -65,10 +65,10 @@ export interface SentBelonging {
  * send stays there until its turn ends. The slot's frame holds the kind (`type`), the owner (`target`), the other party
  * (`source`) and, for a timer, the time left (`release`) and the period (`deadline`).
  */
-export type Belonging = TimerBelonging | ChildBelonging | WatchBelonging | SentBelonging;
+export type ActorResource = TimerResource | ChildResource | WatchResource | SentResource;
 
 /** A resource flattened to numbers and bytes, with the same fields for every kind. */
-export interface BelongingRow {
+export interface ResourceRow {
   readonly kind: number;
   readonly whose: number;
   readonly withWhom: number;
@@ -83,7 +83,7 @@ const NOTHING = new Uint8Array(0);
 const BLANK = { module: 0, leftMs: 0, periodMs: 0, bytes: NOTHING };
 
 /** Flattens a resource to a row. */
-export function rowOf(belonging: Belonging): BelongingRow {
+export function rowOf(belonging: ActorResource): ResourceRow {
   switch (belonging.kind) {
     case "timer": {
       const { agent, leftMs, periodMs, bytes } = belonging;
@@ -110,7 +110,7 @@ export function rowOf(belonging: Belonging): BelongingRow {
 }
 
 /** The inverse of {@link rowOf}; undefined for an unknown kind or malformed bytes. */
-export function belongingOf(row: BelongingRow): Belonging | undefined {
+export function resourceOf(row: ResourceRow): ActorResource | undefined {
   const { whose, withWhom, module, leftMs, periodMs, bytes } = row;
   switch (row.kind) {
     case Kind.TIMER:
@@ -133,7 +133,7 @@ export function belongingOf(row: BelongingRow): Belonging | undefined {
 }
 
 /** Stores a resource in custody as of `cycle` (0: immediately). Returns its slot, or FULL. */
-export function keepBelonging(custody: Custody, belonging: Belonging, cycle: number): number {
+export function keepResource(custody: Custody, belonging: ActorResource, cycle: number): number {
   const { kind, whose, withWhom, module, leftMs, periodMs, bytes } = rowOf(belonging);
   const slot = custody.allocate(FRAME_BYTES + bytes.length, true);
   if (slot === FULL) return FULL;
@@ -152,11 +152,11 @@ export function keepBelonging(custody: Custody, belonging: Belonging, cycle: num
   return slot;
 }
 
-/** Reads the resource that {@link keepBelonging} stored in a slot. Throws if the slot holds none. */
-export function belongingIn({ words, doubles, bytes }: Custody, slot: number): Belonging {
+/** Reads the resource that {@link keepResource} stored in a slot. Throws if the slot holds none. */
+export function resourceIn({ words, doubles, bytes }: Custody, slot: number): ActorResource {
   const at = slot + SLOT_FRAME;
   const from = (at + FRAME_DATA) * 4;
-  const belonging = belongingOf({
+  const belonging = resourceOf({
     kind: words[at + FRAME_TYPE],
     whose: words[at + FRAME_TARGET],
     withWhom: words[at + FRAME_SOURCE],
@@ -169,3 +169,6 @@ export function belongingIn({ words, doubles, bytes }: Custody, slot: number): B
     throw new Error(`slot ${slot} holds no belonging: kind ${words[at + FRAME_TYPE]}`);
   return belonging;
 }
+
+/** @deprecated Use {@link ActorResource}. */
+export type Belonging = ActorResource;

@@ -3,7 +3,7 @@
  * place of the message as one msgpack extension, so the parts stay together in custody, the journal, frozen files and
  * dead letters.
  */
-export class EnclosedMessage {
+export class AuthorizedMessage {
   /** Names of the capabilities that the handler must have; may be empty. */
   readonly requires: readonly string[];
   /** The capability token (`trust/crypto/token-chain.ts`), if any. */
@@ -18,7 +18,7 @@ export class EnclosedMessage {
 
   /** Unwraps an enclosed message; returns any other value unchanged. */
   static contentOf(value: unknown): unknown {
-    return value instanceof EnclosedMessage ? value.message : value;
+    return value instanceof AuthorizedMessage ? value.message : value;
   }
 }
 
@@ -26,15 +26,15 @@ export class EnclosedMessage {
 export const ENCLOSED_EXTENSION = 64;
 
 /** The list that is encoded for an enclosed message. */
-export function enclosedParts({ requires, token, message }: EnclosedMessage): unknown[] {
+export function enclosedParts({ requires, token, message }: AuthorizedMessage): unknown[] {
   return [requires, token ?? null, message];
 }
 
 /** The inverse of {@link enclosedParts}. Throws RangeError if malformed, since the bytes may be untrusted. */
-export function enclosedOf(parts: unknown): EnclosedMessage {
+export function enclosedOf(parts: unknown): AuthorizedMessage {
   const [requires, token, message] = Array.isArray(parts) ? parts : [];
   const isList = Array.isArray(requires) && requires.every((name) => typeof name === "string");
   if (isList && (token === null || token instanceof Uint8Array))
-    return new EnclosedMessage(requires, token ?? undefined, message);
+    return new AuthorizedMessage(requires, token ?? undefined, message);
   throw new RangeError("enclosed message: expected names, a token and a message, got others");
 }

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { CycleCounters, readCounts } from "./cycle-counters.ts";
 import {
   CONTROL_COMMITTED_F64,
   CONTROL_COUNTS_F64,
@@ -7,7 +8,6 @@ import {
   COUNT_COUNT,
   COUNTS_STRIDE,
 } from "./layout.ts";
-import { Ledger, readCounts } from "./cycle-counters.ts";
 
 function newControl(): Float64Array {
   return new Float64Array(CONTROL_WORDS / 2);
@@ -17,7 +17,7 @@ test("the successor of a thread that died anywhere counts on from the last commi
   fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 12 }), fc.nat(COUNT_COUNT), (cycles, partly) => {
       const control = newControl();
-      let ledger = new Ledger(control);
+      let ledger = new CycleCounters(control);
       expect(ledger.committed).toBe(0);
       let total = 0;
       for (const [i, count] of cycles.entries()) {
@@ -26,13 +26,13 @@ test("the successor of a thread that died anywhere counts on from the last commi
         if (i % 3 === 2) {
           const at = CONTROL_COUNTS_F64 + (ledger.cycle % 2) * COUNTS_STRIDE;
           for (let place = 0; place < partly; place++) control[at + place] = ledger.counts[place];
-          ledger = new Ledger(control);
+          ledger = new CycleCounters(control);
         } else {
           ledger.prepare();
           ledger.commit();
           total += count;
         }
-        expect([...new Ledger(control).counts]).toEqual(Array(COUNT_COUNT).fill(total));
+        expect([...new CycleCounters(control).counts]).toEqual(Array(COUNT_COUNT).fill(total));
         expect(ledger.committed).toBe(control[CONTROL_COMMITTED_F64]);
       }
     }),
@@ -42,7 +42,7 @@ test("the successor of a thread that died anywhere counts on from the last commi
 test("a reader that is overtaken by commits never holds the counts of two cycles", () => {
   for (let at = 0; at < 40; at++) {
     const control = newControl();
-    const ledger = new Ledger(control);
+    const ledger = new CycleCounters(control);
     const commitOne = (): void => {
       ledger.counts.fill(ledger.cycle);
       ledger.prepare();

@@ -10,7 +10,7 @@ import {
  * A thread's counters and cycle number. The single store in {@link commit} commits the counters together with
  * everything that the cycle stamped in custody.
  */
-export class Ledger {
+export class CycleCounters {
   /** Counters including the open cycle, indexed by {@link Count}. */
   readonly counts: Float64Array = new Float64Array(COUNT_COUNT);
   /** The open cycle: the one after the last committed. */

@@ -2,8 +2,8 @@
 import { createRequire } from "node:module";
 import type { Options, Packr } from "msgpackr";
 import {
+  AuthorizedMessage,
   ENCLOSED_EXTENSION,
-  EnclosedMessage,
   enclosedOf,
   enclosedParts,
 } from "./authorized-message.ts";
@@ -33,7 +33,7 @@ function loadMsgpackr(): Msgpackr {
   if (hosts === undefined) delete load.cache[path];
   else load.cache[path] = hosts;
   own.addExtension({
-    Class: EnclosedMessage,
+    Class: AuthorizedMessage,
     type: ENCLOSED_EXTENSION,
     write: enclosedParts,
     read: enclosedOf,

@@ -20,7 +20,7 @@ import {
 import type { FrameMemory } from "./ring.ts";
 
 /** A message's sender, sequence number and creation time at its origin. The same on every node. */
-export type FirstName = readonly [source: number, sequence: number, createdMs: number];
+export type OriginId = readonly [source: number, sequence: number, createdMs: number];
 
 export const FIRST_NAME_BYTES = 24;
 
@@ -28,7 +28,7 @@ const written = new Float64Array(3);
 const writtenBytes = new Uint8Array(written.buffer);
 
 /** Encodes an origin id for the end of a frame. The result is valid until the next call. */
-export function bytesOfFirstName([source, sequence, createdMs]: FirstName): Uint8Array {
+export function bytesOfFirstName([source, sequence, createdMs]: OriginId): Uint8Array {
   written[0] = source;
   written[1] = sequence;
   written[2] = createdMs;
@@ -45,20 +45,20 @@ export function bytesOfOwnName({ words, doubles }: FrameMemory, word: number): U
 }
 
 /** The inverse of {@link bytesOfFirstName}. */
-export function firstNameOf(bytes: Uint8Array): FirstName {
+export function firstNameOf(bytes: Uint8Array): OriginId {
   const [source, sequence, createdMs] = new Float64Array(bytes.slice().buffer);
   return [source, sequence, createdMs];
 }
 
 /** The origin id stored in the frame at `word`; undefined for a locally created message. */
-export function broughtNameAt({ words, bytes }: FrameMemory, word: number): FirstName | undefined {
+export function broughtNameAt({ words, bytes }: FrameMemory, word: number): OriginId | undefined {
   if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.NAMED) === 0) return undefined;
   const end = word * 4 + words[word + FRAME_LENGTH];
   return firstNameOf(bytes.subarray(end - FIRST_NAME_BYTES, end));
 }
 
 /** The origin id of the message in the frame at `word`, whether local or remote. */
-export function firstNameAt(memory: FrameMemory, word: number): FirstName {
+export function firstNameAt(memory: FrameMemory, word: number): OriginId {
   const { words, doubles } = memory;
   const at = word >>> 1;
   return (

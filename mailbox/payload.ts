@@ -1,5 +1,4 @@
 import { copyBytes, copyWords, type WordMemory } from "./copy.ts";
-import { DescribedReader, WrittenKinds } from "./self-describing-codec.ts";
 import {
   createPackr,
   forgetKeys,
@@ -10,6 +9,7 @@ import {
   REUSE_BUFFER_MODE,
 } from "./msgpack.ts";
 import { PlainCheck } from "./plain-values.ts";
+import { DescribedReader, WrittenKinds } from "./self-describing-codec.ts";
 import { fitsTable, MAX_SHAPES, type Shape, type ShapeTable } from "./shapes.ts";
 import { forgetShared } from "./tagged-values.ts";
 import { type ValuePolicy, ValueRewriter } from "./value-rewriter.ts";

@@ -3,8 +3,7 @@
  * They are stored in the frame between the payload and the origin id (`origin-id.ts`), so that the repeated turn does
  * not send those messages again.
  */
-import type { SentBelonging } from "./actor-resource.ts";
-import { FIRST_NAME_BYTES } from "./origin-id.ts";
+import type { SentResource } from "./actor-resource.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DATA,
@@ -16,6 +15,7 @@ import {
   FrameFlag,
   frameFlags,
 } from "./frame.ts";
+import { FIRST_NAME_BYTES } from "./origin-id.ts";
 import type { FrameMemory } from "./ring.ts";
 
 /** Most sends of one turn that are passed to the next node. A long payload lowers this, down to `LEAST_SENDS`. */
@@ -39,7 +39,7 @@ export function broughtSendsAt({ words, bytes }: FrameMemory, word: number): rea
 }
 
 /** Reads the digests as the records that a thread keeps of its own turns' sends. */
-export function broughtNotesAt(memory: FrameMemory, word: number): SentBelonging[] {
+export function broughtNotesAt(memory: FrameMemory, word: number): SentResource[] {
   const { words, doubles } = memory;
   const agent = words[word + FRAME_TARGET];
   const sequence = doubles[(word >>> 1) + FRAME_SEQUENCE_F64];

@@ -3,7 +3,7 @@ import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { addExtension, Packr } from "msgpackr";
 import { describe, expect, test } from "vitest";
-import { EnclosedMessage } from "./authorized-message.ts";
+import { AuthorizedMessage } from "./authorized-message.ts";
 import { PayloadCodec } from "./payload.ts";
 import { ShapeTable, shapesBytes } from "./shapes.ts";
 import { MAX_DEPTH } from "./value-rewriter.ts";
@@ -73,8 +73,8 @@ describe.each(MODES)("in mode %s", (mode) => {
   });
 
   test("an enclosed message keeps its token, and paths begin at its content", () => {
-    expectKept(mode, new EnclosedMessage(["a"], Buffer.from("token"), { zero: -0 }));
-    const enclosed = new EnclosedMessage([], undefined, { id: Symbol("id") });
+    expectKept(mode, new AuthorizedMessage(["a"], Buffer.from("token"), { zero: -0 }));
+    const enclosed = new AuthorizedMessage([], undefined, { id: Symbol("id") });
     expect(() => copies(mode, enclosed)).toThrow("value.id is a symbol");
   });
 });
@@ -196,6 +196,6 @@ test("the host's msgpackr and the mesh's do not share extensions", () => {
   expect(() => hosts.unpack(Buffer.from("d441009100", "hex"))).toThrow("Unknown extension");
   class Hosts {}
   addExtension({ Class: Hosts, type: 64, write: () => 0, read: () => new Hosts() });
-  const enclosed = new EnclosedMessage([], undefined, 1);
+  const enclosed = new AuthorizedMessage([], undefined, 1);
   expect(codec.decodeOwn(codec.encode(enclosed))).toStrictEqual(enclosed);
 });

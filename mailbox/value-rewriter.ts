@@ -1,6 +1,6 @@
 /** The slow path of encoding: rewrites a value that is not plain into one that msgpack carries, or refuses it. */
 import { types } from "node:util";
-import { EnclosedMessage } from "./authorized-message.ts";
+import { AuthorizedMessage } from "./authorized-message.ts";
 import {
   isPlainBigInt,
   isPlainKey,
@@ -132,8 +132,8 @@ export class ValueRewriter {
   }
 
   #object(value: object): unknown {
-    if (value instanceof EnclosedMessage)
-      return new EnclosedMessage(value.requires, value.token, this.#value(value.message));
+    if (value instanceof AuthorizedMessage)
+      return new AuthorizedMessage(value.requires, value.token, this.#value(value.message));
     if (this.#isExact && this.#done.has(value)) return this.#reference(value);
     const partsBefore = this.#parts;
     const id = this.#isExact ? this.#sharedIds.get(value) : undefined;

@@ -1,13 +1,13 @@
 import { hostname } from "node:os";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { FRAME_WAYS, type NodeOptions } from "../api/mesh/node-api.ts";
-import type { NodeTrust } from "../trust/authority/node-trust.ts";
 import { KindOptions } from "../platform/kind-options.ts";
+import type { NodeTrust } from "../trust/authority/node-trust.ts";
 import { DEFAULT_LEASE_MS } from "./leases/lease-records.ts";
-import { MeshNode, type MeshNodePorts } from "./membership.ts";
+import { Membership, type MeshNodePorts } from "./membership.ts";
 import { openNatsBus } from "./transport/nats-bus.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
-import { RefusedWords } from "./transport/rejection-log.ts";
+import { RejectionLog } from "./transport/rejection-log.ts";
 import { SignedBus } from "./transport/signed-bus.ts";
 
 const NAMES = [
@@ -30,7 +30,7 @@ const NAMES = [
 /** Allowance for the metadata in a frame, bytes. */
 const FRAME_ROOM = 64 * 1024;
 
-/** The ports that are passed through to {@link MeshNode}. */
+/** The ports that are passed through to {@link Membership}. */
 type Handed = Pick<
   MeshNodePorts,
   "side" | "tail" | "clock" | "later" | "log" | "onLoss" | "onOrders" | "cut" | "isFresh"
@@ -47,7 +47,7 @@ export interface JoinPorts extends Handed {
 }
 
 /** Connects to the other nodes. Rejects with InvalidOptionError for a bad option, or MeshError if connecting fails. */
-export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<MeshNode> {
+export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Membership> {
   const options = new KindOptions("nodes", nodes, NAMES);
   if (typeof nodes.join === "string") options.text("join");
   else if (!Array.isArray(nodes.join) || nodes.join.length === 0)
@@ -71,12 +71,12 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
   const incarnation = Math.floor(ports.random() * 2 ** 48).toString(36);
   const soon = (act: () => void): void => void setImmediate(act);
   const own = { options: limits, name, incarnation, soon };
-  return new MeshNode({ ...ports, ...own, bus: signed(bus, ports) });
+  return new Membership({ ...ports, ...own, bus: signed(bus, ports) });
 }
 
 function signed(bus: NodeBus, { trust, clock, onLoss }: JoinPorts): NodeBus {
   if (trust === undefined) return bus;
-  const refused = new RefusedWords(clock, (sentence) => onLoss("nodes", sentence));
+  const refused = new RejectionLog(clock, (sentence) => onLoss("nodes", sentence));
   return new SignedBus({ bus, trust, clock, onRefused: (...what) => refused.add(...what) });
 }
 

@@ -3,28 +3,28 @@
  * publishes status. `sector-leases.ts` and `node-link.ts` make the decisions; this file carries them out.
  */
 import type { Clock, Log } from "../api/actor/ports.ts";
+import type { NodeOptions, NodesStatus, SharedConfig } from "../api/mesh/node-api.ts";
 import { addressOf } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
-import type { MeshOrders, NodeOptions, NodesStatus } from "../api/mesh/node-api.ts";
 import type { JournalTail } from "../persistence/journal/journal-tail.ts";
-import type { Later } from "../platform/scheduler.ts";
-import type { NodeSide } from "./gateway/node-endpoint.ts";
-import type { CutStart } from "./replication/cut-start.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
+import { meetNodes, refuseStrangers } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { LeaseWrite, NodeRecord, PostRecord } from "./leases/lease-records.ts";
 import { keyOf, nodeKey, ORCHESTRATOR, ORDERS } from "./leases/lease-records.ts";
-import { beginMesh, shapeOf } from "./mesh-start.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
-import { NodePeers, type Peer } from "./node-peers.ts";
-import { meetNodes, refuseStrangers } from "./leases/join-checks.ts";
-import { nodesStatus } from "./nodes-status.ts";
-import { OrderBook } from "./replication/shared-config-store.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
+import { beginMesh, shapeOf } from "./mesh-start.ts";
+import { NodePeers, type Peer } from "./node-peers.ts";
+import { nodesStatus } from "./nodes-status.ts";
+import { RegistryGossip } from "./registry-gossip.ts";
+import type { CutStart } from "./replication/cut-start.ts";
 import { SectorStates } from "./replication/sector-states.ts";
-import { ToldRows } from "./registry-gossip.ts";
+import { SharedConfigStore } from "./replication/shared-config-store.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
 
 /** Checks of leases and links per lease period. */
-const LOOKS_A_LEASE = 16;
+const LOOKS_PER_LEASE = 16;
 /** Maximum interval between checks, ms. */
 const MAX_LOOK_MS = 250;
 /**
@@ -46,7 +46,7 @@ const RETAIN_MS = 250;
 const LONGEST_RETAIN_MS = 30_000;
 const RETAIN_TRIES = 3;
 
-/** Dependencies of {@link MeshNode}. */
+/** Dependencies of {@link Membership}. */
 export interface MeshNodePorts {
   readonly options: Required<
     Pick<NodeOptions, "leaseMs" | "expected" | "patienceMs" | "drainMs" | "frames">
@@ -55,18 +55,18 @@ export interface MeshNodePorts {
   /** Different at each start. */
   readonly incarnation: string;
   readonly bus: NodeBus;
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   /** Runs `act` on the next iteration of the event loop. */
   readonly soon: (act: () => void) => void;
   readonly log: Log;
   /** Reports an incident to operators. `subject` is a sector or `nodes`. */
   readonly onLoss: (subject: string, sentence: string) => void;
   /** Called when the shared configuration changes. */
-  readonly onOrders: (orders: MeshOrders) => void;
+  readonly onOrders: (orders: SharedConfig) => void;
   /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
   /** Start fresh, ignoring the state of any earlier run. */
@@ -74,17 +74,17 @@ export interface MeshNodePorts {
 }
 
 /** This process's membership in a multi-node mesh. */
-export class MeshNode {
+export class Membership {
   readonly #ports: MeshNodePorts;
   readonly #leases: SectorLeases;
   readonly #states: SectorStates;
-  readonly #orders: OrderBook;
+  readonly #orders: SharedConfigStore;
   readonly #peers: NodePeers;
   /** By sector: the tail of its queue of moves, which run one at a time. */
   readonly #moves = new Map<number, Promise<void>>();
   /** By sector: how many times its lease was lost. */
   readonly #losses = new Map<number, number>();
-  readonly #rows: ToldRows;
+  readonly #rows: RegistryGossip;
   /** Posts that have stopped here and await their release write, with the location of their agents' states. */
   readonly #released = new Map<number, number | undefined>();
   /** Sectors whose handover failed: the number of attempts and the time of the next (Infinity during one). */
@@ -107,7 +107,7 @@ export class MeshNode {
     const { name, incarnation, side, options } = ports;
     const { sectors } = side.topology;
     this.#leases = new SectorLeases({ ...options, name, incarnation, sectors });
-    this.#orders = new OrderBook(ports.bus, (ms) => this.#wait(ms), ports.onOrders);
+    this.#orders = new SharedConfigStore(ports.bus, (ms) => this.#wait(ms), ports.onOrders);
     this.#states = new SectorStates({
       ...ports,
       orders: this.#orders,
@@ -121,7 +121,7 @@ export class MeshNode {
       incarnation: () => this.#leases.incarnation,
       onMet: (peer) => this.#onMet(peer),
     });
-    this.#rows = new ToldRows({
+    this.#rows = new RegistryGossip({
       ...ports,
       leases: this.#leases,
       latencyTo: (host) => this.#peers.get(keyOf(host))?.link.clock?.boundMs ?? 0,
@@ -136,7 +136,7 @@ export class MeshNode {
       onEntry: (key, value, revision) => {
         // A signed record belongs to another mesh, since this node does not sign.
         if ("seal" in value) return this.#onForeign(key, revision);
-        if (key === ORDERS) return this.#orders.onEntry(value as MeshOrders, revision);
+        if (key === ORDERS) return this.#orders.onEntry(value as SharedConfig, revision);
         const record = value as NodeRecord | PostRecord;
         if ("state" in record && record.state === "draining") this.#leaving.add(key);
         if ("state" in record && record.state === "alive") this.#leaving.delete(key);
@@ -203,7 +203,7 @@ export class MeshNode {
   #run(): void {
     if (this.#stopped) return;
     this.#look();
-    const everyMs = Math.min(MAX_LOOK_MS, this.#ports.options.leaseMs / LOOKS_A_LEASE);
+    const everyMs = Math.min(MAX_LOOK_MS, this.#ports.options.leaseMs / LOOKS_PER_LEASE);
     this.#callOff = this.#ports.later(everyMs, () => this.#run());
   }
 
@@ -473,11 +473,13 @@ export class MeshNode {
     return new Map(this.#peers.all.map(({ name, key }) => [name, key]));
   }
 
-  get orders(): MeshOrders {
+  get orders(): SharedConfig {
     return this.#orders.orders;
   }
 
-  order(change: (orders: MeshOrders) => Partial<MeshOrders> | undefined): Promise<MeshOrders> {
+  order(
+    change: (orders: SharedConfig) => Partial<SharedConfig> | undefined,
+  ): Promise<SharedConfig> {
     return this.#orders.change(change);
   }
 

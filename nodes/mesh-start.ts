@@ -2,8 +2,9 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { MeshError } from "../api/actor/errors.ts";
+import { type MeshShape, NO_ORDERS, type SharedConfig } from "../api/mesh/node-api.ts";
 import { sizeInWords, type Topology, topologySize } from "../coordination/topology.ts";
-import { type MeshOrders, type MeshShape, NO_ORDERS } from "../api/mesh/node-api.ts";
+import { MARGIN } from "./leases/lease-records.ts";
 import {
   beginFromCut,
   type CutStart,
@@ -11,7 +12,6 @@ import {
   refuseWithoutCut,
   type StartPorts,
 } from "./replication/cut-start.ts";
-import { MARGIN } from "./leases/lease-records.ts";
 
 /** Polling interval, ms. */
 const LOOK_MS = 25;
@@ -43,7 +43,7 @@ export async function beginMesh(ports: MeshStartPorts): Promise<void> {
     if (theirs === null || isDeepStrictEqual(theirs, size)) break;
     await replace(theirs, ports);
   }
-  if (isFresh) await beginAnew(ports);
+  if (isFresh) await beginAgain(ports);
 }
 
 /** If the server lost its data, waits for a running node to rewrite the shared configuration. */
@@ -58,7 +58,7 @@ async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> 
   const { orders, size } = ports;
   // The node that wrote the shape may be about to start, so wait a full lease.
   const hosts = await layOutAll(undefined, ports, false);
-  const isStill = ({ size: said }: MeshOrders): boolean => isDeepStrictEqual(said, theirs);
+  const isStill = ({ size: said }: SharedConfig): boolean => isDeepStrictEqual(said, theirs);
   const [expected, own] = [theirs, size].map(sizeInWords);
   const got = own === expected ? "other classes of agents" : own;
   if (hosts.length > 0 && isStill(orders.orders))
@@ -70,7 +70,7 @@ async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> 
   await orders.begin((said) => (isStill(said) ? anew(said, size) : undefined));
 }
 
-async function beginAnew(ports: MeshStartPorts): Promise<void> {
+async function beginAgain(ports: MeshStartPorts): Promise<void> {
   const { orders, size, onLoss } = ports;
   const hosts = await layOutAll(undefined, ports);
   if (hosts.length === 0) await orders.begin((said) => anew(said, size));
@@ -82,6 +82,6 @@ async function beginAnew(ports: MeshStartPorts): Promise<void> {
 }
 
 /** Resets the shared configuration, but keeps key revocations. */
-function anew({ keyOrders = [] }: MeshOrders, size: MeshShape): Partial<MeshOrders> {
+function anew({ keyOrders = [] }: SharedConfig, size: MeshShape): Partial<SharedConfig> {
   return { ...NO_ORDERS, keyOrders, size };
 }

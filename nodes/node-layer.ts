@@ -1,48 +1,54 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
-import { addressOf } from "../coordination/address.ts";
-import type { Kpis } from "../coordination/kpis.ts";
-import { coordinatorOf } from "../coordination/topology.ts";
 import type { Conflicts, Quarantine } from "../api/mesh/conflict-api.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
 import type { DeadLetters, MeshStatus } from "../api/mesh/mesh-api.ts";
-import type { JoinedNode, MeshOrders, NodeOptions, Nodes, NodesStatus } from "../api/mesh/node-api.ts";
+import type {
+  JoinedNode,
+  NodeOptions,
+  Nodes,
+  NodesStatus,
+  SharedConfig,
+} from "../api/mesh/node-api.ts";
 import type { Scale } from "../api/mesh/scale-api.ts";
 import type { Traces } from "../api/mesh/trace-api.ts";
-import type { Headquarters } from "../runtime/main-services.ts";
+import { addressOf } from "../coordination/address.ts";
+import type { Kpis } from "../coordination/kpis.ts";
+import { coordinatorOf } from "../coordination/topology.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { systemSeed } from "../platform/clock.ts";
 import { systemLater } from "../platform/scheduler.ts";
-import type { NewsDesk } from "./gateway/gossip.ts";
-import type { OtherNodes } from "./transport/node-rpc.ts";
-import type { NodeSide } from "./gateway/node-endpoint.ts";
-import { WholeConflicts } from "./services/conflicts.ts";
-import { WholeInbox } from "./services/inbox.ts";
-import { WholeLetters } from "./services/dead-letters.ts";
-import { WholeQuarantine } from "./services/quarantine.ts";
-import { WholeTraces } from "./services/traces.ts";
-import { NodesChildren } from "./services/children.ts";
-import { NodesCircuits } from "./services/circuits.ts";
-import { NodesEvents } from "./services/events.ts";
-import { NodesFreezer } from "./services/freezer.ts";
-import { isolatedIn, NodesHandover } from "./services/handover.ts";
-import { NodesHealer } from "./services/healer.ts";
-import { NodesInspections } from "./services/inspections.ts";
-import { openNewsDesk } from "./services/news.ts";
-import { NodesOperations } from "./services/operations.ts";
-import { NodesReloads } from "./services/reloads.ts";
-import { NodesRoutes } from "./services/routes.ts";
-import { NodesScale } from "./services/scale.ts";
-import { NodesTasks } from "./services/tasks.ts";
-import { NodesThreats } from "./services/threats.ts";
-import type { NodeTrust } from "../trust/authority/node-trust.ts";
+import type { MainServices } from "../runtime/main-services.ts";
 import type { Reloads } from "../runtime/modules/reloads.ts";
+import type { NodeTrust } from "../trust/authority/node-trust.ts";
+import type { Gossip } from "./gateway/gossip.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
+import { DistributedChildren } from "./services/children.ts";
+import { DistributedCircuits } from "./services/circuits.ts";
+import { DistributedConflicts } from "./services/conflicts.ts";
+import { DistributedDeadLetters } from "./services/dead-letters.ts";
+import { DistributedEvents } from "./services/events.ts";
+import { DistributedFreezer } from "./services/freezer.ts";
+import { DistributedHandover, isolatedIn } from "./services/handover.ts";
+import { DistributedHealer } from "./services/healer.ts";
+import { DistributedInbox } from "./services/inbox.ts";
+import { DistributedInspections } from "./services/inspections.ts";
+import { openGossip } from "./services/news.ts";
+import { DistributedOperations } from "./services/operations.ts";
+import { DistributedQuarantine } from "./services/quarantine.ts";
+import { DistributedReloads } from "./services/reloads.ts";
+import { DistributedRoutes } from "./services/routes.ts";
+import { DistributedScale } from "./services/scale.ts";
+import { DistributedTasks } from "./services/tasks.ts";
+import { DistributedThreats } from "./services/threats.ts";
+import { DistributedTraces } from "./services/traces.ts";
+import type { OtherNodes } from "./transport/node-rpc.ts";
 
-/** Dependencies of {@link MeshNodes}. */
+/** Dependencies of {@link NodeLayer}. */
 export interface MeshNodesPorts {
   readonly options: NodeOptions;
-  readonly headquarters: Headquarters;
+  readonly mainServices: MainServices;
   readonly journal: MeshJournal | undefined;
   readonly maxPayloadBytes: number;
   readonly dataDir: string | undefined;
@@ -63,29 +69,29 @@ interface JoinModule {
  * The multi-node layer of a mesh, from join to close: status gossip, requests between nodes, and the shared
  * configuration that all nodes apply. See docs/architecture.md.
  */
-export class MeshNodes implements Nodes, OtherNodes {
+export class NodeLayer implements Nodes, OtherNodes {
   readonly #ports: MeshNodesPorts;
-  readonly #side: NodeSide;
-  readonly #news: NewsDesk;
-  readonly #freezer: NodesFreezer;
+  readonly #side: NodeEndpoint;
+  readonly #news: Gossip;
+  readonly #freezer: DistributedFreezer;
   readonly deadLetters: DeadLetters;
   readonly conflicts: Conflicts;
   readonly quarantine: Quarantine;
-  readonly inbox: WholeInbox;
+  readonly inbox: DistributedInbox;
   readonly scale: Scale;
-  readonly circuits: NodesCircuits;
-  readonly threats: NodesThreats;
-  readonly route: NodesRoutes;
+  readonly circuits: DistributedCircuits;
+  readonly threats: DistributedThreats;
+  readonly route: DistributedRoutes;
   readonly traces: Traces;
-  readonly tasks: NodesTasks;
-  readonly events: NodesEvents;
-  readonly children: NodesChildren;
-  readonly inspections: NodesInspections;
-  readonly healer: NodesHealer;
+  readonly tasks: DistributedTasks;
+  readonly events: DistributedEvents;
+  readonly children: DistributedChildren;
+  readonly inspections: DistributedInspections;
+  readonly healer: DistributedHealer;
   /** Mesh-wide module reloads. Set once the mesh has its workers, if it has reloadable modules. */
-  reloads: NodesReloads | undefined;
-  readonly #operations: NodesOperations;
-  readonly #handover: NodesHandover;
+  reloads: DistributedReloads | undefined;
+  readonly #operations: DistributedOperations;
+  readonly #handover: DistributedHandover;
   /** Listeners for broadcasts from other nodes, by broadcast name. */
   readonly #told = new Map<string, (word: unknown) => void>();
   #node: JoinedNode | undefined;
@@ -93,31 +99,31 @@ export class MeshNodes implements Nodes, OtherNodes {
 
   constructor(ports: MeshNodesPorts) {
     this.#ports = ports;
-    const { headquarters, clock, dataDir, log } = ports;
-    const { office, freezer } = headquarters;
-    const side = headquarters.nodes as NodeSide;
+    const { mainServices, clock, dataDir, log } = ports;
+    const { office, freezer } = mainServices;
+    const side = mainServices.nodes as NodeEndpoint;
     this.#side = side;
-    this.events = new NodesEvents(headquarters.listeners);
-    this.#news = openNewsDesk({
-      headquarters,
+    this.events = new DistributedEvents(mainServices.listeners);
+    this.#news = openGossip({
+      mainServices,
       events: this.events,
       clock,
       name: () => this.#name,
       origin: systemSeed().toString(36),
     });
-    this.deadLetters = new WholeLetters(this, office, this.#news);
-    const own = headquarters.conflicts;
+    this.deadLetters = new DistributedDeadLetters(this, office, this.#news);
+    const own = mainServices.conflicts;
     const isShared = own.storeStatus().kind === "postgres";
-    const conflicts = new WholeConflicts(own.conflicts, this, isShared);
+    const conflicts = new DistributedConflicts(own.conflicts, this, isShared);
     this.conflicts = conflicts;
-    const quarantine = new WholeQuarantine(own.quarantine, this);
+    const quarantine = new DistributedQuarantine(own.quarantine, this);
     this.quarantine = quarantine;
-    const inbox = new WholeInbox(own.inbox, this, systemLater);
+    const inbox = new DistributedInbox(own.inbox, this, systemLater);
     this.inbox = inbox;
     const tellSeats = (): Promise<void> => this.#keepHandover();
-    const scale = new NodesScale(headquarters.scale, side.topology, this, tellSeats);
+    const scale = new DistributedScale(mainServices.scale, side.topology, this, tellSeats);
     this.scale = scale;
-    this.#freezer = new NodesFreezer({
+    this.#freezer = new DistributedFreezer({
       freezer,
       side,
       nodes: this,
@@ -125,24 +131,24 @@ export class MeshNodes implements Nodes, OtherNodes {
       later: systemLater,
       log,
     });
-    headquarters.standstill = this.#freezer;
-    this.circuits = new NodesCircuits(headquarters.guards.circuits, this.#news, this);
-    this.threats = new NodesThreats(headquarters.guards.threats, this.#news, this);
-    this.#handover = new NodesHandover({
-      threats: headquarters.guards.threats,
+    mainServices.freezeBarrier = this.#freezer;
+    this.circuits = new DistributedCircuits(mainServices.guards.circuits, this.#news, this);
+    this.threats = new DistributedThreats(mainServices.guards.threats, this.#news, this);
+    this.#handover = new DistributedHandover({
+      threats: mainServices.guards.threats,
       parts: freezer.parts,
-      population: headquarters.scale.population,
+      population: mainServices.scale.population,
       side,
       node: () => this.joined,
     });
     for (const event of ["frozen", "thawed"] as const)
-      headquarters.listeners.on(event, () => void this.#keepHandover());
-    this.route = new NodesRoutes(headquarters.route, () => this.joined, log);
-    this.#operations = new NodesOperations(headquarters, side, this);
+      mainServices.listeners.on(event, () => void this.#keepHandover());
+    this.route = new DistributedRoutes(mainServices.route, () => this.joined, log);
+    this.#operations = new DistributedOperations(mainServices, side, this);
     const { arrivals } = side.gateway;
-    const traces = new WholeTraces(
-      headquarters.traces(),
-      headquarters.past,
+    const traces = new DistributedTraces(
+      mainServices.traces(),
+      mainServices.past,
       arrivals,
       this,
       isShared,
@@ -150,13 +156,13 @@ export class MeshNodes implements Nodes, OtherNodes {
     this.traces = traces;
     own.tracesOfNodes = traces;
     const keyOf = (name: string): string | undefined => this.#node?.others.get(name);
-    this.tasks = new NodesTasks(headquarters.tasks, this.#news, this, side, keyOf);
-    this.children = new NodesChildren(headquarters, this);
-    this.inspections = new NodesInspections(headquarters, this.#news, this);
-    this.healer = new NodesHealer(headquarters.interventions, this);
+    this.tasks = new DistributedTasks(mainServices.tasks, this.#news, this, side, keyOf);
+    this.children = new DistributedChildren(mainServices, this);
+    this.inspections = new DistributedInspections(mainServices, this.#news, this);
+    this.healer = new DistributedHealer(mainServices.interventions, this);
     side.questions.answers = {
       replay: (id: number) => office.replay(id),
-      kill: (worker: string) => headquarters.interventions.kill(worker),
+      kill: (worker: string) => mainServices.interventions.kill(worker),
       hear: async (name: string, word: unknown) => this.#told.get(name)?.(word),
       ...conflicts.answers,
       ...quarantine.answers,
@@ -176,14 +182,14 @@ export class MeshNodes implements Nodes, OtherNodes {
 
   /** Enables module reloads across all nodes. */
   reload(reloads: Reloads): void {
-    this.reloads = new NodesReloads(reloads, this, systemLater);
+    this.reloads = new DistributedReloads(reloads, this, systemLater);
     const { questions } = this.#side;
     questions.answers = { ...questions.answers, ...this.reloads.answers };
   }
 
   /** Connects to the server, or throws. No sector runs here before {@link join}. */
   async open(): Promise<void> {
-    const { options, headquarters, journal, maxPayloadBytes, trust, clock, log } = this.#ports;
+    const { options, mainServices, journal, maxPayloadBytes, trust, clock, log } = this.#ports;
     // Imported on demand: only a multi-node mesh needs to load it.
     const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
     const module = `./join-nodes.${extension}`;
@@ -198,11 +204,11 @@ export class MeshNodes implements Nodes, OtherNodes {
       later: systemLater,
       random: () => systemSeed() / 2 ** 32,
       pid: process.pid,
-      onOrders: (orders: MeshOrders) => this.#obey(orders),
-      cut: headquarters.sharedCut && cutStartOf(headquarters.sharedCut),
+      onOrders: (orders: SharedConfig) => this.#obey(orders),
+      cut: mainServices.sharedCut && cutStartOf(mainServices.sharedCut),
       isFresh: this.#ports.isFresh,
       onLoss: (subject: string, error: string) =>
-        headquarters.incidents.add({
+        mainServices.incidents.add({
           atMs: clock.nowMs(),
           subject,
           error,
@@ -212,13 +218,13 @@ export class MeshNodes implements Nodes, OtherNodes {
     });
     this.#name = this.#node.status().name;
     if (trust !== undefined) trust.revoked.onChange = () => this.#tellRevoked();
-    const { modes, circuits } = headquarters.guards;
+    const { modes, circuits } = mainServices.guards;
     const leads = (): boolean => this.#node?.leads ?? true;
     modes.leads = leads;
     circuits.leads = leads;
     modes.spread = (mode, forced) => this.joined.order(() => ({ mode, forced }));
-    const { topology } = headquarters.dispatcher.view;
-    headquarters.statusReader.nodeOf = (sector) =>
+    const { topology } = mainServices.dispatcher.view;
+    mainServices.statusReader.nodeOf = (sector) =>
       this.hostOf(addressOf(topology, coordinatorOf(topology, sector)));
   }
 
@@ -243,10 +249,10 @@ export class MeshNodes implements Nodes, OtherNodes {
       });
   }
 
-  #obey(orders: MeshOrders): void {
-    const { headquarters, trust, clock } = this.#ports;
+  #obey(orders: SharedConfig): void {
+    const { mainServices, trust, clock } = this.#ports;
     trust?.revoked.obey(orders.keyOrders ?? [], clock.nowMs());
-    const { guards, state } = headquarters;
+    const { guards, state } = mainServices;
     guards.modes.take(orders.mode, orders.forced);
     this.route.obey(orders);
     if (state !== "starting") this.#freezer.obey(orders);
@@ -265,7 +271,7 @@ export class MeshNodes implements Nodes, OtherNodes {
     this.inbox.meet(node.others).catch((error) => {
       this.#ports.log.warn({ error: String(error) }, "a node does not say which questions ended");
     });
-    const { mode } = this.#ports.headquarters.guards.modes;
+    const { mode } = this.#ports.mainServices.guards.modes;
     if (!node.leads || node.orders.mode === mode) return;
     // The leading node publishes its mode. This also retries a change that could not be published earlier.
     node

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import type { NodeSide } from "./gateway/node-endpoint.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { NodePeers } from "./node-peers.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
 
 test.each([
   ["jetstream", 256],
   ["core", 1_024],
 ] as const)("a frame by %s is filled with %i messages at most", (frames, most) => {
   const asked: number[] = [];
-  const next: NodeSide["next"] = (_node, messages) => {
+  const next: NodeEndpoint["next"] = (_node, messages) => {
     asked.push(messages);
     return [];
   };
@@ -18,7 +18,7 @@ test.each([
     incarnation: () => "a1",
     frames,
     bus: bus as unknown as NodeBus,
-    side: { next } as NodeSide,
+    side: { next } as NodeEndpoint,
     clock: { nowMs: () => 0 },
     soon: (act) => act(),
     later: () => () => {},

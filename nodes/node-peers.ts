@@ -1,16 +1,16 @@
 import type { Clock } from "../api/actor/ports.ts";
+import type { FrameTransport } from "../api/mesh/node-api.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
-import type { FrameWay } from "../api/mesh/node-api.ts";
-import type { Later } from "../platform/scheduler.ts";
-import { NodeKind, type NodeMessage } from "./transport/node-message.ts";
-import type { NodeSide } from "./gateway/node-endpoint.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
+import { BufferPool, behind } from "./transport/buffer-pool.ts";
 import { streamedSubject } from "./transport/frame-stream.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
 import { type LinkWord, NodeLink } from "./transport/node-link.ts";
-import { behind, SpareMemory } from "./transport/buffer-pool.ts";
+import { NodeKind, type NodeMessage } from "./transport/node-message.ts";
 
 /** Maximum messages per frame. Each frame costs a signature, and a stream drops whole frames. */
-const FRAME_MESSAGES: Readonly<Record<FrameWay, number>> = { core: 1_024, jetstream: 256 };
+const FRAME_MESSAGES: Readonly<Record<FrameTransport, number>> = { core: 1_024, jetstream: 256 };
 
 /**
  * Delay for non-urgent acknowledgements of frames and messages, ms. They may be piggybacked in the meantime, which
@@ -35,12 +35,12 @@ export interface NodePeersPorts {
   readonly name: string;
   /** This node's current incarnation. */
   readonly incarnation: () => string;
-  readonly frames: FrameWay;
+  readonly frames: FrameTransport;
   readonly bus: NodeBus;
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly clock: Clock;
   readonly soon: (act: () => void) => void;
-  readonly later: Later;
+  readonly later: Scheduler;
   /** Called for a new link. The peer knows nothing about this node yet. */
   readonly onMet: (peer: Peer) => void;
 }
@@ -61,7 +61,7 @@ const NOTHING = new Uint8Array(0);
 export class NodePeers {
   readonly #ports: NodePeersPorts;
   readonly #codec = new PayloadCodec();
-  readonly #memory = new SpareMemory();
+  readonly #memory = new BufferPool();
   readonly #peers = new Map<string, Peer>();
   /** By node: the generation of its last link. */
   readonly #generations = new Map<string, number>();

@@ -1,10 +1,10 @@
 import type { Clock } from "../api/actor/ports.ts";
 import type { NodeStatus, NodesStatus } from "../api/mesh/node-api.ts";
-import type { NodeSide } from "./gateway/node-endpoint.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { keyOf } from "./leases/lease-records.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
-import type { NodePeers } from "./node-peers.ts";
 import type { SectorLeases, SeenNode } from "./leases/sector-leases.ts";
+import type { NodePeers } from "./node-peers.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
 
 /** A node silent for this long is reported as unresponsive, ms. Every node sends something each second. */
 const SILENT_MS = 2_500;
@@ -13,7 +13,7 @@ const LOST_MS = 3_600_000;
 
 interface StatusParts {
   readonly bus: NodeBus;
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly clock: Clock;
   readonly leases: SectorLeases;
   readonly peers: NodePeers;

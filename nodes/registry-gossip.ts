@@ -1,9 +1,9 @@
 import { PayloadCodec } from "../mailbox/payload.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { changedRows, isWholeSector, type SectorRows } from "./gateway/remote-rows.ts";
-import type { NodeSide } from "./gateway/node-endpoint.ts";
 import type { PostHost } from "./leases/lease-records.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
 import type { SectorLeases } from "./leases/sector-leases.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
 
 /** Interval between updates for an unchanged sector, ms. */
 const UNCHANGED_MS = 10_000;
@@ -27,11 +27,11 @@ interface Heard extends Pick<PostHost, "incarnation" | "epoch"> {
 type SectorWord = readonly [epoch: number, sector: number, number: number, rows: SectorRows];
 type RowsWord = readonly [incarnation: string, sectors: readonly SectorWord[]];
 
-/** Dependencies of {@link ToldRows}. */
+/** Dependencies of {@link RegistryGossip}. */
 export interface ToldRowsPorts {
   readonly name: string;
   readonly bus: NodeBus;
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly leases: SectorLeases;
   /** Estimated one-way latency to a node, ms. */
   readonly latencyTo: (host: PostHost) => number;
@@ -41,7 +41,7 @@ export interface ToldRowsPorts {
  * Gossips the registry rows of this node's agents, and receives those of other nodes. An update carries only the
  * changed rows. Updates are numbered per sector, and a node that misses one requests a full update.
  */
-export class ToldRows {
+export class RegistryGossip {
   readonly #ports: ToldRowsPorts;
   readonly #codec = new PayloadCodec();
   readonly #told = new Map<number, Told>();

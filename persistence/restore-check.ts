@@ -1,8 +1,8 @@
 import { MeshError } from "../api/actor/errors.ts";
-import { addressOf } from "../coordination/address.ts";
-import { isUnrestored, STOPPED } from "../coordination/agent-state.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
+import { addressOf } from "../coordination/address.ts";
+import { isUnrestored, STOPPED } from "../coordination/agent-state.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 
 /** Timeout and polling interval for a worker's error report, ms. */

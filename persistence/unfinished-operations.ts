@@ -1,9 +1,12 @@
 import type { Cut, CutGather } from "../api/mesh/cut.ts";
+import type { SectorShare } from "../operations/orchestrator/gather.ts";
+import type {
+  OperationJournal,
+  UnfinishedOperation,
+} from "../operations/orchestrator/operation-journal.ts";
+import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { carriedOperations } from "./freeze/carried-operations.ts";
-import type { SectorShare } from "../operations/orchestrator/gather.ts";
-import type { OperationJournal, UnfinishedOperation } from "../operations/orchestrator/operation-journal.ts";
-import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
 
 /** Resumes operations that another process started, and logs their results. */
 export class UnfinishedOperations {

@@ -19,7 +19,8 @@ const ROOT = fileURLToPath(import.meta.url).replace(
   "$1",
 );
 /** The built code, and the sources that its source maps point to. */
-const OWN = /^(?:dist|actors|adapters|api|conflicts|coordination|inspection|mailbox|nodes|operations|persistence|platform|runtime|supervisors|thread|trust)[\\/]/;
+const OWN =
+  /^(?:dist|actors|adapters|api|conflicts|coordination|inspection|mailbox|nodes|operations|persistence|platform|runtime|supervisors|thread|trust)[\\/]/;
 
 /** Enables source maps for modules loaded from now on, unless Node was started with them disabled. */
 export function enableSourceMaps(): void {

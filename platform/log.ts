@@ -3,9 +3,9 @@ import { createRequire } from "node:module";
 import { isatty } from "node:tty";
 import { describeError, type ErrorDetails, formatError } from "../api/actor/error-details.ts";
 import type { Log } from "../api/actor/ports.ts";
-import { harmlessJson } from "./terminal-safe-json.ts";
 import { LogDestination } from "./log-destination.ts";
 import { RecentLog } from "./recent-log.ts";
+import { harmlessJson } from "./terminal-safe-json.ts";
 
 /** Where and how much a thread logs. */
 export interface LogOptions {

@@ -1,9 +1,9 @@
 import { GCProfiler } from "node:v8";
 import { expect, test } from "vitest";
-import { Litter } from "./minor-gc-trigger.ts";
+import { MinorGcTrigger } from "./minor-gc-trigger.ts";
 
 test("litter is collected while it is young, every few megabytes and not for each piece", () => {
-  const litter = new Litter();
+  const litter = new MinorGcTrigger();
   const profiler = new GCProfiler();
   profiler.start();
   for (let piece = 0; piece < 600; piece++) litter.add(100 * 1024);

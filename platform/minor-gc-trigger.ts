@@ -18,7 +18,7 @@ const MOST_LITTER = 6 * 1024 * 1024;
  * Counts discarded buffers and triggers a minor collection for them. A thread that makes little other garbage would not
  * run one on its own, and V8 would instead mark the whole heap twice a second.
  */
-export class Litter {
+export class MinorGcTrigger {
   #bytes = 0;
 
   /** Records bytes that are, or are about to become, garbage. */

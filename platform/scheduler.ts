@@ -1,10 +1,10 @@
 import { nextTick } from "node:process";
 
 /** Schedules `act` and returns a function that cancels it. A port, so that the simulator can control time. */
-export type Later = (delayMs: number, act: () => void) => () => void;
+export type Scheduler = (delayMs: number, act: () => void) => () => void;
 
 /** Schedules with this thread's event loop timers. */
-export const systemLater: Later = (delayMs, act) => {
+export const systemLater: Scheduler = (delayMs, act) => {
   const timer = setTimeout(act, delayMs);
   return () => clearTimeout(timer);
 };

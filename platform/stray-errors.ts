@@ -10,10 +10,10 @@ import { framesOf, isOwnFrame } from "./load-error.ts";
 /** Receives a stray error; `skipped` counts those suppressed since the last report. */
 export type StrayListener = (thrown: unknown, skipped: number) => void;
 
-/** The rate-limit window, ms. Within it each error is reported once, up to {@link STRAYS_A_WINDOW} distinct errors. */
+/** The rate-limit window, ms. Within it each error is reported once, up to {@link STRAYS_PER_WINDOW} distinct errors. */
 export const STRAY_WINDOW_MS = 10_000;
 /** See {@link STRAY_WINDOW_MS}. */
-export const STRAYS_A_WINDOW = 50;
+export const STRAYS_PER_WINDOW = 50;
 
 /**
  * Matches a stack frame of a `ctx` method. Such an error is the agent's, even if a timer called the method directly.
@@ -42,7 +42,7 @@ export function reportStrayError(thrown: unknown): void {
     reported.clear();
     windowEndMs = nowMs + STRAY_WINDOW_MS;
   }
-  const error = reported.size < STRAYS_A_WINDOW ? describeError(thrown) : undefined;
+  const error = reported.size < STRAYS_PER_WINDOW ? describeError(thrown) : undefined;
   const key = `${error?.message}\n${error?.stack}`;
   if (error === undefined || reported.has(key)) {
     skipped++;

@@ -53,7 +53,7 @@ function withdraw(inbox: HumanInbox, itemId: string): void {
 
 /** A mesh whose state can be saved. */
 export interface Preservable {
-  readonly standstill: Pick<Freezer, "isFrozen" | "liveCut">;
+  readonly freezeBarrier: Pick<Freezer, "isFrozen" | "liveCut">;
 }
 
 /**
@@ -62,10 +62,10 @@ export interface Preservable {
  */
 export function preserverIn(dataDir: string, mesh: Preservable): () => Promise<void> {
   return async () => {
-    const { standstill } = mesh;
+    const { freezeBarrier } = mesh;
     // A frozen mesh has already been saved.
-    if (standstill.isFrozen) return;
-    const { cut } = await standstill.liveCut();
+    if (freezeBarrier.isFrozen) return;
+    const { cut } = await freezeBarrier.liveCut();
     await writeCut(frozenFile(dataDir, cut.takenMs), cut);
   };
 }

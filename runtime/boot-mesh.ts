@@ -1,12 +1,12 @@
-import { createCapabilityTable } from "../coordination/capability.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
+import { createCapabilityTable } from "../coordination/capability.ts";
 import { openJournal } from "../persistence/journal/journal.ts";
 import { systemClock } from "../platform/clock.ts";
-import { ThreadedMesh } from "./mesh.ts";
+import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
 import { topologyFrom } from "./config/mesh-plan.ts";
 import { readOptions } from "./config/options.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
-import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
+import { ThreadedMesh } from "./mesh.ts";
 import { surveyModules } from "./modules/module-survey.ts";
 
 /** See `createMesh`. */

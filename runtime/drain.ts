@@ -1,5 +1,5 @@
-import type { Headquarters } from "./main-services.ts";
 import { systemClock } from "../platform/clock.ts";
+import type { MainServices } from "./main-services.ts";
 
 /** Limit on main's cycles after the shards have ended; far more than needed to empty their lanes. */
 const LAST_CYCLES = 10_000;
@@ -8,8 +8,8 @@ const LAST_CYCLES = 10_000;
  * Waits until nothing is in flight or the deadline passes. The mesh must be idle twice in a row, because the threads
  * are not sampled atomically.
  */
-export async function drain(headquarters: Headquarters, deadlineMs: number): Promise<void> {
-  const { dispatcher, statusReader } = headquarters;
+export async function drain(mainServices: MainServices, deadlineMs: number): Promise<void> {
+  const { dispatcher, statusReader } = mainServices;
   const { outbox, journal } = dispatcher;
   for (let still = 0; still < 2 && systemClock.nowMs() < deadlineMs; ) {
     const idle =
@@ -23,11 +23,11 @@ export async function drain(headquarters: Headquarters, deadlineMs: number): Pro
 }
 
 /** Call after the shards have ended: processes their last answers and dead letters, then abandons every wait. */
-export function haltMain(headquarters: Headquarters): void {
-  const { dispatcher, gathers } = headquarters;
+export function haltMain(mainServices: MainServices): void {
+  const { dispatcher, gathers } = mainServices;
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
   dispatcher.asks.abandon();
   gathers.abandon();
-  headquarters.halted = true;
+  mainServices.halted = true;
   dispatcher.nudge();
 }

@@ -1,3 +1,4 @@
+import type { Spans } from "../actors/messaging/spans.ts";
 import type { AskOptions } from "../api/actor/context.ts";
 import type { Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
@@ -15,32 +16,31 @@ import type {
   PipelineOptions,
   PipelineResult,
 } from "../api/mesh/operation-api.ts";
-import type { Spans } from "../actors/messaging/spans.ts";
-import type { Span } from "../platform/telemetry.ts";
-import { DELEGATE_MS, type Delegations, SAMPLE } from "../operations/tasks/delegations.ts";
-import type { Gathers } from "../operations/orchestrator/scatter-gather.ts";
 import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
+import type { ScatterGather } from "../operations/orchestrator/scatter-gather.ts";
 import type { Selector } from "../operations/orchestrator/selection.ts";
+import { DELEGATE_MS, type Delegations, SAMPLE } from "../operations/tasks/delegations.ts";
+import type { Span } from "../platform/telemetry.ts";
 import type { MeshModes, Wish } from "../supervisors/safeguards/modes.ts";
 
 /** Default timeout, ms. The operating mode may extend it. */
 const USUAL_MS = 5_000;
 
 /** The services that the entrance forwards work to. */
-export interface EntrancePorts {
+export interface IngressPorts {
   readonly modes: MeshModes;
   readonly selector: Selector;
   readonly orchestrator: Orchestrator;
-  readonly gathers: Gathers;
+  readonly gathers: ScatterGather;
   readonly delegations: Delegations;
   readonly spans: Spans;
 }
 
 /** Entry point for work from outside the mesh. The operating mode decides whether, when and how the work starts. */
-export class Entrance {
-  readonly #ports: EntrancePorts;
+export class Ingress {
+  readonly #ports: IngressPorts;
 
-  constructor(ports: EntrancePorts) {
+  constructor(ports: IngressPorts) {
     this.#ports = ports;
     ports.modes.callOff = (reason) => ports.gathers.callOff(reason);
   }

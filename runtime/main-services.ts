@@ -1,8 +1,19 @@
+import { resolve } from "../actors/cell.ts";
+import { isEnclosing } from "../actors/messaging/capability-guard.ts";
+import { ControlSender } from "../actors/messaging/control-sender.ts";
+import type { MainSink } from "../actors/messaging/main-sink.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { TellOptions } from "../api/actor/context.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
 import { REJECTED, type Receipt } from "../api/actor/receipt.ts";
 import type { Target } from "../api/actor/ref.ts";
+import type { ConflictLog } from "../api/mesh/conflict-log.ts";
+import type { Cut } from "../api/mesh/cut.ts";
+import type { MeshStatus } from "../api/mesh/mesh-api.ts";
+import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
+import type { OperatorOptions } from "../api/mesh/mode-api.ts";
+import { ConflictFacade } from "../conflicts/conflict-facade.ts";
+import type { StorePlan } from "../conflicts/store/store-plan.ts";
 import type { BreakerSettings } from "../coordination/breaker-tree.ts";
 import { bitsOf, type CapabilityTable } from "../coordination/capability.ts";
 import { tagOf } from "../coordination/child-ref.ts";
@@ -10,66 +21,55 @@ import type { Kpis } from "../coordination/kpis.ts";
 import type { OperationKind } from "../coordination/operation-record.ts";
 import { RouteTable } from "../coordination/routes.ts";
 import type { GlobalStats } from "../coordination/summary.ts";
-import { controlOf } from "../mailbox/lanes.ts";
-import { CONTROL_EPOCH } from "../mailbox/layout.ts";
-import type { ConflictLog } from "../api/mesh/conflict-log.ts";
-import type { Cut } from "../api/mesh/cut.ts";
-import type { MeshStatus } from "../api/mesh/mesh-api.ts";
-import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
-import type { OperatorOptions } from "../api/mesh/mode-api.ts";
-import { ConflictFacets } from "../conflicts/conflict-facade.ts";
-import { MainDeadLetterHost } from "./dead-letter-host.ts";
-import { isEnclosing } from "../actors/messaging/capability-guard.ts";
-import { resolve } from "../actors/cell.ts";
-import { Dispatcher } from "./dispatch/dispatcher.ts";
-import type { ShardIncident } from "../supervisors/supervision-tree.ts";
-import type { MainSink } from "../actors/messaging/main-sink.ts";
-import { ShardRequests } from "../actors/messaging/control-sender.ts";
-import { Entrance } from "./ingress.ts";
-import { restoreCut } from "../persistence/freeze/cut-restorer.ts";
-import { Freezer } from "../persistence/freeze/freezer.ts";
-import { Population } from "../supervisors/scaling/population.ts";
-import { Scaling } from "../supervisors/scaling/scaling.ts";
 import { countIsolated } from "../inspection/agent-counts.ts";
-import { DeadLetterOffice } from "../inspection/dead-letters.ts";
+import { DeadLetterStore } from "../inspection/dead-letters.ts";
 import { Incidents } from "../inspection/incidents.ts";
 import { MessageTraces } from "../inspection/message-traces.ts";
 import { StatusReader } from "../inspection/status.ts";
-import type { RunningJournal } from "../persistence/journal/journal.ts";
-import { seededRandom } from "../platform/clock.ts";
-import { warnOfConversion } from "../platform/conversion-warning.ts";
-import type { Later } from "../platform/scheduler.ts";
-import { MeshReader } from "./mesh-reader.ts";
-import { NodeSide } from "../nodes/gateway/node-endpoint.ts";
+import { controlOf } from "../mailbox/lanes.ts";
+import { CONTROL_EPOCH } from "../mailbox/layout.ts";
+import { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
 import { isolatedIn } from "../nodes/services/handover.ts";
-import { type DelegationPorts, Delegations } from "../operations/tasks/delegations.ts";
+import { LiveMesh } from "../operations/history/live.ts";
+import { OperationHistory } from "../operations/history/operation-history.ts";
+import { OperationSpans } from "../operations/history/operation-spans.ts";
+import { PastOperations } from "../operations/history/past-operations.ts";
 import type { Ended } from "../operations/orchestrator/ended.ts";
 import { Forecasts } from "../operations/orchestrator/forecasts.ts";
-import { Gathers } from "../operations/orchestrator/scatter-gather.ts";
-import { LiveMesh } from "../operations/history/live.ts";
+import { KpiRecorder } from "../operations/orchestrator/kpi-recorder.ts";
 import { MeshRoutes } from "../operations/orchestrator/mesh-routes.ts";
-import { MeshTasks } from "../operations/tasks/mesh-tasks.ts";
 import { missedQuorumOf } from "../operations/orchestrator/missed-quorum.ts";
-import { OperationHistory } from "../operations/history/operation-history.ts";
 import { OperationJournal } from "../operations/orchestrator/operation-journal.ts";
-import { OperationSpans } from "../operations/history/operation-spans.ts";
 import { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
-import { PastOperations } from "../operations/history/past-operations.ts";
 import { Resends } from "../operations/orchestrator/resends.ts";
-import { Scorekeeper } from "../operations/orchestrator/kpi-recorder.ts";
+import { ScatterGather } from "../operations/orchestrator/scatter-gather.ts";
 import { Selector } from "../operations/orchestrator/selection.ts";
-import { TaskOutlook } from "../operations/tasks/task-forecaster.ts";
-import { approvalFrom, preserverIn } from "./approvals.ts";
-import { type MeshPlan, viewMemory } from "../thread/memory.ts";
-import type { StorePlan } from "../conflicts/store/store-plan.ts";
-import type { FailureWatch } from "../supervisors/safeguards/failure-classifier.ts";
-import { healCircuits } from "../supervisors/healing/heal-circuits.ts";
-import { Interventions } from "../supervisors/healing/admin-actions.ts";
-import { Safeguards } from "../supervisors/safeguards/safeguards.ts";
-import { UsualActsFile } from "../supervisors/safeguards/operator-baseline-file.ts";
-import type { Session } from "../trust/lanes/trust-plan.ts";
+import { type DelegationPorts, Delegations } from "../operations/tasks/delegations.ts";
+import { MeshTasks } from "../operations/tasks/mesh-tasks.ts";
+import { TaskForecaster } from "../operations/tasks/task-forecaster.ts";
+import { restoreCut } from "../persistence/freeze/cut-restorer.ts";
+import { Freezer } from "../persistence/freeze/freezer.ts";
+import type { RunningJournal } from "../persistence/journal/journal.ts";
 import { UnfinishedOperations } from "../persistence/unfinished-operations.ts";
-import { WorkerLosses } from "../supervisors/worker-supervisor.ts";
+import { seededRandom } from "../platform/clock.ts";
+import { warnOfConversion } from "../platform/conversion-warning.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
+import { AdminActions } from "../supervisors/healing/admin-actions.ts";
+import { healCircuits } from "../supervisors/healing/heal-circuits.ts";
+import type { FailureClassifier } from "../supervisors/safeguards/failure-classifier.ts";
+import { OperatorBaselineFile } from "../supervisors/safeguards/operator-baseline-file.ts";
+import { Safeguards } from "../supervisors/safeguards/safeguards.ts";
+import { Population } from "../supervisors/scaling/population.ts";
+import { Scaling } from "../supervisors/scaling/scaling.ts";
+import type { ShardIncident } from "../supervisors/supervision-tree.ts";
+import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
+import { type MeshPlan, viewMemory } from "../thread/memory.ts";
+import type { Session } from "../trust/lanes/trust-plan.ts";
+import { approvalFrom, preserverIn } from "./approvals.ts";
+import { MainDeadLetterHost } from "./dead-letter-host.ts";
+import { Dispatcher } from "./dispatch/dispatcher.ts";
+import { Ingress } from "./ingress.ts";
+import { MeshReader } from "./mesh-reader.ts";
 
 /** Hosts the shards: a pool of worker threads, or the simulator. */
 export interface WorkerHost {
@@ -84,11 +84,11 @@ export interface WorkerHost {
 }
 
 /** The dependencies of the main thread's services. */
-export interface HeadquartersPorts {
+export interface MainServicesPorts {
   readonly plan: MeshPlan;
   readonly capabilities: CapabilityTable;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly log: Log;
   readonly workers: WorkerHost;
   /** Opens main's signing session; undefined when signing is off. */
@@ -116,40 +116,40 @@ export interface HeadquartersPorts {
  * Assembles the main thread's services: dispatcher, orchestrator, delegations, dead letters and KPIs. It uses no
  * threads, timers or event loop directly: `mesh.ts` passes in the real ones, and the simulator its own.
  */
-export class Headquarters {
+export class MainServices {
   readonly dispatcher: Dispatcher;
-  readonly gathers: Gathers;
+  readonly gathers: ScatterGather;
   readonly selector: Selector;
   readonly route: MeshRoutes;
   readonly orchestrator: Orchestrator;
   readonly unfinished: UnfinishedOperations;
   readonly delegations: Delegations;
-  readonly scores: Scorekeeper;
+  readonly scores: KpiRecorder;
   readonly live: LiveMesh;
   readonly history: OperationHistory;
   readonly past: PastOperations;
-  readonly office: DeadLetterOffice;
+  readonly office: DeadLetterStore;
   readonly incidents: Incidents;
-  readonly losses: WorkerLosses;
+  readonly losses: WorkerSupervisor;
   readonly reader: MeshReader;
-  readonly interventions: Interventions;
+  readonly interventions: AdminActions;
   readonly freezer: Freezer;
   /** Freezes the whole mesh, on all nodes if there are several. */
-  standstill: Pick<Freezer, "freeze" | "thaw" | "cut" | "liveCut" | "isFrozen">;
+  freezeBarrier: Pick<Freezer, "freeze" | "thaw" | "cut" | "liveCut" | "isFrozen">;
   readonly scale: Scaling;
   readonly tasks: MeshTasks;
-  readonly conflicts: ConflictFacets;
+  readonly conflicts: ConflictFacade;
   readonly guards: Safeguards;
   /** The endpoint for other nodes; undefined on a single node. */
-  readonly nodes: NodeSide | undefined;
+  readonly nodes: NodeEndpoint | undefined;
   /** Entry point for outside work, subject to the operating mode. */
-  readonly entrance: Entrance;
+  readonly ingress: Ingress;
   readonly listeners: MeshListeners = new MeshListeners();
   readonly statusReader: StatusReader;
   /** True once main's duty cycle has stopped. */
   halted = false;
   readonly #clock: Clock;
-  readonly requests: ShardRequests;
+  readonly requests: ControlSender;
   readonly #resends: Resends;
   #state: MeshStatus["state"] = "starting";
   /** The cut to resume from; cleared once its operations have been resumed. */
@@ -157,7 +157,7 @@ export class Headquarters {
   /** The cut that this node starts from together with other nodes. */
   readonly sharedCut: Cut | undefined;
 
-  constructor(outside: HeadquartersPorts) {
+  constructor(outside: MainServicesPorts) {
     const { plan, capabilities, clock, later, log, workers, from, journal } = outside;
     this.#clock = clock;
     this.#from = from;
@@ -173,8 +173,8 @@ export class Headquarters {
     const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
     const dispatcher = new Dispatcher(plan, view, main);
     this.dispatcher = dispatcher;
-    this.requests = new ShardRequests(dispatcher, () => this.halted);
-    this.gathers = new Gathers(dispatcher);
+    this.requests = new ControlSender(dispatcher, () => this.halted);
+    this.gathers = new ScatterGather(dispatcher);
     this.nodes = outside.hasNodes === true ? this.#nodeSide(outside) : undefined;
     this.#resends = new Resends(dispatcher, this.gathers);
     this.selector = new Selector(view.topology, view.registry, capabilities, view.routes);
@@ -189,10 +189,10 @@ export class Headquarters {
       later,
       isRunning: () => this.isRunning,
       selector: this.selector,
-      contradicted: (liars: Parameters<FailureWatch["contradicted"]>[0]) =>
+      contradicted: (liars: Parameters<FailureClassifier["contradicted"]>[0]) =>
         this.guards.failures.contradicted(liars),
     };
-    this.scores = new Scorekeeper(clock.nowMs());
+    this.scores = new KpiRecorder(clock.nowMs());
     this.live = new LiveMesh(view, this.gathers, this.scores, clock);
     this.history = new OperationHistory(view, this.gathers, clock);
     this.past = this.#watchOperations(outside);
@@ -218,10 +218,10 @@ export class Headquarters {
     });
     this.unfinished = new UnfinishedOperations(dispatcher, this.orchestrator, operations);
     this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
-    this.office = new DeadLetterOffice(new MainDeadLetterHost(this));
+    this.office = new DeadLetterStore(new MainDeadLetterHost(this));
     if (!isShared) this.office.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(plan, view, workers, clock);
-    this.losses = new WorkerLosses({
+    this.losses = new WorkerSupervisor({
       dispatcher,
       incidents: this.incidents,
       listeners: this.listeners,
@@ -231,7 +231,7 @@ export class Headquarters {
     this.reader = new MeshReader(view, capabilities, this.selector, this.statusReader);
     this.interventions = this.#intervene(outside);
     this.freezer = this.#freezing(outside);
-    this.standstill = this.freezer;
+    this.freezeBarrier = this.freezer;
     this.scale = this.#scaling(outside, routes);
     this.tasks = this.#meshTasks(outside, ports.forecasts);
     this.conflicts = this.#facetsOfConflicts(outside);
@@ -239,7 +239,7 @@ export class Headquarters {
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
     const { selector, orchestrator, gathers, delegations } = this;
     const parts = { modes: this.guards.modes, spans: dispatcher.spans };
-    this.entrance = new Entrance({ ...parts, selector, orchestrator, gathers, delegations });
+    this.ingress = new Ingress({ ...parts, selector, orchestrator, gathers, delegations });
   }
 
   traces(): MessageTraces {
@@ -250,7 +250,7 @@ export class Headquarters {
   }
 
   /** Must run after `live` is created, because it reads each operation's result from there. */
-  #watchOperations({ store }: HeadquartersPorts): PastOperations {
+  #watchOperations({ store }: MainServicesPorts): PastOperations {
     const { spans, view } = this.dispatcher;
     const past = new PastOperations(this.live, () => this.conflicts, store !== undefined);
     this.gathers.watch(past);
@@ -258,22 +258,22 @@ export class Headquarters {
     return past;
   }
 
-  #nodeSide(outside: HeadquartersPorts): NodeSide {
+  #nodeSide(outside: MainServicesPorts): NodeEndpoint {
     const { dispatcher, gathers, requests } = this;
     const onPopulation = (): void => this.scale.population.learned();
-    return new NodeSide({ ...outside, dispatcher, gathers, requests, onPopulation });
+    return new NodeEndpoint({ ...outside, dispatcher, gathers, requests, onPopulation });
   }
 
-  #meshTasks({ capabilities, later }: HeadquartersPorts, forecasts: Forecasts): MeshTasks {
+  #meshTasks({ capabilities, later }: MainServicesPorts, forecasts: Forecasts): MeshTasks {
     const { dispatcher, selector, delegations, requests } = this;
     const { view } = dispatcher;
     const { book } = delegations;
     const outAt = (agent: number): number => delegations.outAt(agent);
-    const outlook = new TaskOutlook({ view, selector, forecasts, capabilities, outAt });
+    const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, outAt });
     return new MeshTasks({ dispatcher, book, outlook, capabilities, requests, later });
   }
 
-  #freezing({ dataDir, later }: HeadquartersPorts): Freezer {
+  #freezing({ dataDir, later }: MainServicesPorts): Freezer {
     return new Freezer({
       dispatcher: this.dispatcher,
       interventions: this.interventions,
@@ -292,7 +292,7 @@ export class Headquarters {
     });
   }
 
-  #scaling({ from, journal, later }: HeadquartersPorts, routes: RouteTable): Scaling {
+  #scaling({ from, journal, later }: MainServicesPorts, routes: RouteTable): Scaling {
     const { dispatcher, freezer, gathers, requests } = this;
     const isRunning = (): boolean => this.isRunning;
     const population = new Population({
@@ -318,8 +318,8 @@ export class Headquarters {
   }
 
   /** Administrative actions on agents, roles and workers. */
-  #intervene({ capabilities, workers }: HeadquartersPorts): Interventions {
-    return new Interventions({
+  #intervene({ capabilities, workers }: MainServicesPorts): AdminActions {
+    return new AdminActions({
       dispatcher: this.dispatcher,
       status: this.statusReader,
       capabilities,
@@ -333,7 +333,7 @@ export class Headquarters {
     });
   }
 
-  #safeguards(outside: HeadquartersPorts, routes: RouteTable): Safeguards {
+  #safeguards(outside: MainServicesPorts, routes: RouteTable): Safeguards {
     return new Safeguards({
       dispatcher: this.dispatcher,
       routes,
@@ -342,11 +342,11 @@ export class Headquarters {
       onIncident: (incident) => this.incidents.add(incident),
       breakers: outside.breakers ?? {},
       later: outside.later,
-      freeze: () => this.standstill.freeze(),
-      standsStill: () => this.standstill.isFrozen,
+      freeze: () => this.freezeBarrier.freeze(),
+      standsStill: () => this.freezeBarrier.isFrozen,
       isRunning: () => this.isRunning,
       replace: (thread, reason) => outside.workers.kill(thread, reason),
-      usual: outside.dataDir === undefined ? undefined : new UsualActsFile(outside.dataDir),
+      usual: outside.dataDir === undefined ? undefined : new OperatorBaselineFile(outside.dataDir),
       operators: {
         approve: (request) => approvalFrom(this.conflicts.inbox, request),
         // Without a data directory the state cannot be preserved, and the mode reports that.
@@ -356,10 +356,10 @@ export class Headquarters {
     });
   }
 
-  #facetsOfConflicts(outside: HeadquartersPorts): ConflictFacets {
+  #facetsOfConflicts(outside: MainServicesPorts): ConflictFacade {
     const { dataDir, store, clock, later, log, capabilities, openConflictLog: openLog } = outside;
     const { dispatcher, interventions } = this;
-    return new ConflictFacets({
+    return new ConflictFacade({
       dataDir,
       store,
       later,
@@ -508,7 +508,7 @@ export class Headquarters {
     dispatcher.nowMs = this.#clock.nowMs();
     const { orchestrator } = dispatcher.view.topology;
     const index = resolve(dispatcher, target);
-    const way = isEnclosing(options) ? dispatcher.admittance : dispatcher.outbox;
+    const way = isEnclosing(options) ? dispatcher.capabilityGuard : dispatcher.outbox;
     const receipt = dispatcher.spans.telling(index, () =>
       way.tell(
         orchestrator,

@@ -1,4 +1,5 @@
 import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
+import type { AgentFilter } from "../api/mesh/mesh-api.ts";
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import type { CapabilityTable } from "../coordination/capability.ts";
@@ -12,7 +13,6 @@ import {
   type SectorSummary,
 } from "../coordination/summary.ts";
 import { sectorOf } from "../coordination/topology.ts";
-import type { AgentFilter } from "../api/mesh/mesh-api.ts";
 import type { StatusReader } from "../inspection/status.ts";
 import type { Selector } from "../operations/orchestrator/selection.ts";
 import type { ThreadView } from "../thread/memory.ts";

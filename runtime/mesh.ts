@@ -1,14 +1,8 @@
+import { resolve, resolveRef } from "../actors/cell.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
-import { addressOf } from "../coordination/address.ts";
-import type { AgentImpedance } from "../coordination/agent-impedance.ts";
-import { createCapabilityTable } from "../coordination/capability.ts";
-import { refOf, rowOfRef } from "../coordination/child-ref.ts";
-import type { Kpis } from "../coordination/kpis.ts";
-import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
-import type { Topology } from "../coordination/topology.ts";
 import type { Circuits } from "../api/mesh/circuit-api.ts";
 import type { Conflicts, HumanInbox, Quarantine } from "../api/mesh/conflict-api.ts";
 import type { Cut, LiveCut } from "../api/mesh/cut.ts";
@@ -56,34 +50,40 @@ import type { Threats } from "../api/mesh/threat-api.ts";
 import type { Traces } from "../api/mesh/trace-api.ts";
 import type { Trust } from "../api/mesh/trust-api.ts";
 import type { Why } from "../api/mesh/why-api.ts";
-import { resolve, resolveRef } from "../actors/cell.ts";
-import { drain, haltMain } from "./drain.ts";
-import { Headquarters } from "./main-services.ts";
+import { addressOf } from "../coordination/address.ts";
+import type { AgentImpedance } from "../coordination/agent-impedance.ts";
+import { createCapabilityTable } from "../coordination/capability.ts";
+import { refOf, rowOfRef } from "../coordination/child-ref.ts";
+import type { Kpis } from "../coordination/kpis.ts";
+import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
+import type { Topology } from "../coordination/topology.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
+import { NodeLayer } from "../nodes/node-layer.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
+import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
 import { systemClock } from "../platform/clock.ts";
-import { systemLater } from "../platform/scheduler.ts";
 import { createLog, droppedLinesCounter } from "../platform/log.ts";
 import { RecentLog, recentLogMemory } from "../platform/recent-log.ts";
+import { systemLater } from "../platform/scheduler.ts";
 import { openTelemetry } from "../platform/telemetry.ts";
 import { systemDebugger } from "../platform/worker-stack.ts";
-import { MeshNodes } from "../nodes/node-layer.ts";
-import { withdrawConsents } from "./approvals.ts";
+import { WhyReader } from "../supervisors/healing/why.ts";
+import { Watchdog } from "../supervisors/watchdog.ts";
 import type { MeshPlan } from "../thread/memory.ts";
+import { passOn, TrustService } from "../trust/authority/trust-service.ts";
+import { withdrawConsents } from "./approvals.ts";
 import { planMesh } from "./config/mesh-plan.ts";
 import type { Settings } from "./config/options.ts";
-import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
-import { checkStarted } from "./start-check.ts";
-import { passOn, TrustDesk } from "../trust/authority/trust-service.ts";
-import { WhyReader } from "../supervisors/healing/why.ts";
-import { AgentDesks } from "./workers/adapter-services.ts";
+import { drain, haltMain } from "./drain.ts";
+import { MainServices } from "./main-services.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
-import { untilBooted } from "./workers/boot.ts";
-import { runDuty } from "./workers/duty.ts";
 import { ModuleVersions } from "./modules/module-versions.ts";
 import { Reloads } from "./modules/reloads.ts";
+import { checkStarted } from "./start-check.ts";
+import { AdapterServices } from "./workers/adapter-services.ts";
+import { untilBooted } from "./workers/boot.ts";
+import { runDuty } from "./workers/duty.ts";
 import { ShardPool } from "./workers/shard-pool.ts";
-import { Watchdog } from "../supervisors/watchdog.ts";
 
 /** Interval of housekeeping (dead letters, KPIs), ms. */
 const TICK_MS = 1000;
@@ -108,14 +108,14 @@ export class ThreadedMesh implements Mesh {
   readonly journal: MeshJournal | undefined;
   readonly #plan: MeshPlan;
   readonly #recentLog = recentLogMemory();
-  readonly #headquarters: Headquarters;
-  readonly #desks: AgentDesks;
+  readonly #mainServices: MainServices;
+  readonly #desks: AdapterServices;
   readonly #reloads: Reloads;
   readonly #pool: ShardPool;
   readonly #watchdog: Watchdog;
   readonly #why: WhyReader;
-  readonly #trust: TrustDesk | undefined;
-  readonly nodes: MeshNodes | undefined;
+  readonly #trust: TrustService | undefined;
+  readonly nodes: NodeLayer | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #watch: ReloadOptions | undefined;
   /** The agents that had a snapshot at the start; emptied once their restore has been checked. */
@@ -140,7 +140,7 @@ export class ThreadedMesh implements Mesh {
     this.#signal = options.signal;
     this.#watch = settings.watch;
     this.#snapshotAgents = options.from?.snapshots.map(({ agent }) => agent) ?? [];
-    const trust = this.#trustDesk(settings, options.nodes);
+    const trust = this.#trustService(settings, options.nodes);
     this.#trust = trust;
     const memory = modules.map(({ shared }) => shared);
     this.#plan = planMesh(settings, options, { capabilities, memory }, journal?.plan, trust?.plan);
@@ -148,8 +148,8 @@ export class ThreadedMesh implements Mesh {
     const { log: level, logBodies: bodies } = settings;
     const logOptions = { level, file: options.logFile, bodies, ...shared };
     const log = createLog({ ...logOptions, thread: "main" });
-    this.#desks = new AgentDesks(modules, settings.moduleOptions, log, systemClock);
-    this.#headquarters = new Headquarters({
+    this.#desks = new AdapterServices(modules, settings.moduleOptions, log, systemClock);
+    this.#mainServices = new MainServices({
       plan: this.#plan,
       capabilities: createCapabilityTable(capabilities),
       clock: systemClock,
@@ -171,11 +171,11 @@ export class ThreadedMesh implements Mesh {
         revive: (thread) => this.#pool.revive(thread),
       },
     });
-    trust?.nodes.revoked.lead(this.#headquarters.dispatcher.view.routes);
+    trust?.nodes.revoked.lead(this.#mainServices.dispatcher.view.routes);
     if (options.nodes !== undefined)
-      this.nodes = new MeshNodes({
+      this.nodes = new NodeLayer({
         options: options.nodes,
-        headquarters: this.#headquarters,
+        mainServices: this.#mainServices,
         journal,
         maxPayloadBytes: settings.maxPayloadBytes,
         dataDir: settings.dataDir,
@@ -184,9 +184,9 @@ export class ThreadedMesh implements Mesh {
         clock: systemClock,
         log,
       });
-    const { losses, dispatcher, statusReader, interventions, conflicts } = this.#headquarters;
+    const { losses, dispatcher, statusReader, interventions, conflicts } = this.#mainServices;
     this.audits = conflicts.audits;
-    this.traces = this.nodes?.traces ?? this.#headquarters.traces();
+    this.traces = this.nodes?.traces ?? this.#mainServices.traces();
     this.#why = new WhyReader(this.#plan, dispatcher.view, statusReader, interventions);
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
     this.#pool = new ShardPool(
@@ -207,11 +207,11 @@ export class ThreadedMesh implements Mesh {
         log,
         workers: this.#pool,
         failures: {
-          onIncident: (listener) => this.#headquarters.listeners.on("incident", listener),
+          onIncident: (listener) => this.#mainServices.listeners.on("incident", listener),
           onLost: (listener) => this.#pool.onLost(listener),
         },
-        onResult: (result) => this.#headquarters.listeners.emit("reload", result),
-        mustGo: (what) => this.#headquarters.freezer.mustGo(what),
+        onResult: (result) => this.#mainServices.listeners.emit("reload", result),
+        mustGo: (what) => this.#mainServices.freezer.mustGo(what),
       },
       versions,
     );
@@ -220,7 +220,7 @@ export class ThreadedMesh implements Mesh {
   }
 
   #newWatchdog(limitMs: number): Watchdog {
-    const { losses } = this.#headquarters;
+    const { losses } = this.#mainServices;
     return new Watchdog(
       this.#plan,
       systemClock,
@@ -230,19 +230,19 @@ export class ThreadedMesh implements Mesh {
     );
   }
 
-  #trustDesk(settings: Settings, nodes: MeshOptions["nodes"]): TrustDesk | undefined {
+  #trustService(settings: Settings, nodes: MeshOptions["nodes"]): TrustService | undefined {
     const { trust, topology, workers, dataDir } = settings;
     if (trust === "off") return undefined;
     const options = { level: trust, topology, threads: workers + 1, dataDir, env: process.env };
-    return new TrustDesk(options, nodes, {
+    return new TrustService(options, nodes, {
       clock: systemClock,
       hand: (thread, session) => {
-        if (thread === 0) this.#headquarters.dispatcher.trust?.renew(session);
+        if (thread === 0) this.#mainServices.dispatcher.trust?.renew(session);
         else this.#pool.renew(thread, session);
       },
-      threadOf: (row) => this.#headquarters.dispatcher.view.placement[row],
-      ref: (address) => resolve(this.#headquarters.dispatcher, address),
-      onForged: (accused) => this.#headquarters.guards.threats.forged(accused),
+      threadOf: (row) => this.#mainServices.dispatcher.view.placement[row],
+      ref: (address) => resolve(this.#mainServices.dispatcher, address),
+      onForged: (accused) => this.#mainServices.guards.threats.forged(accused),
     });
   }
 
@@ -251,87 +251,87 @@ export class ThreadedMesh implements Mesh {
   }
 
   get conflicts(): Conflicts {
-    return this.nodes?.conflicts ?? this.#headquarters.conflicts.conflicts;
+    return this.nodes?.conflicts ?? this.#mainServices.conflicts.conflicts;
   }
 
   get quarantine(): Quarantine {
-    return this.nodes?.quarantine ?? this.#headquarters.conflicts.quarantine;
+    return this.nodes?.quarantine ?? this.#mainServices.conflicts.quarantine;
   }
 
   get inbox(): HumanInbox {
-    return this.nodes?.inbox ?? this.#headquarters.conflicts.inbox;
+    return this.nodes?.inbox ?? this.#mainServices.conflicts.inbox;
   }
 
   get circuits(): Circuits {
-    return this.nodes?.circuits ?? this.#headquarters.guards.circuits;
+    return this.nodes?.circuits ?? this.#mainServices.guards.circuits;
   }
 
   get mode(): Modes {
-    return this.#headquarters.guards.modes;
+    return this.#mainServices.guards.modes;
   }
 
   get failures(): FailureReport {
-    return this.#headquarters.guards.failures;
+    return this.#mainServices.guards.failures;
   }
 
   get threats(): Threats {
-    return this.nodes?.threats ?? this.#headquarters.guards.threats;
+    return this.nodes?.threats ?? this.#mainServices.guards.threats;
   }
 
   get roles(): Roles {
-    return (this.nodes?.inspections ?? this.#headquarters.interventions).roles;
+    return (this.nodes?.inspections ?? this.#mainServices.interventions).roles;
   }
 
   get scale(): Scale {
-    return this.nodes?.scale ?? this.#headquarters.scale;
+    return this.nodes?.scale ?? this.#mainServices.scale;
   }
 
   get tasks(): Tasks {
-    return this.nodes?.tasks ?? this.#headquarters.tasks;
+    return this.nodes?.tasks ?? this.#mainServices.tasks;
   }
 
   get deadLetters(): DeadLetters {
-    return this.nodes?.deadLetters ?? this.#headquarters.office;
+    return this.nodes?.deadLetters ?? this.#mainServices.office;
   }
 
   get route(): Routes {
-    return this.nodes?.route ?? this.#headquarters.route;
+    return this.nodes?.route ?? this.#mainServices.route;
   }
 
   /** Starts main's duty cycle and all shards; resolves when every agent is ready. */
   async start(onProgress: MeshOptions["onProgress"]): Promise<void> {
     const telemetry = await openTelemetry();
-    this.#headquarters.dispatcher.spans.telemetry = telemetry;
+    this.#mainServices.dispatcher.spans.telemetry = telemetry;
     await (telemetry?.outside(() => this.#start(onProgress)) ?? this.#start(onProgress));
   }
 
   async #start(onProgress: MeshOptions["onProgress"]): Promise<void> {
     await this.nodes?.open();
-    const logOpen = this.#headquarters.conflicts.open();
+    const logOpen = this.#mainServices.conflicts.open();
     // `logOpen` is awaited below; the catch avoids an unhandled rejection until then.
-    logOpen.then(() => withdrawConsents(this.#headquarters.conflicts.inbox)).catch(() => {});
-    this.#duty = runDuty(this.#headquarters.dispatcher, () => this.#headquarters.halted);
-    const { incidents, dispatcher } = this.#headquarters;
+    logOpen.then(() => withdrawConsents(this.#mainServices.conflicts.inbox)).catch(() => {});
+    this.#duty = runDuty(this.#mainServices.dispatcher, () => this.#mainServices.halted);
+    const { incidents, dispatcher } = this.#mainServices;
     await this.journal?.begin(this.#plan, dispatcher.ports.log, (incident) =>
       incidents.add(incident),
     );
     this.#pool.start();
     this.#watchdog.start();
-    const total = this.#headquarters.scale.status().agents;
+    const total = this.#mainServices.scale.status().agents;
     await untilBooted(this.#pool, total, onProgress, {
       signal: this.#signal,
-      hopeless: () => this.#headquarters.losses.hopeless,
+      hopeless: () => this.#mainServices.losses.hopeless,
     });
     await logOpen;
     await this.nodes?.join(this.#signal);
-    await checkRestored(this.#headquarters.dispatcher, this.#snapshotAgents.splice(0), (agent) =>
-      this.#headquarters.incidents.of(addressOf(this.topology, agent)),
+    await checkRestored(this.#mainServices.dispatcher, this.#snapshotAgents.splice(0), (agent) =>
+      this.#mainServices.incidents.of(addressOf(this.topology, agent)),
     );
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
     onProgress?.({ ready: total, total });
-    const { log } = this.#headquarters.dispatcher.ports;
+    const { log } = this.#mainServices.dispatcher.ports;
     this.#ticks = setInterval(() => {
-      this.#headquarters.tick();
+      this.#mainServices.tick();
       this.nodes?.tick();
     }, TICK_MS);
     this.#ticks.unref();
@@ -339,31 +339,31 @@ export class ThreadedMesh implements Mesh {
     this.#signal?.addEventListener("abort", this.#abort, { once: true });
     this.#desks.open(this);
     if (this.#watch !== undefined) this.#reloads.watch(this.#watch);
-    this.#headquarters.become("running");
-    this.#headquarters.goOn();
+    this.#mainServices.become("running");
+    this.#mainServices.goOn();
     await this.nodes?.standAsOrdered();
   }
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {
     const trust = this.trust?.status();
     const own = {
-      ...this.#headquarters.status(),
-      ...unrestoredStatus(this.#headquarters.dispatcher),
+      ...this.#mainServices.status(),
+      ...unrestoredStatus(this.#mainServices.dispatcher),
       ...(trust && { trust }),
       ...(this.journal && { journal: this.journal.status() }),
       droppedLogLines: Atomics.load(this.#droppedLines, 0) >>> 0,
     };
-    if (of === "node") return withOpenCircuits(own, this.#headquarters.guards.circuits);
+    if (of === "node") return withOpenCircuits(own, this.#mainServices.guards.circuits);
     return withOpenCircuits(this.nodes?.statusOf(own) ?? own, this.circuits);
   }
 
   stats(): GlobalStats {
-    return this.#headquarters.stats();
+    return this.#mainServices.stats();
   }
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     const child = this.nodes?.children.tell(target, message, options);
-    return child ?? this.#headquarters.tell(target, message, options);
+    return child ?? this.#mainServices.tell(target, message, options);
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
@@ -378,23 +378,23 @@ export class ThreadedMesh implements Mesh {
     options?: AskOptions,
   ): Promise<Answer | AskGroups> {
     const child = this.nodes?.children.ask(target, message, options);
-    return child ?? this.#headquarters.entrance.ask(target, message, options);
+    return child ?? this.#mainServices.ingress.ask(target, message, options);
   }
 
   forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
-    return this.#headquarters.orchestrator.forecast(operation, options);
+    return this.#mainServices.orchestrator.forecast(operation, options);
   }
 
   scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
-    return this.#headquarters.entrance.scatterGather(operation, options);
+    return this.#mainServices.ingress.scatterGather(operation, options);
   }
 
   cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
-    return this.#headquarters.entrance.cascade(operation, options);
+    return this.#mainServices.ingress.cascade(operation, options);
   }
 
   delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
-    return this.#headquarters.entrance.delegate(task, options);
+    return this.#mainServices.ingress.delegate(task, options);
   }
 
   pipeline<Value>(
@@ -402,30 +402,30 @@ export class ThreadedMesh implements Mesh {
     stages: readonly string[],
     options?: PipelineOptions,
   ): Promise<PipelineResult<Value>> {
-    return this.#headquarters.entrance.pipeline(message, stages, options);
+    return this.#mainServices.ingress.pipeline(message, stages, options);
   }
 
   broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
-    return this.#headquarters.entrance.broadcast(message, options);
+    return this.#mainServices.ingress.broadcast(message, options);
   }
 
   get live(): Live {
-    return this.#headquarters.live;
+    return this.#mainServices.live;
   }
 
   kpis(): Kpis {
-    return this.nodes?.kpis() ?? this.#headquarters.kpis();
+    return this.nodes?.kpis() ?? this.#mainServices.kpis();
   }
 
   select(selection: string): readonly ActorRef[] {
-    const { selector, dispatcher } = this.#headquarters;
+    const { selector, dispatcher } = this.#mainServices;
     return Array.from(selector.named(selection), (row) =>
       refOf(this.topology, dispatcher.view.registry, row),
     );
   }
 
   ref(address: string): ActorRef {
-    return resolveRef(this.#headquarters.dispatcher, address);
+    return resolveRef(this.#mainServices.dispatcher, address);
   }
 
   address(ref: ActorRef): string {
@@ -433,7 +433,7 @@ export class ThreadedMesh implements Mesh {
   }
 
   inspect(address: string): Promise<Inspection> {
-    const { interventions, incidents } = this.#headquarters;
+    const { interventions, incidents } = this.#mainServices;
     if (this.nodes === undefined) return interventions.inspect(address, incidents.of(address));
     return this.nodes.children.inspect(address) ?? this.nodes.inspections.inspect(address);
   }
@@ -443,19 +443,19 @@ export class ThreadedMesh implements Mesh {
   }
 
   agents(filter?: AgentFilter): readonly AgentImpedance[] {
-    return this.#headquarters.reader.agents(filter);
+    return this.#mainServices.reader.agents(filter);
   }
 
   clusters(sector: string): readonly ClusterSummary[] {
-    return this.#headquarters.reader.clusters(sector);
+    return this.#mainServices.reader.clusters(sector);
   }
 
   sectors(): readonly SectorSummary[] {
-    return this.#headquarters.reader.sectors();
+    return this.#mainServices.reader.sectors();
   }
 
   findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[] {
-    return this.#headquarters.reader.findBestAgents(capability, count, maxImpedance);
+    return this.#mainServices.reader.findBestAgents(capability, count, maxImpedance);
   }
 
   logs(): readonly LogEntry[] {
@@ -463,11 +463,11 @@ export class ThreadedMesh implements Mesh {
   }
 
   incidents(): readonly Incident[] {
-    return this.nodes?.incidents() ?? this.#headquarters.incidents.list();
+    return this.nodes?.incidents() ?? this.#mainServices.incidents.list();
   }
 
   async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
-    const { interventions, listeners } = this.#headquarters;
+    const { interventions, listeners } = this.#mainServices;
     const child = this.nodes?.children.restart(address, options);
     const result = await (child ?? interventions.restart(address, options));
     if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
@@ -479,31 +479,31 @@ export class ThreadedMesh implements Mesh {
   }
 
   async kill(target: string): Promise<void> {
-    await (this.nodes?.kill(target) ?? this.#headquarters.interventions.kill(target));
+    await (this.nodes?.kill(target) ?? this.#mainServices.interventions.kill(target));
   }
 
   heal(target = "auto", options?: HealOptions): Promise<HealResult> {
-    return (this.nodes?.healer ?? this.#headquarters.interventions).heal(target, options);
+    return (this.nodes?.healer ?? this.#mainServices.interventions).heal(target, options);
   }
 
   freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
-    return this.#headquarters.standstill.freeze(scope, options);
+    return this.#mainServices.freezeBarrier.freeze(scope, options);
   }
 
   thaw(scope?: string): Promise<ThawResult> {
-    return this.#headquarters.standstill.thaw(scope);
+    return this.#mainServices.freezeBarrier.thaw(scope);
   }
 
   cut(): Cut {
-    return this.#headquarters.standstill.cut();
+    return this.#mainServices.freezeBarrier.cut();
   }
 
   liveCut(): Promise<LiveCut> {
-    return this.#headquarters.standstill.liveCut();
+    return this.#mainServices.freezeBarrier.liveCut();
   }
 
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
-    return (this.nodes?.events ?? this.#headquarters.listeners).on(event, listener);
+    return (this.nodes?.events ?? this.#mainServices.listeners).on(event, listener);
   }
 
   stop(options: { readonly deadlineMs?: number } = {}): Promise<void> {
@@ -512,27 +512,27 @@ export class ThreadedMesh implements Mesh {
   }
 
   async #stop(deadlineMs: number): Promise<void> {
-    this.#headquarters.become("stopping");
-    this.#headquarters.guards.close();
+    this.#mainServices.become("stopping");
+    this.#mainServices.guards.close();
     await this.nodes?.leave(deadlineMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
-    if (!this.#headquarters.freezer.standsStill)
-      await drain(this.#headquarters, systemClock.nowMs() + deadlineMs);
+    if (!this.#mainServices.freezer.standsStill)
+      await drain(this.#mainServices, systemClock.nowMs() + deadlineMs);
     // Before the shards stop: a waiting message that found capacity now would be accepted but never handled.
-    this.#headquarters.dispatcher.outbox.abandon();
+    this.#mainServices.dispatcher.outbox.abandon();
     this.#signal?.removeEventListener("abort", this.#abort);
     this.#watchdog.stop();
     this.#reloads.close();
     clearInterval(this.#ticks);
     this.#trust?.end();
     await this.#pool.stop(STOP_GRACE_MS);
-    haltMain(this.#headquarters);
+    haltMain(this.#mainServices);
     await this.#duty;
-    const unsaved = await this.journal?.stop(this.#headquarters.dispatcher.journal);
+    const unsaved = await this.journal?.stop(this.#mainServices.dispatcher.journal);
     await this.nodes?.close();
     await this.#desks.close();
-    const unlogged = await this.#headquarters.conflicts.close();
-    this.#headquarters.become("stopped");
+    const unlogged = await this.#mainServices.conflicts.close();
+    this.#mainServices.become("stopped");
     const failure = unsaved ?? unlogged;
     if (failure !== undefined) throw failure;
   }

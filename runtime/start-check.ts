@@ -1,7 +1,7 @@
 import { reviveError } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import { ACTIVE, DEGRADED, isOver, VACANT_SEAT } from "../coordination/agent-state.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
+import { ACTIVE, DEGRADED, isOver, VACANT_SEAT } from "../coordination/agent-state.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 
 /** How long restarts may continue without any agent starting, ms. The default policy gives up after about 2 s. */

@@ -1,6 +1,6 @@
 import type { DeadLetter } from "../api/mesh/mesh-api.ts";
 import type { Books, Entry } from "./bookkeeper.ts";
-import type { Witness } from "./oracle.ts";
+import type { Oracle } from "./oracle.ts";
 
 interface Account {
   /** Sequence numbers issued. */
@@ -50,13 +50,13 @@ export class Accounts {
   }
 
   /** Compares the accounts with the books of a settled mesh. `unlisted` dead letters are known only by their count. */
-  audit(books: ReadonlyMap<number, Books>, unlisted: number, witness: Witness): void {
+  audit(books: ReadonlyMap<number, Books>, unlisted: number, oracle: Oracle): void {
     let missing = 0;
     let example = "";
     const miss = (stream: string, expected: number, handled: number, dead: number): void => {
       const lost = expected - handled - dead;
       if (lost < 0)
-        witness.accuse("once", `${stream}: ${handled} handled and ${dead} dead of ${expected}`);
+        oracle.accuse("once", `${stream}: ${handled} handled and ${dead} dead of ${expected}`);
       if (lost <= 0) return;
       missing += lost;
       example ||= `${stream}: ${expected} sent, ${handled} handled, ${dead} dead letters`;
@@ -72,7 +72,7 @@ export class Accounts {
         miss(stream, count, handled, this.#deadBetween.get(stream) ?? 0);
       }
     }
-    if (missing > unlisted) witness.accuse("lost", `${missing} messages, such as of ${example}`);
+    if (missing > unlisted) oracle.accuse("lost", `${missing} messages, such as of ${example}`);
   }
 
   #accountOf(stream: string): Account {

@@ -1,7 +1,7 @@
 import { hash32 } from "../adapters/trace/synthetic-traces.ts";
-import type { Chance } from "./random.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import { FAULT_NAMES, type FaultCounts, type FaultProfile } from "./faults.ts";
+import type { SeededRandom } from "./random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** The error that a simulated agent's handler throws. */
@@ -18,9 +18,9 @@ const CONSPIRATORS = 13;
 const NOBODY = { share: 0, factor: 1 };
 
 /** Random agent faults: crashes, lies and clock skew. */
-export class Misdeeds {
+export class AgentFaults {
   readonly #profile: FaultProfile;
-  readonly #chance: Chance;
+  readonly #chance: SeededRandom;
   readonly #counts: FaultCounts;
   readonly #trace: EventTrace;
   readonly #time: VirtualTime;
@@ -34,7 +34,7 @@ export class Misdeeds {
   constructor(ports: {
     readonly seed: number;
     readonly profile: FaultProfile;
-    readonly chance: Chance;
+    readonly chance: SeededRandom;
     readonly counts: FaultCounts;
     readonly trace: EventTrace;
     readonly time: VirtualTime;

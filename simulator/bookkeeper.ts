@@ -2,8 +2,8 @@ import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import type { ActorContext, OperationEnvelope } from "../api/actor/context.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import { type Ready, ready } from "../api/actor/result.ts";
-import type { Misdeeds } from "./agent-faults.ts";
-import type { Witness } from "./oracle.ts";
+import type { AgentFaults } from "./agent-faults.ts";
+import type { Oracle } from "./oracle.ts";
 
 /** A numbered message in a stream. A stream has one sender, one target and one priority. */
 export interface Entry {
@@ -71,7 +71,7 @@ export function streamOf(from: number, to: number): string {
  * An in-process agent that records everything it handles, acts on and sends. Its state has a snapshot, so each message
  * must affect the books exactly once, whatever crashes. Any contradiction is reported as a violation.
  */
-export function bookkeeper(witness: Witness, misdeeds: Misdeeds): Behavior<Books> {
+export function bookkeeper(oracle: Oracle, agentFaults: AgentFaults): Behavior<Books> {
   return defineAgent<Books, unknown, unknown>({
     capabilities: ["books"],
 
@@ -84,13 +84,13 @@ export function bookkeeper(witness: Witness, misdeeds: Misdeeds): Behavior<Books
     // Not async: only then do a turn's sends commit atomically with its completion, so a crash cannot repeat them.
     receive(books, message, ctx) {
       const { self, envelope } = ctx;
-      witness.turn(self, envelope.sequence, envelope.deadlineMs);
+      oracle.turn(self, envelope.sequence, envelope.deadlineMs);
       if (envelope.operation !== undefined)
-        return prepare(books, envelope.operation, ctx, witness, misdeeds);
+        return prepare(books, envelope.operation, ctx, oracle, agentFaults);
       if (!isEntry(message)) return ready(books.acted.length);
       const { takesMs, n } = message;
       const booked = (): Ready<number> => {
-        book(books, message, self, witness);
+        book(books, message, self, oracle);
         passOn(books, message, ctx);
         return ready(n);
       };
@@ -101,9 +101,9 @@ export function bookkeeper(witness: Witness, misdeeds: Misdeeds): Behavior<Books
       const { operation } = envelope;
       if (operation === undefined || operation.verb === "observe") return;
       if (books.acted.includes(operation.id))
-        witness.accuse("once", `agent ${self} acts on ${operation.id} twice`);
+        oracle.accuse("once", `agent ${self} acts on ${operation.id} twice`);
       remember(books.acted, operation.id);
-      witness.acted(self);
+      oracle.acted(self);
     },
   });
 }
@@ -113,18 +113,18 @@ async function prepare(
   books: Books,
   { id, verb }: OperationEnvelope,
   ctx: ActorContext,
-  witness: Witness,
-  misdeeds: Misdeeds,
+  oracle: Oracle,
+  agentFaults: AgentFaults,
 ): Promise<Ready<undefined>> {
   // A read-only operation may run twice, also on another agent's behalf, and is not saved.
   const counts = verb !== "observe";
   if (counts && books.prepared.includes(id))
-    witness.accuse("once", `agent ${ctx.self} was READY for ${id} and is asked again`);
+    oracle.accuse("once", `agent ${ctx.self} was READY for ${id} and is asked again`);
   await ctx.timers.sleep(2 + ctx.random.next() * 20);
   if (counts) remember(books.prepared, id);
   // After the change, which the restart must drop.
-  misdeeds.crash(ctx.self);
-  witness.answered(ctx.self, id, 1);
+  agentFaults.crash(ctx.self);
+  oracle.answered(ctx.self, id, 1);
   return ready();
 }
 
@@ -136,15 +136,15 @@ function passOn(books: Books, { pass = [] }: Entry, ctx: ActorContext): void {
   ctx.tell(next as ActorRef, { stream: streamOf(ctx.self, next), n, pass: rest });
 }
 
-function book(books: Books, { stream, n }: Entry, self: number, witness: Witness): void {
+function book(books: Books, { stream, n }: Entry, self: number, oracle: Oracle): void {
   const before = books.handled.get(stream);
   if (before === undefined) {
     books.handled.set(stream, { last: n, count: 1 });
     return;
   }
-  if (n === before.last) witness.accuse("once", `agent ${self} handles ${stream} ${n} twice`);
+  if (n === before.last) oracle.accuse("once", `agent ${self} handles ${stream} ${n} twice`);
   else if (n < before.last)
-    witness.accuse("order", `agent ${self} handles ${stream} ${n} after ${before.last}`);
+    oracle.accuse("order", `agent ${self} handles ${stream} ${n} after ${before.last}`);
   before.last = n;
   before.count++;
 }

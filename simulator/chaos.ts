@@ -1,7 +1,7 @@
 import { addressOf, clusterAddress, sectorAddress } from "../coordination/address.ts";
 import type { Failpoint } from "../runtime/dispatch/dispatcher.ts";
-import type { Headquarters } from "../runtime/main-services.ts";
-import type { Chance } from "./random.ts";
+import type { MainServices } from "../runtime/main-services.ts";
+import type { AgentFaults } from "./agent-faults.ts";
 import { DISK_FAULTS, type Disk } from "./disk.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import {
@@ -11,8 +11,8 @@ import {
   type FaultName,
   type FaultProfile,
 } from "./faults.ts";
-import type { Misdeeds } from "./agent-faults.ts";
 import type { Network } from "./network.ts";
+import type { SeededRandom } from "./random.ts";
 import type { Threads } from "./threads.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -31,15 +31,15 @@ const FAILPOINTS: readonly Failpoint[] = [
 /** The parts of the simulation that faults are injected into. */
 export interface ChaosPorts {
   readonly profile: FaultProfile;
-  readonly chance: Chance;
+  readonly chance: SeededRandom;
   readonly time: VirtualTime;
   readonly trace: EventTrace;
   readonly counts: FaultCounts;
   readonly threads: Threads;
   readonly network: Network;
   readonly disk: Disk;
-  readonly misdeeds: Misdeeds;
-  readonly headquarters: Headquarters;
+  readonly agentFaults: AgentFaults;
+  readonly mainServices: MainServices;
   /** Agents that may crash: all but bookkeepers, whose state a restart would discard. */
   readonly mayCrash: (agent: number) => boolean;
 }
@@ -56,9 +56,9 @@ export class Chaos {
   /** Starts injecting random faults. */
   begin(): void {
     const { profile, chance } = this.#ports;
-    const { topology } = this.#ports.headquarters.dispatcher.view;
+    const { topology } = this.#ports.mainServices.dispatcher.view;
     const worker = (): number =>
-      1 + chance.below(this.#ports.headquarters.dispatcher.plan.threads - 1);
+      1 + chance.below(this.#ports.mainServices.dispatcher.plan.threads - 1);
     this.#hourly(profile.workerDeathsAnHour, () => {
       const place = chance.below(FAILPOINTS.length + 2);
       const at = FAILPOINTS[place];
@@ -122,7 +122,7 @@ export class Chaos {
     this.#isOver = true;
     this.#ports.network.heal();
     this.#ports.disk.heal();
-    this.#ports.misdeeds.heal();
+    this.#ports.agentFaults.heal();
   }
 
   #hourly(rate: number, act: () => void): void {
@@ -140,8 +140,8 @@ export class Chaos {
 
   /** Injects a fault, and counts it if it took effect. */
   inflict(fault: Fault): void {
-    const { threads, misdeeds, headquarters } = this.#ports;
-    const { topology } = headquarters.dispatcher.view;
+    const { threads, agentFaults, mainServices } = this.#ports;
+    const { topology } = mainServices.dispatcher.view;
     switch (fault.kind) {
       case "kill-worker":
         if (!threads.isUp(fault.thread)) return;
@@ -169,7 +169,7 @@ export class Chaos {
         this.#ports.disk.spoil(fault.how, this.#ports.time.currentMs + fault.ms);
         return;
       case "crash-agent":
-        misdeeds.doom(fault.agent);
+        agentFaults.doom(fault.agent);
         return;
       case "fail-cluster":
         this.#failCluster(fault.cluster);
@@ -188,11 +188,11 @@ export class Chaos {
         return;
       case "timing-attack":
         this.#note("timing-attack", Math.round(fault.share * 100));
-        misdeeds.conspire(fault.share, fault.factor);
+        agentFaults.conspire(fault.share, fault.factor);
         return;
       case "corrupt":
         this.#note("corrupt", fault.agents.length);
-        misdeeds.corrupt(fault.agents);
+        agentFaults.corrupt(fault.agents);
         return;
       default:
         fault satisfies never;
@@ -200,24 +200,24 @@ export class Chaos {
   }
 
   #failCluster(cluster: number): void {
-    const { headquarters, mayCrash, threads } = this.#ports;
-    const { topology } = headquarters.dispatcher.view;
+    const { mainServices, mayCrash, threads } = this.#ports;
+    const { topology } = mainServices.dispatcher.view;
     this.#note("fail-cluster", cluster);
     threads.inside(0, () => {
       const first = cluster * topology.agentsPerCluster;
       for (let agent = first; agent < first + topology.agentsPerCluster; agent++) {
         if (!mayCrash(agent)) continue;
         // The result is not awaited. If the thread dies meanwhile, the mesh has to deal with it.
-        headquarters.interventions.kill(addressOf(topology, agent)).catch(() => {});
+        mainServices.interventions.kill(addressOf(topology, agent)).catch(() => {});
       }
     });
   }
 
   /** Kills a role's holder, as an operator would. */
   #killHolder(name: "kill-coordinator" | "kill-lead", about: number, address: string): void {
-    const { headquarters, threads } = this.#ports;
+    const { mainServices, threads } = this.#ports;
     threads.inside(0, () => {
-      headquarters.interventions.kill(address).then(
+      mainServices.interventions.kill(address).then(
         () => this.#note(name, about),
         // Its thread was down for too long to answer.
         () => {},
@@ -226,8 +226,8 @@ export class Chaos {
   }
 
   #partition({ share, ms, sector }: Extract<Fault, { kind: "partition" }>): void {
-    const { network, chance, time, headquarters } = this.#ports;
-    const { topology } = headquarters.dispatcher.view;
+    const { network, chance, time, mainServices } = this.#ports;
+    const { topology } = mainServices.dispatcher.view;
     const cut: number[] = [];
     for (let agent = 0; agent < topology.agents; agent++) {
       const isInside =
@@ -240,11 +240,11 @@ export class Chaos {
   }
 
   #flood(agent: number, messages: number): void {
-    const { headquarters, threads } = this.#ports;
+    const { mainServices, threads } = this.#ports;
     this.#note("flood", agent);
     threads.inside(0, () => {
       for (let i = 0; i < messages; i++)
-        headquarters.tell(agent, { flood: i }, { priority: 0, ttlMs: 10_000 });
+        mainServices.tell(agent, { flood: i }, { priority: 0, ttlMs: 10_000 });
     });
   }
 

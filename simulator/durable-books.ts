@@ -1,8 +1,8 @@
 import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import { ready } from "../api/actor/result.ts";
+import type { Oracle } from "./oracle.ts";
 import type { SimulatedMesh } from "./simulated-mesh.ts";
-import type { Witness } from "./oracle.ts";
 
 /** A durable message. Its turn records `id` and sends each of `sends` durably. */
 export interface Entry {
@@ -54,15 +54,15 @@ export class DurableBooks {
   }
 
   /** Call it when the nodes have settled. `hostOf` returns the mesh that runs an agent. */
-  audit(hostOf: (agent: number) => SimulatedMesh, witness: Witness): void {
+  audit(hostOf: (agent: number) => SimulatedMesh, oracle: Oracle): void {
     const look = (agent: number, { id, sends = [] }: Entry, by: string): void => {
-      const { threads, headquarters } = hostOf(agent);
-      const thread = threads.dispatcherOf(headquarters.dispatcher.view.placement[agent]);
+      const { threads, mainServices } = hostOf(agent);
+      const thread = threads.dispatcherOf(mainServices.dispatcher.view.placement[agent]);
       const ids = (thread?.agents.cellOf(agent)?.state ?? []) as number[];
       const times = ids.filter((other) => other === id).length;
       const message = `message ${id} to agent ${agent}, which ${by} had accepted`;
-      if (times === 0) witness.accuse("lost", message);
-      if (times > 1) witness.accuse("once", `${message}, is ${times} times in its state`);
+      if (times === 0) oracle.accuse("lost", message);
+      if (times > 1) oracle.accuse("once", `${message}, is ${times} times in its state`);
       for (const [to, entry] of sends) look(to, entry, `agent ${agent}`);
     };
     for (const { agent, entry, by } of this.#promised) look(agent, entry, by);

@@ -1,6 +1,6 @@
 // Nodes with journals in virtual time: what one has promised is in the state of its agent, whichever node dies.
 import { expect, test } from "vitest";
-import type { NodeSide } from "../nodes/gateway/node-endpoint.ts";
+import type { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
 import { printedSeed } from "../test/support/mesh.ts";
 import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "./node-storm.ts";
 
@@ -59,11 +59,11 @@ test("the same seed is the same storm", async () => {
 
 /** The first invariant that breaks among nodes that are spoilt in this way. */
 async function foundOf(
-  spoil: (side: NodeSide) => void,
+  spoil: (side: NodeEndpoint) => void,
   faults = ["kills"],
 ): Promise<string | undefined> {
-  const sabotage: NodeStormOptions["sabotage"] = ({ headquarters }) =>
-    spoil(headquarters.nodes as NodeSide);
+  const sabotage: NodeStormOptions["sabotage"] = ({ mainServices }) =>
+    spoil(mainServices.nodes as NodeEndpoint);
   for (let seed = 1; seed <= 40; seed++) {
     const { violation } = await storm(seed, { sabotage, faults });
     if (violation !== undefined) return violation.invariant;
@@ -72,14 +72,14 @@ async function foundOf(
 }
 
 test("heirs that finish nothing are found", async () => {
-  const idle = (side: NodeSide): void => {
+  const idle = (side: NodeEndpoint): void => {
     side.inherit = async () => true;
   };
   expect(await foundOf(idle)).toBe("lost");
 }, 120_000);
 
 test("sectors that forget on their way what they have finished are found", async () => {
-  const forgetful = (side: NodeSide): void => {
+  const forgetful = (side: NodeEndpoint): void => {
     const takeOver = side.takeOver.bind(side);
     side.takeOver = (sector, epoch, states, tenure, past) =>
       takeOver(sector, epoch, states, tenure, past && { ...past, finished: [] });
@@ -88,7 +88,7 @@ test("sectors that forget on their way what they have finished are found", async
 }, 120_000);
 
 test("nodes that keep what their lost sectors have sent are found", async () => {
-  const keeping = (side: NodeSide): void => {
+  const keeping = (side: NodeEndpoint): void => {
     side.discard = () => {};
   };
   expect(await foundOf(keeping, ["cuts", "pauses"])).toBe("once");

@@ -21,7 +21,7 @@ const MUTANTS = [
   {
     name: "every timeout counts against its agent",
     detail: /not answered/,
-    sabotage({ headquarters: { dispatcher, guards } }) {
+    sabotage({ mainServices: { dispatcher, guards } }) {
       dispatcher.answers.onAskTimeout = (agent, ms) => guards.failures.silent(agent, ms);
     },
   },
@@ -48,9 +48,9 @@ const MUTANTS = [
   {
     name: "pauses of the process go unnoticed",
     detail: /has not yielded/,
-    sabotage({ headquarters, later }) {
+    sabotage({ mainServices, later }) {
       const forget = () => {
-        headquarters.dispatcher.view.controlDoubles[CONTROL_PULSE_F64] = 0;
+        mainServices.dispatcher.view.controlDoubles[CONTROL_PULSE_F64] = 0;
         later(10, forget);
       };
       forget();

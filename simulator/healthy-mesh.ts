@@ -6,9 +6,9 @@ import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import { ready } from "../api/actor/result.ts";
 import type { ArrivalTime } from "../coordination/arrival-time.ts";
 import { Watchdog } from "../supervisors/watchdog.ts";
-import { Chance } from "./random.ts";
-import { type MeshWorld, meshWorld, passUntil, SimulatedMesh } from "./simulated-mesh.ts";
 import type { Violation } from "./oracle.ts";
+import { SeededRandom } from "./random.ts";
+import { type MeshWorld, meshWorld, passUntil, SimulatedMesh } from "./simulated-mesh.ts";
 
 /** Class A has the strictest score: one point a millisecond. */
 const TOPOLOGY = {
@@ -54,14 +54,14 @@ export function runHealthyMesh(
 
 class HealthyMesh {
   readonly #world: MeshWorld;
-  readonly #chance: Chance;
+  readonly #chance: SeededRandom;
   readonly #mesh: SimulatedMesh;
   #timeouts = 0;
   #pauses = 0;
 
   constructor(seed: number) {
     this.#world = meshWorld(seed, AGENTS);
-    this.#chance = new Chance(seed, "load");
+    this.#chance = new SeededRandom(seed, "load");
     const { time } = this.#world;
     const behavior = defineAgent({
       init: () => ({}),
@@ -75,11 +75,11 @@ class HealthyMesh {
   }
 
   async run(sabotage: ((mesh: SimulatedMesh) => void) | undefined): Promise<HealthyMeshOutcome> {
-    const { time, witness } = this.#world;
+    const { time, oracle } = this.#world;
     await this.#mesh.start();
     sabotage?.(this.#mesh);
     this.#watch();
-    this.#mesh.keepHouse();
+    this.#mesh.runHousekeeping();
     let isOver = false;
     this.#use()
       .catch((error) => this.#accuse(`work was refused: ${String(error)}`))
@@ -92,17 +92,17 @@ class HealthyMesh {
       time.currentMs + LONGEST_RUN_MS,
       () => isOver,
     );
-    if (!isOver) witness.accuse("settles", "the load has not ended");
-    return { violation: witness.violation, timeouts: this.#timeouts, pauses: this.#pauses };
+    if (!isOver) oracle.accuse("settles", "the load has not ended");
+    return { violation: oracle.violation, timeouts: this.#timeouts, pauses: this.#pauses };
   }
 
   #accuse(detail: string): void {
-    this.#world.witness.accuse("safeguards", detail);
+    this.#world.oracle.accuse("safeguards", detail);
   }
 
   #watch(): void {
-    const { headquarters, plan, later } = this.#mesh;
-    const { listeners, losses } = headquarters;
+    const { mainServices, plan, later } = this.#mesh;
+    const { listeners, losses } = mainServices;
     listeners.on("circuit", ({ targetId, reason }) =>
       this.#accuse(`circuit ${targetId}: ${reason}`),
     );
@@ -118,7 +118,7 @@ class HealthyMesh {
     };
     look();
     const count = (): void => {
-      const { degraded } = headquarters.status().agents;
+      const { degraded } = mainServices.status().agents;
       if (degraded > 0) this.#accuse(`${degraded} agents are degraded`);
       later(1_000, count);
     };
@@ -148,9 +148,9 @@ class HealthyMesh {
   }
 
   async #askAll(times: number, workOf: (agent: number) => Work): Promise<void> {
-    const { entrance } = this.#mesh.headquarters;
+    const { ingress } = this.#mesh.mainServices;
     const asks = Array.from({ length: times * AGENTS }, (_, at) =>
-      entrance.ask(at % AGENTS, workOf(at % AGENTS)),
+      ingress.ask(at % AGENTS, workOf(at % AGENTS)),
     );
     for (const answer of await Promise.all(asks))
       if ("state" in answer && answer.state === 0) this.#timeouts++;
@@ -159,11 +159,11 @@ class HealthyMesh {
   /** Keeps the workers busy for much longer than the cascade's time to T. */
   async #heavyCascade(): Promise<void> {
     const payload: Work = { cpuMs: this.#chance.pick([5, 30]) };
-    await this.#mesh.headquarters.entrance.cascade({ payload, at: "in 300ms" });
+    await this.#mesh.mainServices.ingress.cascade({ payload, at: "in 300ms" });
   }
 
   async #reachAll(at: ArrivalTime): Promise<void> {
-    const { skipped } = await this.#mesh.headquarters.entrance.cascade({
+    const { skipped } = await this.#mesh.mainServices.ingress.cascade({
       payload: { cpuMs: 0 },
       at,
     });

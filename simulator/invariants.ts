@@ -1,12 +1,12 @@
+import type { ConflictCounts } from "../api/mesh/conflict-api.ts";
 import { ACTIVE, DEGRADED, NOT_STARTED, OFFLINE, STARTING } from "../coordination/agent-state.ts";
 import { EMPTY_CHAIN } from "../coordination/log-chain.ts";
+import { readCounts } from "../mailbox/cycle-counters.ts";
 import { controlDoublesOf } from "../mailbox/lanes.ts";
 import { COUNT_COUNT, Count } from "../mailbox/layout.ts";
-import { readCounts } from "../mailbox/cycle-counters.ts";
-import type { ConflictCounts } from "../api/mesh/conflict-api.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import type { Disk } from "./disk.ts";
-import type { Witness } from "./oracle.ts";
+import type { Oracle } from "./oracle.ts";
 
 /** An agent down for longer has been forgotten, ms. A restart waits at most 10 s, and a worker may die again. */
 const HEALING_MS = 25_000;
@@ -16,7 +16,7 @@ const MAY_FALL: ReadonlySet<number> = new Set([Count.IN_FLIGHT]);
 /** Checks the invariants against a mesh's committed shared memory, and reports violations. */
 export class Invariants {
   readonly #main: Dispatcher;
-  readonly #witness: Witness;
+  readonly #oracle: Oracle;
   /** Committed counts by thread, as of the last check. */
   readonly #counts: readonly Float64Array[];
   readonly #controls: readonly Float64Array[];
@@ -25,10 +25,10 @@ export class Invariants {
   readonly #awaySinceMs: Float64Array;
   #logHead = EMPTY_CHAIN;
 
-  constructor(main: Dispatcher, witness: Witness) {
+  constructor(main: Dispatcher, oracle: Oracle) {
     const { plan, view } = main;
     this.#main = main;
-    this.#witness = witness;
+    this.#oracle = oracle;
     this.#counts = Array.from({ length: plan.threads }, () => new Float64Array(COUNT_COUNT));
     this.#controls = Array.from({ length: plan.threads }, (_, thread) =>
       controlDoublesOf(plan.memory.control, thread),
@@ -44,16 +44,16 @@ export class Invariants {
       const accounted =
         now[Count.HANDLED] + now[Count.EXPIRED] + now[Count.DEAD_LETTERED] + now[Count.IN_FLIGHT];
       if (now[Count.ACCEPTED] !== accounted)
-        this.#witness.accuse(
+        this.#oracle.accuse(
           "conservation",
           `thread ${thread} has accepted ${now[Count.ACCEPTED]} and accounts for ${accounted}`,
         );
       if (now[Count.CORRUPT] > 0)
-        this.#witness.accuse("lost", `thread ${thread} has refused ${now[Count.CORRUPT]} frames`);
+        this.#oracle.accuse("lost", `thread ${thread} has refused ${now[Count.CORRUPT]} frames`);
       const before = this.#counts[thread];
       for (let i = 0; i < COUNT_COUNT; i++) {
         if (now[i] < before[i] && !MAY_FALL.has(i))
-          this.#witness.accuse(
+          this.#oracle.accuse(
             "monotone",
             `count ${i} of thread ${thread}: ${before[i]}, then ${now[i]}`,
           );
@@ -75,7 +75,7 @@ export class Invariants {
       const sinceMs = this.#awaySinceMs[agent];
       if (sinceMs === 0) this.#awaySinceMs[agent] = nowMs;
       else if (nowMs - sinceMs > HEALING_MS)
-        this.#witness.accuse(
+        this.#oracle.accuse(
           "healing",
           `agent ${agent} is away for ${HEALING_MS} ms (state ${state})`,
         );
@@ -85,7 +85,7 @@ export class Invariants {
   /** Checks that the conflict log only grows: its previous last entry is still there and unchanged. */
   lookAtLog({ file }: Disk): void {
     if (!file.hasGrownFrom(this.#logHead))
-      this.#witness.accuse("monotone", `the log no longer has its entry ${this.#logHead.count}`);
+      this.#oracle.accuse("monotone", `the log no longer has its entry ${this.#logHead.count}`);
     this.#logHead = file.head();
   }
 
@@ -100,9 +100,9 @@ export class Invariants {
       accepted += counts[Count.ACCEPTED];
     }
     if (inFlight !== 0)
-      this.#witness.accuse("lost", `${inFlight} messages are in flight and nobody handles them`);
+      this.#oracle.accuse("lost", `${inFlight} messages are in flight and nobody handles them`);
     if (sent !== accepted)
-      this.#witness.accuse("lost", `${sent} messages were sent and ${accepted} accepted`);
+      this.#oracle.accuse("lost", `${sent} messages were sent and ${accepted} accepted`);
   }
 
   /** Messages in custody or in transit. */
@@ -118,17 +118,17 @@ export class Invariants {
 const MOST_CONFLICTS = 50_000;
 
 /** Checks a settled mesh: every reported conflict is on disk exactly once, and the log's hash chain is intact. */
-export function lookAtConflicts(counts: ConflictCounts, { file }: Disk, witness: Witness): void {
+export function lookAtConflicts(counts: ConflictCounts, { file }: Disk, oracle: Oracle): void {
   const { ok, fault } = file.verify();
-  if (!ok) witness.accuse("recorded", `the chain of the log is broken: ${fault}`);
-  if (counts.waiting > 0) witness.accuse("recorded", `${counts.waiting} entries are never written`);
+  if (!ok) oracle.accuse("recorded", `the chain of the log is broken: ${fault}`);
+  if (counts.waiting > 0) oracle.accuse("recorded", `${counts.waiting} entries are never written`);
   const entries = file.count("conflict");
   if (entries > MOST_CONFLICTS) return;
   const conflicts = file.list({ limit: MOST_CONFLICTS });
   if (conflicts.length !== entries)
-    witness.accuse("recorded", `${conflicts.length} conflicts have ${entries} entries`);
+    oracle.accuse("recorded", `${conflicts.length} conflicts have ${entries} entries`);
   let there = 0;
   for (const { record } of conflicts) there += 1 + (record.alsoUnnamed ?? 0);
   if (there + counts.lost !== counts.told)
-    witness.accuse("recorded", `${there} conflicts are on the disk of ${counts.told} told of`);
+    oracle.accuse("recorded", `${there} conflicts are on the disk of ${counts.told} told of`);
 }

@@ -6,17 +6,17 @@ import { type Ready, ready } from "../api/actor/result.ts";
 import { createTopology } from "../coordination/topology.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../mailbox/overflow.ts";
-import { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
 import { restoreCut } from "../persistence/freeze/cut-restorer.ts";
 import { cutOfJournal, recoverJournal } from "../persistence/journal/journal-recovery.ts";
 import { JournalWriter } from "../persistence/journal/journal-writer.ts";
 import { seededRandom } from "../platform/clock.ts";
-import { createMemory, type MeshPlan, planLanes, viewMemory } from "../thread/memory.ts";
+import { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { bootShard } from "../runtime/workers/shard-boot.ts";
 import { completeSupervision } from "../supervisors/restart.ts";
-import { Chance } from "./random.ts";
+import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
+import { createMemory, type MeshPlan, planLanes, viewMemory } from "../thread/memory.ts";
 import { JOURNAL_FAULTS, JournalDisk } from "./journal-disk.ts";
+import { SeededRandom } from "./random.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 };
 const AGENTS = 8;
@@ -91,8 +91,8 @@ export async function journalStorm(options: JournalStormOptions): Promise<Journa
 
 class JournalStorm {
   readonly #options: JournalStormOptions;
-  readonly #chance: Chance;
-  readonly #turnChance: Chance;
+  readonly #chance: SeededRandom;
+  readonly #turnChance: SeededRandom;
   readonly #disk: JournalDisk;
   readonly #behavior: Behavior;
   #main!: Dispatcher;
@@ -118,9 +118,9 @@ class JournalStorm {
 
   constructor(options: JournalStormOptions) {
     this.#options = options;
-    this.#chance = new Chance(options.seed, "journal");
-    this.#turnChance = new Chance(options.seed, "turns");
-    const disk = new Chance(options.seed, "disk");
+    this.#chance = new SeededRandom(options.seed, "journal");
+    this.#turnChance = new SeededRandom(options.seed, "turns");
+    const disk = new SeededRandom(options.seed, "disk");
     this.#disk = new JournalDisk(() => disk.between(0, 1));
     this.#behavior = this.#bookkeeper() as unknown as Behavior;
   }
@@ -297,7 +297,7 @@ class JournalStorm {
 
   async #killWorker(): Promise<void> {
     this.#workerDeaths++;
-    this.#bury();
+    this.#deadLetter();
     await this.#boot();
   }
 
@@ -305,7 +305,7 @@ class JournalStorm {
   async #killMain(): Promise<void> {
     this.#mainDeaths++;
     this.#life++;
-    this.#bury();
+    this.#deadLetter();
     this.#disk.isLosingPower = true;
     this.#writer.pump();
     this.#disk.crash();
@@ -313,7 +313,7 @@ class JournalStorm {
   }
 
   /** Drops the dead agents' pending awaits, so that they never resume. */
-  #bury(): void {
+  #deadLetter(): void {
     this.#sleepers = [];
     // The successor goes back to the last commit, which may be earlier.
     this.#beforeFailure.clear();

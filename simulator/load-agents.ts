@@ -20,7 +20,7 @@ export function errand(hands: number): Errand {
 }
 
 /** Load agents that only forward and count messages, so that the only cost is the mesh's own. */
-export class Errands {
+export class LoadAgents {
   /** Messages handled so far, by all agents. */
   handled = 0;
   readonly behavior: Behavior;

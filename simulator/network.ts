@@ -1,6 +1,6 @@
-import type { Chance } from "./random.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { FaultCounts, FaultProfile } from "./faults.ts";
+import type { SeededRandom } from "./random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** A delayed frame takes up to this many times as long, or up to this many ms longer if that is more. */
@@ -13,7 +13,7 @@ const HELD_UP_MS = 20;
  */
 export class Network {
   readonly #time: VirtualTime;
-  readonly #chance: Chance;
+  readonly #chance: SeededRandom;
   readonly #trace: EventTrace;
   readonly #profile: FaultProfile;
   readonly #counts: FaultCounts;
@@ -25,7 +25,7 @@ export class Network {
 
   constructor(ports: {
     readonly time: VirtualTime;
-    readonly chance: Chance;
+    readonly chance: SeededRandom;
     readonly trace: EventTrace;
     readonly profile: FaultProfile;
     readonly counts: FaultCounts;

@@ -1,6 +1,6 @@
 // Several nodes in one virtual time where nothing goes wrong: what crosses their lines adds up.
 import { expect, test } from "vitest";
-import { Errands, errand } from "./load-agents.ts";
+import { errand, LoadAgents } from "./load-agents.ts";
 import { NodeFleet } from "./node-fleet.ts";
 import { shapeOf } from "./shape.ts";
 
@@ -9,8 +9,8 @@ const AGENTS = 90;
 const SECTORS = shapeOf(AGENTS).topology.sectors as number;
 const TOLD = 600;
 
-async function joined(): Promise<{ fleet: NodeFleet; errands: Errands }> {
-  const errands = new Errands(AGENTS);
+async function joined(): Promise<{ fleet: NodeFleet; errands: LoadAgents }> {
+  const errands = new LoadAgents(AGENTS);
   const { behavior } = errands;
   const fleet = new NodeFleet({ seed: 1, nodes: NODES, shape: shapeOf(AGENTS), behavior });
   await fleet.join();
@@ -26,11 +26,11 @@ test("what nodes say is what they hear, and each message is handled once", async
 
   const [{ mesh }] = fleet.nodes;
   mesh.inside(() => {
-    for (let i = 0; i < TOLD; i++) mesh.headquarters.tell(errands.next(), errand(0));
+    for (let i = 0; i < TOLD; i++) mesh.mainServices.tell(errands.next(), errand(0));
   });
   await fleet.pass(30_000);
   expect(errands.handled).toBe(TOLD);
-  const statuses = fleet.nodes.map((node) => node.mesh.headquarters.status());
+  const statuses = fleet.nodes.map((node) => node.mesh.mainServices.status());
   expect(statuses.map(({ messages }) => messages.inFlight)).toEqual([0, 0, 0]);
 
   const { said, heard } = fleet.traffic();
@@ -48,7 +48,7 @@ test("every node knows how all agents are, also one that has missed some of it",
   const [{ mesh }, { line }] = fleet.nodes;
   const work = async (): Promise<void> => {
     mesh.inside(() => {
-      for (let i = 0; i < TOLD; i++) mesh.headquarters.tell(errands.next(), errand(0));
+      for (let i = 0; i < TOLD; i++) mesh.mainServices.tell(errands.next(), errand(0));
     });
     await fleet.pass(1_500);
   };
@@ -59,7 +59,7 @@ test("every node knows how all agents are, also one that has missed some of it",
   // Until all is done, each has beaten, and it has been said that nothing changes any more.
   await fleet.pass(20_000);
   const known = fleet.nodes.map((node) => {
-    const { processingMs, reliability, state } = node.mesh.headquarters.dispatcher.view.registry;
+    const { processingMs, reliability, state } = node.mesh.mainServices.dispatcher.view.registry;
     return [processingMs, reliability, state].map((column) => [...column.subarray(0, AGENTS)]);
   });
   expect(known[0][0].every((ms) => ms > 0)).toBe(true);

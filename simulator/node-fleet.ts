@@ -1,9 +1,9 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { createTopology } from "../coordination/topology.ts";
 import { DEFAULT_LEASE_MS } from "../nodes/leases/lease-records.ts";
-import { Chance } from "./random.ts";
 import { addTraffic, NO_TRAFFIC, type Traffic } from "./line-traffic.ts";
 import { NodeServer } from "./node-network.ts";
+import { SeededRandom } from "./random.ts";
 import type { Shape } from "./shape.ts";
 import { signedLines } from "./signed-lines.ts";
 import { type MeshWorld, meshWorld, passUntil } from "./simulated-mesh.ts";
@@ -28,7 +28,7 @@ export class NodeFleet {
   constructor({ seed, nodes, shape, behavior }: FleetOptions) {
     const { agents } = createTopology(shape.topology);
     this.#world = meshWorld(seed, agents);
-    const server = new NodeServer(this.#world.time, new Chance(seed, "network"));
+    const server = new NodeServer(this.#world.time, new SeededRandom(seed, "network"));
     const guard = signedLines(this.#world.time);
     this.nodes = Array.from({ length: nodes }, (_, at) => {
       const [name, number] = [`n${at}`, at + 1];
@@ -47,9 +47,9 @@ export class NodeFleet {
   /** Advances virtual time by `ms`, or until `isDone`. */
   async pass(ms: number, isDone = (): boolean => false): Promise<void> {
     const meshes = this.nodes.map(({ mesh }) => mesh);
-    const { time, witness } = this.#world;
+    const { time, oracle } = this.#world;
     await passUntil(this.#world, () => meshes, time.currentMs + ms, isDone);
-    if (witness.violation !== undefined) throw new Error(witness.violation.detail);
+    if (oracle.violation !== undefined) throw new Error(oracle.violation.detail);
   }
 
   /** The traffic of all nodes to and from the server since the last call. */

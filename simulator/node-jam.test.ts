@@ -76,10 +76,10 @@ test.each<[string, Flood]>([
   const [{ mesh }] = fleet.nodes;
   mesh.inside(() => {
     for (let i = 0; i < flood.tellers; i++)
-      for (const agent of [i, AGENTS / 2 + i]) mesh.headquarters.tell(agent, undefined);
+      for (const agent of [i, AGENTS / 2 + i]) mesh.mainServices.tell(agent, undefined);
   });
   const inFlight = (): number[] =>
-    fleet.nodes.map((node) => node.mesh.headquarters.status().messages.inFlight);
+    fleet.nodes.map((node) => node.mesh.mainServices.status().messages.inFlight);
   await fleet.pass(1000);
   for (let second = 0; second < 20 && Math.max(...inFlight()) > 0; second++) await fleet.pass(1000);
   expect(inFlight()).toEqual([0, 0]);
@@ -87,7 +87,7 @@ test.each<[string, Flood]>([
   expect(handled).toEqual(sent);
   // Nobody counts as full any more.
   for (const node of fleet.nodes) {
-    const { queueDepth } = node.mesh.headquarters.dispatcher.view.registry;
+    const { queueDepth } = node.mesh.mainServices.dispatcher.view.registry;
     expect(Math.max(...queueDepth.subarray(0, AGENTS))).toBe(0);
   }
 });

@@ -1,8 +1,13 @@
-import type { LeaseWrite, LeaseWritten, NodeRecord, PostRecord } from "../nodes/leases/lease-records.ts";
+import type {
+  LeaseWrite,
+  LeaseWritten,
+  NodeRecord,
+  PostRecord,
+} from "../nodes/leases/lease-records.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "../nodes/transport/node-bus.ts";
 import { SeenRecords } from "../nodes/transport/seen-records.ts";
-import type { Chance } from "./random.ts";
 import { LineMeter, type Words } from "./line-traffic.ts";
+import type { SeededRandom } from "./random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** Range of the one-way delay between a node and the server, ms. */
@@ -22,7 +27,7 @@ interface Stored {
  */
 export class NodeServer {
   readonly time: VirtualTime;
-  readonly chance: Chance;
+  readonly chance: SeededRandom;
   readonly lines: Set<NodeLine> = new Set();
   readonly records: Map<string, Stored> = new Map();
   readonly parcels: Map<string, Uint8Array> = new Map();
@@ -31,7 +36,7 @@ export class NodeServer {
   /** The time at which its current storage was created. */
   madeMs: number;
 
-  constructor(time: VirtualTime, chance: Chance) {
+  constructor(time: VirtualTime, chance: SeededRandom) {
     this.time = time;
     this.chance = chance;
     this.madeMs = time.currentMs;

@@ -34,8 +34,8 @@ test("the same seed is the same storm", async () => {
 }, 60_000);
 
 test("a node that lets go of what it sent is found", async () => {
-  const forgetful: NodeStormOptions["sabotage"] = ({ headquarters }) => {
-    const { nodes } = headquarters;
+  const forgetful: NodeStormOptions["sabotage"] = ({ mainServices }) => {
+    const { nodes } = mainServices;
     if (nodes === undefined) return;
     const gone = nodes.gone.bind(nodes);
     nodes.gone = (node) => {
@@ -47,8 +47,8 @@ test("a node that lets go of what it sent is found", async () => {
 }, 60_000);
 
 test("nodes that do not mind being given up are found", async () => {
-  const stubborn: NodeStormOptions["sabotage"] = ({ headquarters }) => {
-    const { nodes } = headquarters;
+  const stubborn: NodeStormOptions["sabotage"] = ({ mainServices }) => {
+    const { nodes } = mainServices;
     if (nodes !== undefined) nodes.giveUp = async () => [];
   };
   expect((await storm(2, stubborn)).violation?.invariant).toBe("once");

@@ -1,16 +1,16 @@
 import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import { ready } from "../api/actor/result.ts";
 import { createTopology, sectorOf } from "../coordination/topology.ts";
-import type { MeshNode } from "../nodes/membership.ts";
-import type { Headquarters } from "../runtime/main-services.ts";
-import { Chance } from "./random.ts";
+import type { Membership } from "../nodes/membership.ts";
+import type { MainServices } from "../runtime/main-services.ts";
 import { bookkeeper, DurableBooks, type Entry, type Send } from "./durable-books.ts";
 import { JournalDisk } from "./journal-disk.ts";
 import { NodeServer } from "./node-network.ts";
+import type { Oracle, Violation } from "./oracle.ts";
+import { SeededRandom } from "./random.ts";
 import { type MeshWorld, meshWorld, passUntil } from "./simulated-mesh.ts";
 import { SimulatedNode } from "./simulated-node.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Violation, Witness } from "./oracle.ts";
 
 const TOPOLOGY = { sectors: 5, clustersPerSector: 1, agentsPerCluster: 3, spawnCapacity: 8 };
 const WORKERS = 2;
@@ -49,7 +49,7 @@ export interface NodeStormOptions {
   /** By default all; without journals, all but `stops` and `rewinds`. */
   readonly faults?: readonly NodeFault[];
   /** Injects a bug into each starting node, for tests of the invariants. */
-  readonly sabotage?: (node: { headquarters: Headquarters; mesh: MeshNode }) => void;
+  readonly sabotage?: (node: { mainServices: MainServices; mesh: Membership }) => void;
 }
 
 /** The result of a run, with counts of its events. */
@@ -88,10 +88,10 @@ class NodeStorm {
   readonly #topology = createTopology(TOPOLOGY);
   readonly #world: MeshWorld;
   readonly #time: VirtualTime;
-  readonly #witness: Witness;
+  readonly #oracle: Oracle;
   readonly #server: NodeServer;
-  readonly #chance: Chance;
-  readonly #faults: Chance;
+  readonly #chance: SeededRandom;
+  readonly #faults: SeededRandom;
   readonly #nodes: SimulatedNode[] = [];
   /** By sector and epoch: the only node that may run its agents. */
   readonly #holders = new Map<string, number>();
@@ -127,17 +127,17 @@ class NodeStorm {
     const { seed } = options;
     this.#world = meshWorld(seed, this.#topology.agents);
     this.#time = this.#world.time;
-    this.#witness = this.#world.witness;
-    this.#server = new NodeServer(this.#time, new Chance(seed, "network"));
-    this.#chance = new Chance(seed, "load");
-    this.#faults = new Chance(seed, "faults");
+    this.#oracle = this.#world.oracle;
+    this.#server = new NodeServer(this.#time, new SeededRandom(seed, "network"));
+    this.#chance = new SeededRandom(seed, "load");
+    this.#faults = new SeededRandom(seed, "faults");
   }
 
   async run(): Promise<NodeStormOutcome> {
     const { forMs } = this.#options;
     for (let i = 0; i < EXPECTED; i++) this.#begin(`n${i}`);
     await this.#passUntil(this.#time.currentMs + REST_MS, () => this.#areReady);
-    if (!this.#areReady) this.#witness.accuse("settles", "the nodes do not find each other");
+    if (!this.#areReady) this.#oracle.accuse("settles", "the nodes do not find each other");
     this.#tell();
     this.#fail();
     await this.#passUntil(this.#time.currentMs + forMs, () => false);
@@ -149,7 +149,7 @@ class NodeStorm {
       await this.#passUntil(this.#time.currentMs + REST_MS, () => this.#isAtRest);
     }
     this.#audit();
-    const { violation } = this.#witness;
+    const { violation } = this.#oracle;
     return {
       violation,
       ...this.#counts,
@@ -176,17 +176,17 @@ class NodeStorm {
       expected: EXPECTED,
       disk: this.#disks.get(name),
     });
-    const { headquarters } = node.mesh;
-    headquarters.listeners.on("deadLetter", (letter) => {
+    const { mainServices } = node.mesh;
+    mainServices.listeners.on("deadLetter", (letter) => {
       const { id } = (letter.message ?? {}) as Partial<Note>;
       if (id !== undefined) this.#handled.add(id);
     });
     this.#nodes.push(node);
-    sabotage?.({ headquarters, mesh: node.member });
+    sabotage?.({ mainServices, mesh: node.member });
     node.join().then(
       () => this.#joined(node),
       (error) => {
-        if (node.isAlive) this.#witness.accuse("sound", `${name}: ${(error as Error).stack}`);
+        if (node.isAlive) this.#oracle.accuse("sound", `${name}: ${(error as Error).stack}`);
       },
     );
   }
@@ -206,7 +206,7 @@ class NodeStorm {
   #turn({ mesh }: SimulatedNode, start: number, agent: number, id: number): void {
     this.#handled.add(id);
     const sector = sectorOf(this.#topology, agent);
-    const { epoch } = mesh.headquarters.nodes?.hostOf(sector) ?? { epoch: 0 };
+    const { epoch } = mesh.mainServices.nodes?.hostOf(sector) ?? { epoch: 0 };
     const key = `sector ${sector + 1} under epoch ${epoch}`;
     const holder = this.#holders.get(key);
     if (holder === undefined) {
@@ -215,7 +215,7 @@ class NodeStorm {
       if (host !== start) this.#counts.takeovers++;
       this.#hosts.set(sector, start);
     } else if (holder !== start)
-      this.#witness.accuse("once", `${key} is run by two: ${holder} and ${start}`);
+      this.#oracle.accuse("once", `${key} is run by two: ${holder} and ${start}`);
   }
 
   get #alive(): SimulatedNode[] {
@@ -236,7 +236,7 @@ class NodeStorm {
       if (this.#options.isDurable) this.#promise(node, agent, id);
       else
         node.mesh.inside(() => {
-          const receipt = node.mesh.headquarters.tell(agent, { id });
+          const receipt = node.mesh.mainServices.tell(agent, { id });
           receipt.then((status) => {
             if (status === "accepted") this.#accepted.set(id, node);
           });
@@ -248,7 +248,7 @@ class NodeStorm {
   #promise({ mesh, name }: SimulatedNode, agent: number, id: number): void {
     const entry = this.#entry(id, HOPS);
     mesh.inside(() => {
-      mesh.headquarters.tell(agent, entry, { durable: true }).then((status) => {
+      mesh.mainServices.tell(agent, entry, { durable: true }).then((status) => {
         if (status === "accepted" && mesh.isAlive) this.#books.promised(agent, entry, name);
       });
     });
@@ -367,7 +367,7 @@ class NodeStorm {
       if (alive.filter((node) => node.runs(sector)).length !== 1) return false;
     return alive.every(({ mesh, member }) => {
       // Messages waiting for a dead worker count as sent but not yet accepted.
-      const { sent, accepted, inFlight } = mesh.headquarters.status().messages;
+      const { sent, accepted, inFlight } = mesh.mainServices.status().messages;
       if (inFlight > 0 || sent > accepted) return false;
       const { unhosted, held, nodes } = member.status();
       return unhosted === 0 && held === 0 && nodes.length === EXPECTED;
@@ -375,31 +375,31 @@ class NodeStorm {
   }
 
   #audit(): void {
-    if (this.#witness.violation !== undefined) return;
+    if (this.#oracle.violation !== undefined) return;
     if (!this.#isAtRest) {
       const standing = this.#alive.map((node) => {
         const { name, connected, unhosted, held, copied, nodes } = node.member.status();
-        const { sent, accepted, inFlight } = node.mesh.headquarters.status().messages;
+        const { sent, accepted, inFlight } = node.mesh.mainServices.status().messages;
         const runs = Array.from({ length: TOPOLOGY.sectors }, (_, sector) => node.runs(sector));
         const sees = nodes.map((other) => other.name);
         return { name, connected, sees, runs, unhosted, held, copied, sent, accepted, inFlight };
       });
-      this.#witness.accuse("settles", `no rest: ${JSON.stringify(standing)}`);
+      this.#oracle.accuse("settles", `no rest: ${JSON.stringify(standing)}`);
     }
     for (let sector = 0; sector < TOPOLOGY.sectors; sector++) {
       const hosts = this.#alive.filter((node) => node.runs(sector));
       if (hosts.length !== 1)
-        this.#witness.accuse("healing", `sector ${sector + 1} is run by ${hosts.length} nodes`);
+        this.#oracle.accuse("healing", `sector ${sector + 1} is run by ${hosts.length} nodes`);
     }
     for (const [id, node] of this.#accepted)
       if (node.isAlive && !this.#handled.has(id))
-        this.#witness.accuse("lost", `message ${id}, which ${node.name} had accepted`);
-    if (this.#witness.violation !== undefined) return;
+        this.#oracle.accuse("lost", `message ${id}, which ${node.name} had accepted`);
+    if (this.#oracle.violation !== undefined) return;
     const runs = (agent: number) => (node: SimulatedNode) =>
       node.runs(sectorOf(this.#topology, agent));
     this.#books.audit(
       (agent) => (this.#alive.find(runs(agent)) as SimulatedNode).mesh,
-      this.#witness,
+      this.#oracle,
     );
   }
 

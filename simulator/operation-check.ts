@@ -1,7 +1,7 @@
+import type { CascadeResult, GatherResult } from "../api/mesh/operation-api.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import type { Topology } from "../coordination/topology.ts";
-import type { CascadeResult, GatherResult } from "../api/mesh/operation-api.ts";
-import { SMALL_AGENTS, type Witness } from "./oracle.ts";
+import { type Oracle, SMALL_AGENTS } from "./oracle.ts";
 
 /**
  * Checks that each agent of an operation is accounted for once, and is READY only if it or a stand-in said so. For a
@@ -9,12 +9,12 @@ import { SMALL_AGENTS, type Witness } from "./oracle.ts";
  */
 export function checkOperation(
   result: GatherResult | CascadeResult,
-  witness: Witness,
+  oracle: Oracle,
   topology: Topology,
   mayStandIn: boolean,
 ): void {
   const { operationId, selected, addressed, ready, conflict, transit, skipped } = result;
-  const accuse = (detail: string): void => witness.accuse("accounted", `${operationId}: ${detail}`);
+  const accuse = (detail: string): void => oracle.accuse("accounted", `${operationId}: ${detail}`);
   if (selected !== addressed + skipped)
     accuse(`${selected} selected are not ${addressed} addressed and ${skipped} skipped`);
   if (addressed !== ready + conflict + transit || transit < 0)
@@ -34,7 +34,7 @@ export function checkOperation(
     else counts.transit++;
     // A stand-in may have answered READY on its behalf.
     if (isSkipped || state === 0 || (mayStandIn && state === 1)) continue;
-    if (witness.hasAnswered(agent, operationId, state) === false)
+    if (oracle.hasAnswered(agent, operationId, state) === false)
       accuse(`${address} counts as ${state === 1 ? "READY" : "CONFLICT"} and has not said so`);
   }
   if (seen.size !== selected) accuse(`${seen.size} outcomes of ${selected} selected`);

@@ -47,7 +47,7 @@ export const SMALL_AGENTS = 5000;
  * The test oracle: observes agents from outside, with no knowledge of custody, counters or lanes. It keeps the first
  * violation, at which the simulation stops.
  */
-export class Witness {
+export class Oracle {
   violation: Violation | undefined;
   /** Duty cycles so far. */
   step = 0;

@@ -2,7 +2,7 @@ import type { Random } from "../api/actor/ports.ts";
 import { seededRandom } from "../platform/clock.ts";
 
 /** An independent random stream for one aspect of a run: drawing from it does not affect the other streams. */
-export class Chance {
+export class SeededRandom {
   readonly #random: Random;
 
   /** `name` identifies the stream; the same seed and name give the same numbers. */

@@ -1,9 +1,9 @@
 import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import type { ActorContext } from "../api/actor/context.ts";
 import { conflict, ready } from "../api/actor/result.ts";
-import type { Elsewhere, NearSide } from "./remote-systems.ts";
-import type { Misdeeds } from "./agent-faults.ts";
-import type { Witness } from "./oracle.ts";
+import type { AgentFaults } from "./agent-faults.ts";
+import type { Oracle } from "./oracle.ts";
+import type { NearSide, RemoteSystems } from "./remote-systems.ts";
 
 /** The remote system is probed before first use, and then once per this many heartbeats. */
 const PROBE_EVERY = 4;
@@ -12,9 +12,9 @@ const CLOCK_EVERY = 32;
 
 /** The parts of the simulation that proxy agents for remote systems use. */
 export interface ElsewhereAgentPorts {
-  readonly elsewhere: Elsewhere;
-  readonly misdeeds: Misdeeds;
-  readonly witness: Witness;
+  readonly elsewhere: RemoteSystems;
+  readonly agentFaults: AgentFaults;
+  readonly oracle: Oracle;
   /** An agent's thread. With the sender's sequence number it makes a message id unique. */
   readonly threadOf: (agent: number) => number;
   /** The capabilities that the agent declares. */
@@ -38,7 +38,7 @@ function isQuestion(message: unknown): boolean {
  * which needs no snapshot.
  */
 export function elsewhereAgent(ports: ElsewhereAgentPorts): Behavior<NearSide> {
-  const { elsewhere, misdeeds, witness, threadOf, capabilities } = ports;
+  const { elsewhere, agentFaults, oracle, threadOf, capabilities } = ports;
   return defineAgent<NearSide, unknown, unknown>({
     capabilities: [...capabilities],
 
@@ -47,34 +47,34 @@ export function elsewhereAgent(ports: ElsewhereAgentPorts): Behavior<NearSide> {
     receive(near, message, ctx) {
       const { self, envelope } = ctx;
       const { sequence, deadlineMs, operation, sender } = envelope;
-      witness.turn(self, sequence, deadlineMs);
-      misdeeds.crash(self);
+      oracle.turn(self, sequence, deadlineMs);
+      agentFaults.crash(self);
       const id = sequence * THREADS + (sender === undefined ? 0 : threadOf(sender));
       return elsewhere
         .call(near, id, deadlineMs, operation === undefined)
         .then(({ rttMs, processingMs }) => {
-          const factor = misdeeds.exaggeration(self);
+          const factor = agentFaults.exaggeration(self);
           ctx.measured(rttMs * factor, processingMs * factor);
-          const result = misdeeds.lies(self)
+          const result = agentFaults.lies(self)
             ? conflict({ type: "DATA_CONTRADICTION", expected: sequence, received: -sequence })
-            : ready(isQuestion(message) ? misdeeds.answer(self) : sequence);
-          if (operation !== undefined) witness.answered(self, operation.id, result.state);
+            : ready(isQuestion(message) ? agentFaults.answer(self) : sequence);
+          if (operation !== undefined) oracle.answered(self, operation.id, result.state);
           return result;
         });
     },
 
-    act: (_state, _message, { self }) => witness.acted(self),
+    act: (_state, _message, { self }) => oracle.acted(self),
 
     probe(_near, { self, clock }) {
       const beat = elsewhere.beat(self);
       if (beat > 0 && (beat + self) % PROBE_EVERY !== 0) return undefined;
       const seen = elsewhere.probe(self);
       if (seen === undefined) return undefined;
-      const lie = (misdeeds.lies(self) ? LIE : 1) * misdeeds.exaggeration(self);
+      const lie = (agentFaults.lies(self) ? LIE : 1) * agentFaults.exaggeration(self);
       const probe = { rttMs: seen.rttMs * lie, processingMs: seen.processingMs * lie };
       if (beat % CLOCK_EVERY >= PROBE_EVERY) return probe;
       const nowMs = clock.nowMs();
-      return { ...probe, clockMs: nowMs + seen.rttMs / 2 + misdeeds.clockErrorMs(self, nowMs) };
+      return { ...probe, clockMs: nowMs + seen.rttMs / 2 + agentFaults.clockErrorMs(self, nowMs) };
     },
   });
 }

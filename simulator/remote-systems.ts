@@ -2,9 +2,9 @@ import { deadlineError, MeshError } from "../api/actor/errors.ts";
 import { DoneIds, type LinkFrame, LinkReceiver, LinkSender } from "../nodes/transport/link.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import type { Network } from "./network.ts";
+import type { Oracle } from "./oracle.ts";
 import type { Measured, Replays } from "./replays.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Witness } from "./oracle.ts";
 
 /** Ids remembered for deduplication. A redelivered message may come after a whole mailbox of others. */
 const IDS_KEPT = 2048;
@@ -120,7 +120,7 @@ class SmoothExchange implements Reply, TimerTarget {
 export interface ElsewherePorts {
   readonly time: VirtualTime;
   readonly network: Network;
-  readonly witness: Witness;
+  readonly oracle: Oracle;
   readonly replays: Replays;
   readonly agents: number;
   /** Runs `act` in the event loop of the agent's thread. */
@@ -132,7 +132,7 @@ export interface ElsewherePorts {
 }
 
 /** All simulated remote systems, and the links to them. */
-export class Elsewhere {
+export class RemoteSystems {
   readonly #ports: ElsewherePorts;
   readonly #far: (FarSide | undefined)[];
   readonly #near: (NearSide | undefined)[];
@@ -247,7 +247,7 @@ export class Elsewhere {
   /** Records a completed request, and reports a duplicate. */
   #finish({ agent, ended }: FarSide, id: number): void {
     if (ended.has(id))
-      this.#ports.witness.accuse("once", `agent ${agent} did ${id} twice elsewhere`);
+      this.#ports.oracle.accuse("once", `agent ${agent} did ${id} twice elsewhere`);
     ended.add(id);
   }
 

@@ -4,8 +4,8 @@ import { DENSE_LOAD, HOURLY_LOAD, type Load } from "./workload.ts";
 /** Maximum agents in a simulation. */
 export const MAX_SIMULATED_AGENTS = 1_000_000;
 
-const AGENTS_A_CLUSTER = 30;
-const CLUSTERS_A_SECTOR = 10;
+const AGENTS_PER_CLUSTER = 30;
+const CLUSTERS_PER_SECTOR = 10;
 const MAX_SECTORS = 65_536;
 /** Workers of a large mesh; losing one loses a quarter of the mesh. */
 const WORKERS = 4;
@@ -27,9 +27,9 @@ export interface Shape {
 export function shapeOf(agents: number): Shape {
   const isSmall = agents < LARGE_AGENTS;
   // Even a small mesh needs several sectors, so that it can lose one worker of several.
-  const perCluster = largestDivisor(agents, isSmall ? 5 : AGENTS_A_CLUSTER);
+  const perCluster = largestDivisor(agents, isSmall ? 5 : AGENTS_PER_CLUSTER);
   const clusters = agents / perCluster;
-  const perSector = largestDivisor(clusters, isSmall ? 2 : CLUSTERS_A_SECTOR);
+  const perSector = largestDivisor(clusters, isSmall ? 2 : CLUSTERS_PER_SECTOR);
   const sectors = clusters / perSector;
   if (sectors > MAX_SECTORS)
     throw new RangeError(

@@ -1,11 +1,9 @@
+import type { Cut } from "../api/mesh/cut.ts";
 import { createTopology, topologySize } from "../coordination/topology.ts";
 import { ringDoorbell } from "../mailbox/doorbell.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { JOURNAL_BATCHES } from "../mailbox/layout.ts";
 import type { Ring } from "../mailbox/ring.ts";
-import type { Cut } from "../api/mesh/cut.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
 import type { RunningJournal } from "../persistence/journal/journal.ts";
 import { LiveEntries } from "../persistence/journal/journal-live.ts";
 import {
@@ -15,9 +13,11 @@ import {
 } from "../persistence/journal/journal-recovery.ts";
 import { isCopied, JournalTail } from "../persistence/journal/journal-tail.ts";
 import { highestEpoch, JournalWriter } from "../persistence/journal/journal-writer.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
 import type { JournalPlan } from "../thread/memory.ts";
-import { Chance } from "./random.ts";
 import type { JournalDisk } from "./journal-disk.ts";
+import { SeededRandom } from "./random.ts";
 import type { MeshWorld, SimulatedMeshOptions } from "./simulated-mesh.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -36,7 +36,7 @@ export class SimulatedJournal implements RunningJournal {
   readonly tail: JournalTail;
   readonly cut: Cut | undefined;
   readonly #time: VirtualTime;
-  readonly #chance: Chance;
+  readonly #chance: SeededRandom;
   readonly #disk: JournalDisk;
   readonly #isAlive: () => boolean;
   readonly #found: RecoveredJournal;
@@ -54,7 +54,7 @@ export class SimulatedJournal implements RunningJournal {
     isAlive: () => boolean,
   ) {
     this.#time = time;
-    this.#chance = new Chance(seed, `journal ${number}`);
+    this.#chance = new SeededRandom(seed, `journal ${number}`);
     this.#disk = disk;
     this.#isAlive = isAlive;
     const found = recoverJournal(disk);

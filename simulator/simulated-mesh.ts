@@ -2,17 +2,17 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { placeSectors } from "../coordination/placement.ts";
 import { createTopology, sectorOf, type TopologyOptions } from "../coordination/topology.ts";
-import { Headquarters } from "../runtime/main-services.ts";
-import type { Later } from "../platform/scheduler.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
+import { MainServices } from "../runtime/main-services.ts";
 import type { MeshPlan } from "../thread/memory.ts";
-import { Chance } from "./random.ts";
 import { EventTrace } from "./event-trace.ts";
 import type { JournalDisk } from "./journal-disk.ts";
+import { Oracle } from "./oracle.ts";
+import { SeededRandom } from "./random.ts";
 import { SimulatedJournal } from "./simulated-journal.ts";
 import { planOf, SILENT } from "./simulation.ts";
 import { Threads } from "./threads.ts";
 import { VirtualTime } from "./virtual-time.ts";
-import { Witness } from "./oracle.ts";
 
 /** Microtask turns after each step. */
 const SETTLE_TURNS = 8;
@@ -22,7 +22,7 @@ const TICK_MS = 1_000;
 export interface MeshWorld {
   readonly time: VirtualTime;
   readonly trace: EventTrace;
-  readonly witness: Witness;
+  readonly oracle: Oracle;
   /** Determines all randomness. */
   readonly seed: number;
 }
@@ -31,7 +31,7 @@ export interface MeshWorld {
 export function meshWorld(seed: number, agents: number): MeshWorld {
   const time = new VirtualTime();
   const trace = new EventTrace();
-  return { time, trace, witness: new Witness(seed, time, trace, agents), seed };
+  return { time, trace, oracle: new Oracle(seed, time, trace, agents), seed };
 }
 
 /** The options of a simulated mesh. */
@@ -51,7 +51,7 @@ export interface SimulatedMeshOptions {
 
 /** A simulated mesh (main and workers, without load or faults) in a virtual time that it may share with others. */
 export class SimulatedMesh {
-  readonly headquarters: Headquarters;
+  readonly mainServices: MainServices;
   readonly threads: Threads;
   readonly plan: MeshPlan;
   readonly journal: SimulatedJournal | undefined;
@@ -76,12 +76,12 @@ export class SimulatedMesh {
       ...world,
       plan,
       behaviors: [behavior],
-      chance: new Chance(seed, `threads ${number}`),
+      chance: new SeededRandom(seed, `threads ${number}`),
       log: SILENT,
-      listener: () => this.headquarters.losses,
+      listener: () => this.mainServices.losses,
       onDeath() {},
     });
-    this.headquarters = new Headquarters({
+    this.mainServices = new MainServices({
       plan,
       capabilities: createCapabilityTable([]),
       clock: time,
@@ -101,12 +101,12 @@ export class SimulatedMesh {
   }
 
   /** Main's timers. */
-  readonly later: Later = (ms, act) => this.#time.later(ms, () => this.inside(act));
+  readonly later: Scheduler = (ms, act) => this.#time.later(ms, () => this.inside(act));
 
   /** Waits inside an agent's turn. Never resolves if the agent's thread dies. */
   wait(agent: number, ms: number): Promise<void> {
     const { threads } = this;
-    const { topology } = this.headquarters.dispatcher.view;
+    const { topology } = this.mainServices.dispatcher.view;
     // Not from `placement`, which says main while the agent's sector is leaving.
     const home = placeSectors(topology.sectors, this.plan.threads - 1)[sectorOf(topology, agent)];
     const dispatcher = threads.dispatcherOf(home);
@@ -120,16 +120,16 @@ export class SimulatedMesh {
 
   /** Resolves when all its agents are up. */
   async start(): Promise<void> {
-    this.journal?.begin(this.headquarters.dispatcher, (act) => this.inside(act));
-    await this.threads.start(this.headquarters.dispatcher);
-    await this.headquarters.conflicts.open();
-    this.headquarters.become("running");
+    this.journal?.begin(this.mainServices.dispatcher, (act) => this.inside(act));
+    await this.threads.start(this.mainServices.dispatcher);
+    await this.mainServices.conflicts.open();
+    this.mainServices.become("running");
   }
 
   /** Starts the once-a-second housekeeping. */
-  keepHouse(): void {
-    this.headquarters.tick();
-    this.later(TICK_MS, () => this.keepHouse());
+  runHousekeeping(): void {
+    this.mainServices.tick();
+    this.later(TICK_MS, () => this.runHousekeeping());
   }
 }
 
@@ -138,12 +138,12 @@ export class SimulatedMesh {
  * meshes may die and start.
  */
 export async function passUntil(
-  { time, witness }: MeshWorld,
+  { time, oracle }: MeshWorld,
   meshes: () => readonly SimulatedMesh[],
   untilMs: number,
   isDone: () => boolean,
 ): Promise<void> {
-  while (time.currentMs < untilMs && witness.violation === undefined) {
+  while (time.currentMs < untilMs && oracle.violation === undefined) {
     const happened = time.happen();
     let stepped = 0;
     for (const { threads, journal } of meshes()) {

@@ -1,8 +1,8 @@
-import { MeshNode } from "../nodes/membership.ts";
+import type { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
+import { Membership } from "../nodes/membership.ts";
+import { DistributedEvents } from "../nodes/services/events.ts";
+import { openGossip } from "../nodes/services/news.ts";
 import type { NodeBus } from "../nodes/transport/node-bus.ts";
-import type { NodeSide } from "../nodes/gateway/node-endpoint.ts";
-import { NodesEvents } from "../nodes/services/events.ts";
-import { openNewsDesk } from "../nodes/services/news.ts";
 import type { NodeLine, NodeServer } from "./node-network.ts";
 import { type MeshWorld, SimulatedMesh, type SimulatedMeshOptions } from "./simulated-mesh.ts";
 import { SILENT } from "./simulation.ts";
@@ -26,7 +26,7 @@ export class SimulatedNode {
   readonly name: string;
   readonly mesh: SimulatedMesh;
   readonly line: NodeLine;
-  readonly member: MeshNode;
+  readonly member: Membership;
   /** True once it has joined the others. */
   isReady = false;
 
@@ -35,17 +35,17 @@ export class SimulatedNode {
     this.name = name;
     const mesh = new SimulatedMesh(world, { ...options, hasNodes: true });
     this.mesh = mesh;
-    const { headquarters } = mesh;
-    const events = new NodesEvents(headquarters.listeners);
+    const { mainServices } = mesh;
+    const events = new DistributedEvents(mainServices.listeners);
     const origin = `i${number}`;
-    openNewsDesk({ headquarters, events, clock: world.time, name: () => name, origin });
+    openGossip({ mainServices, events, clock: world.time, name: () => name, origin });
     this.line = server.line((act) => mesh.inside(act));
-    this.member = new MeshNode({
+    this.member = new Membership({
       options: { leaseMs, expected, patienceMs: PATIENCE_MS, drainMs: DRAIN_MS, frames: "core" },
       name,
       incarnation: origin,
       bus: guard?.(this.line) ?? this.line,
-      side: headquarters.nodes as NodeSide,
+      side: mainServices.nodes as NodeEndpoint,
       cut: undefined,
       isFresh: false,
       tail: mesh.journal?.tail,
@@ -64,7 +64,7 @@ export class SimulatedNode {
 
   /** Whether this node runs the sector's agents. */
   runs(sector: number): boolean {
-    return this.mesh.headquarters.nodes?.isHere(sector) === true;
+    return this.mesh.mainServices.nodes?.isHere(sector) === true;
   }
 
   /** Resolves when it runs its share of the sectors and knows which nodes run the others. */
@@ -72,7 +72,7 @@ export class SimulatedNode {
     await this.mesh.start();
     await this.member.join();
     this.isReady = true;
-    this.mesh.keepHouse();
+    this.mesh.runHousekeeping();
   }
 
   /** Hands over its sectors and, if that succeeds, leaves gracefully. Its process then ends. */
@@ -82,7 +82,7 @@ export class SimulatedNode {
     // A simulated node's workers are never stopped, so they would keep running after its journal has ended.
     const { nodes } = this.member.status();
     const isFree =
-      nodes.find(({ here }) => here)?.sectors === 0 && this.mesh.headquarters.nodes?.owed === 0;
+      nodes.find(({ here }) => here)?.sectors === 0 && this.mesh.mainServices.nodes?.owed === 0;
     if (isFree) await this.member.close();
     this.die();
   }

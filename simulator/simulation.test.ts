@@ -5,8 +5,8 @@ import { assert, describe, test } from "vitest";
 import { failingCluster, profile, simulateSmall } from "../test/support/simulated.ts";
 import { EVENTS, readRecords } from "./event-trace.ts";
 import { FAULT_NAMES, type ScriptedFault } from "./faults.ts";
-import { shapeOf } from "./shape.ts";
 import { describe as describeViolation } from "./oracle.ts";
+import { shapeOf } from "./shape.ts";
 import { DENSE_LOAD } from "./workload.ts";
 
 const SCRIPT = fileURLToPath(new URL("../runtime/index.js", import.meta.url));
@@ -121,7 +121,7 @@ test("breakers and modes go through all their states, in their times", async () 
     script: [...failingCluster(1000, 4000, 7000), { atMs: 12_000, fault: away }],
     load: { ...DENSE_LOAD, tellEveryMs: 150, askEveryMs: 900, cascadeEveryMs: 10_000 },
     sabotage: {
-      headquarters: ({ listeners }) => {
+      mainServices: ({ listeners }) => {
         listeners.on("circuit", ({ action }) => seen.add(action));
         listeners.on("mode", ({ to }) => seen.add(to));
       },

@@ -1,5 +1,8 @@
+import type { TraceMix } from "../adapters/trace/traces.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { Log } from "../api/actor/ports.ts";
+import type { ConflictLog } from "../api/mesh/conflict-log.ts";
+import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { type ImpedanceClass, impedanceClassName } from "../coordination/impedance-class.ts";
@@ -9,23 +12,18 @@ import { createRegistry } from "../coordination/registry.ts";
 import { createTopology, type Topology, type TopologyOptions } from "../coordination/topology.ts";
 import { DEFAULT_BOUNDS } from "../mailbox/overflow.ts";
 import type { DoneIds, LinkReceiver } from "../nodes/transport/link.ts";
-import type { TraceMix } from "../adapters/trace/traces.ts";
-import type { ConflictLog } from "../api/mesh/conflict-log.ts";
-import type { MeshStatus } from "../api/mesh/mesh-api.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { Headquarters } from "../runtime/main-services.ts";
 import { microtasksDone, turnOfEventLoop } from "../platform/scheduler.ts";
-import { createMemory, type MeshPlan, planLanes } from "../thread/memory.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { MainServices } from "../runtime/main-services.ts";
 import { SETTLE_TURNS } from "../runtime/workers/duty.ts";
-import { Watchdog } from "../supervisors/watchdog.ts";
 import { completeSupervision } from "../supervisors/restart.ts";
+import { Watchdog } from "../supervisors/watchdog.ts";
+import { createMemory, type MeshPlan, planLanes } from "../thread/memory.ts";
 import { Accounts } from "./accounts.ts";
+import { AgentFaults } from "./agent-faults.ts";
 import { bookkeeper } from "./bookkeeper.ts";
-import { Chance } from "./random.ts";
 import { Chaos } from "./chaos.ts";
 import { Disk } from "./disk.ts";
-import { Elsewhere } from "./remote-systems.ts";
-import { elsewhereAgent } from "./remote-agent.ts";
 import { Event, EventTrace } from "./event-trace.ts";
 import {
   type Fault,
@@ -36,14 +34,16 @@ import {
 } from "./faults.ts";
 import { Invariants, lookAtConflicts } from "./invariants.ts";
 import { type LivePicture, measuredOf } from "./live-picture.ts";
-import { Misdeeds } from "./agent-faults.ts";
 import { Network } from "./network.ts";
+import { Oracle, type Violation } from "./oracle.ts";
+import { SeededRandom } from "./random.ts";
+import { elsewhereAgent } from "./remote-agent.ts";
+import { RemoteSystems } from "./remote-systems.ts";
 import { Replays } from "./replays.ts";
 import { StoredStates } from "./stored-states.ts";
 import { Threads } from "./threads.ts";
 import { Transitions } from "./transitions.ts";
 import { VirtualTime } from "./virtual-time.ts";
-import { type Violation, Witness } from "./oracle.ts";
 import { type Load, Workload } from "./workload.ts";
 
 /** Module indexes. */
@@ -91,7 +91,7 @@ export interface SimulationOptions {
 
 /** The handle on a simulated mesh that `use` receives. */
 export interface MeshInUse {
-  readonly headquarters: Headquarters;
+  readonly mainServices: MainServices;
   /** Lets virtual time pass, ms. */
   readonly pause: (ms: number) => Promise<void>;
   /** Virtual time since the beginning, ms. */
@@ -108,7 +108,7 @@ export interface MeshInUse {
 export interface Sabotage {
   readonly thread?: (dispatcher: Dispatcher) => void;
   readonly elsewhere?: (far: { receiver: LinkReceiver<unknown>; done: DoneIds }) => void;
-  readonly headquarters?: (headquarters: Headquarters) => void;
+  readonly mainServices?: (mainServices: MainServices) => void;
   readonly disk?: (log: { append: ConflictLog["append"] }, disk: Disk) => void;
 }
 
@@ -138,12 +138,12 @@ class Simulation {
   readonly #options: SimulationOptions;
   readonly #time = new VirtualTime();
   readonly #trace: EventTrace;
-  readonly #witness: Witness;
+  readonly #oracle: Oracle;
   readonly #threads: Threads;
-  readonly #headquarters: Headquarters;
+  readonly #mainServices: MainServices;
   readonly #chaos: Chaos;
   readonly #workload: Workload;
-  readonly #misdeeds: Misdeeds;
+  readonly #agentFaults: AgentFaults;
   readonly #accounts = new Accounts();
   readonly #invariants: Invariants;
   readonly #transitions: Transitions;
@@ -161,13 +161,20 @@ class Simulation {
     const { agents } = topology;
     const time = this.#time;
     const trace = new EventTrace(options.onTrace);
-    const witness = new Witness(seed, time, trace, agents);
+    const oracle = new Oracle(seed, time, trace, agents);
     this.#trace = trace;
-    this.#witness = witness;
+    this.#oracle = oracle;
     const counts = this.#counts;
-    const chance = (name: string): Chance => new Chance(seed, name);
-    const misdeeds = new Misdeeds({ seed, profile, chance: chance("agents"), counts, trace, time });
-    this.#misdeeds = misdeeds;
+    const chance = (name: string): SeededRandom => new SeededRandom(seed, name);
+    const agentFaults = new AgentFaults({
+      seed,
+      profile,
+      chance: chance("agents"),
+      counts,
+      trace,
+      time,
+    });
+    this.#agentFaults = agentFaults;
     const network = new Network({
       time,
       chance: chance("network"),
@@ -182,10 +189,10 @@ class Simulation {
     const elsewhere = this.#elsewhere(network, topology, placement);
     const threadOf = (agent: number): number => placement[agent];
     const agentOf = (capabilities: readonly string[]): Behavior<never> =>
-      elsewhereAgent({ elsewhere, misdeeds, witness, threadOf, capabilities }) as Behavior<never>;
+      elsewhereAgent({ elsewhere, agentFaults, oracle, threadOf, capabilities }) as Behavior<never>;
     const behaviors = (
       live === undefined
-        ? [agentOf(["elsewhere"]), bookkeeper(witness, misdeeds)]
+        ? [agentOf(["elsewhere"]), bookkeeper(oracle, agentFaults)]
         : live.skills.map((skills) => agentOf(skills))
     ) as readonly Behavior[];
     const plan = planOf(options, topology, behaviors, moduleOf);
@@ -195,9 +202,9 @@ class Simulation {
       time,
       chance: chance("threads"),
       trace,
-      witness,
+      oracle,
       log: SILENT,
-      listener: () => this.#headquarters.losses,
+      listener: () => this.#mainServices.losses,
       onDeath: (thread) => {
         for (let agent = 0; agent < agents; agent++)
           if (placement[agent] === thread) elsewhere.detach(agent);
@@ -205,7 +212,7 @@ class Simulation {
       sabotage: sabotage?.thread,
     });
     this.#threads = threads;
-    const headquarters = new Headquarters({
+    const mainServices = new MainServices({
       plan,
       capabilities: createCapabilityTable(plan.capabilities),
       clock: time,
@@ -220,38 +227,38 @@ class Simulation {
       // A what-if simulation assumes that the operation is approved.
       ...(live !== undefined && { operators: { approve: async () => true } }),
     });
-    this.#headquarters = headquarters;
-    sabotage?.headquarters?.(headquarters);
+    this.#mainServices = mainServices;
+    sabotage?.mainServices?.(mainServices);
     this.#watchdog = new Watchdog(plan, time, WATCHDOG_MS, (hang) =>
-      headquarters.losses.onHang(hang),
+      mainServices.losses.onHang(hang),
     );
     this.#bookkeepers = live === undefined ? bookkeepersOf(moduleOf) : [];
     const keepers = new Set(this.#bookkeepers);
     const mayCrash = (agent: number): boolean => !keepers.has(agent);
-    const world = { time, trace, threads, headquarters };
+    const world = { time, trace, threads, mainServices };
     const disk = this.#disk;
-    const faults = { ...world, profile, counts, network, disk, misdeeds, mayCrash };
+    const faults = { ...world, profile, counts, network, disk, agentFaults, mayCrash };
     this.#chaos = new Chaos({ ...faults, chance: chance("faults") });
-    const use = { ...world, load, witness, accounts: this.#accounts };
+    const use = { ...world, load, oracle, accounts: this.#accounts };
     this.#workload = new Workload({
       ...use,
       chance: chance("load"),
       bookkeepers: this.#bookkeepers,
     });
-    this.#invariants = new Invariants(headquarters.dispatcher, witness);
-    this.#stored = new StoredStates(headquarters.dispatcher, this.#bookkeepers, witness);
-    this.#transitions = new Transitions(headquarters, time, witness, options.live?.mode);
+    this.#invariants = new Invariants(mainServices.dispatcher, oracle);
+    this.#stored = new StoredStates(mainServices.dispatcher, this.#bookkeepers, oracle);
+    this.#transitions = new Transitions(mainServices, time, oracle, options.live?.mode);
     this.#countsEvery = agents > LARGE_AGENTS ? COUNTS_EVERY_LARGE : 1;
   }
 
-  #elsewhere(network: Network, topology: Topology, placement: Uint8Array): Elsewhere {
+  #elsewhere(network: Network, topology: Topology, placement: Uint8Array): RemoteSystems {
     const { traces, live, sabotage } = this.#options;
     const { agents } = topology;
     const classOf = (agent: number): ImpedanceClass => impedanceClassName(topology.classOf[agent]);
-    return new Elsewhere({
+    return new RemoteSystems({
       time: this.#time,
       network,
-      witness: this.#witness,
+      oracle: this.#oracle,
       replays: new Replays({
         traces,
         agents,
@@ -266,9 +273,9 @@ class Simulation {
 
   async run(): Promise<SimulationOutcome> {
     const { forMs, script = [] } = this.#options;
-    await this.#threads.start(this.#headquarters.dispatcher);
-    await this.#headquarters.conflicts.open();
-    this.#headquarters.become("running");
+    await this.#threads.start(this.#mainServices.dispatcher);
+    await this.#mainServices.conflicts.open();
+    this.#mainServices.become("running");
     this.#listen();
     this.#transitions.begin();
     this.#tick();
@@ -278,18 +285,18 @@ class Simulation {
       this.#time.at(beginMs + atMs, () => this.#chaos.inflict(fault));
     this.#chaos.begin();
     await this.#beUsed(beginMs + forMs);
-    const kpis = this.#headquarters.kpis();
+    const kpis = this.#mainServices.kpis();
     await this.#rest();
-    const status = this.#headquarters.status();
+    const status = this.#mainServices.status();
     return {
       seed: this.#options.seed,
-      violation: this.#witness.violation,
+      violation: this.#oracle.violation,
       kpis,
       faults: { ...this.#counts },
       status,
       operations: this.#workload.operations,
       elapsedMs: this.#time.elapsedMs,
-      steps: this.#witness.step,
+      steps: this.#oracle.step,
       events: this.#trace.length,
       digest: this.#trace.digest(),
     };
@@ -307,7 +314,7 @@ class Simulation {
     let endMs = untilMs;
     let end: { readonly error?: unknown } | undefined;
     use({
-      headquarters: this.#headquarters,
+      mainServices: this.#mainServices,
       pause: (ms) =>
         new Promise((resolve) => {
           time.later(ms, resolve);
@@ -317,7 +324,7 @@ class Simulation {
         endMs = Math.max(endMs, time.currentMs + ms);
       },
       inflict: (fault) => this.#chaos.inflict(fault),
-      misleads: (agent) => this.#misdeeds.conspires(agent),
+      misleads: (agent) => this.#agentFaults.conspires(agent),
     }).then(
       () => {
         end = {};
@@ -327,22 +334,22 @@ class Simulation {
       },
     );
     const goesOn = (): boolean => end === undefined && time.currentMs < endMs;
-    while (goesOn() && this.#witness.violation === undefined)
+    while (goesOn() && this.#oracle.violation === undefined)
       await this.#passUntil(endMs, () => end !== undefined);
     if (end !== undefined && "error" in end) throw end.error;
-    if (end === undefined && this.#witness.violation === undefined)
-      this.#witness.accuse("settles", "the mesh is still being used when its time is over");
+    if (end === undefined && this.#oracle.violation === undefined)
+      this.#oracle.accuse("settles", "the mesh is still being used when its time is over");
   }
 
   /** Advances time until `untilMs`, until `isDone`, or until an invariant is violated. */
   async #passUntil(untilMs: number, isDone: () => boolean): Promise<void> {
     const time = this.#time;
     const threads = this.#threads;
-    const witness = this.#witness;
+    const oracle = this.#oracle;
     let steps = 0;
     let rests = 0;
     let loopMs = 0;
-    while (time.currentMs < untilMs && witness.violation === undefined) {
+    while (time.currentMs < untilMs && oracle.violation === undefined) {
       // Yield, so that the host process can do other work such as reporting progress.
       if (time.currentMs - loopMs >= TICK_MS) {
         await turnOfEventLoop();
@@ -371,7 +378,7 @@ class Simulation {
     const restedMs = this.#time.currentMs + REST_MS;
     const isAtRest = (): boolean => {
       this.#invariants.lookAtCounts();
-      const { waiting } = this.#headquarters.conflicts.conflicts.counts();
+      const { waiting } = this.#mainServices.conflicts.conflicts.counts();
       const isDone = this.#workload.open === 0 && this.#invariants.inFlight === 0 && waiting === 0;
       // A dead worker's books can be read only once its successor has them.
       const isQuiet = isDone && this.#threads.areUp;
@@ -386,23 +393,23 @@ class Simulation {
       await this.#passUntil(endMs, isAtRest);
       // The last operation may have got its deadline only meanwhile, from a forecast.
     } while (this.#workload.open > 0 && dueMs() > endMs);
-    if (this.#witness.violation !== undefined) return;
+    if (this.#oracle.violation !== undefined) return;
     if (this.#workload.open > 0)
-      this.#witness.accuse("settles", `${this.#workload.open} things asked for never end`);
+      this.#oracle.accuse("settles", `${this.#workload.open} things asked for never end`);
     this.#invariants.lookAtEnd();
-    lookAtConflicts(this.#headquarters.conflicts.conflicts.counts(), this.#disk, this.#witness);
+    lookAtConflicts(this.#mainServices.conflicts.conflicts.counts(), this.#disk, this.#oracle);
     this.#audit();
   }
 
   #audit(): void {
     const books = this.#stored.look();
-    const { total } = this.#headquarters.office.summary();
+    const { total } = this.#mainServices.office.summary();
     const all = Object.values(total).reduce((sum, count) => sum + count, 0);
-    this.#accounts.audit(books, all - this.#trace.count("dead-letter"), this.#witness);
+    this.#accounts.audit(books, all - this.#trace.count("dead-letter"), this.#oracle);
   }
 
   #listen(): void {
-    const { listeners } = this.#headquarters;
+    const { listeners } = this.#mainServices;
     listeners.on("deadLetter", (letter) => {
       this.#trace.note(this.#time.elapsedMs, Event["dead-letter"], letter.id, letter.sequence);
       this.#accounts.dead(letter);
@@ -414,12 +421,12 @@ class Simulation {
         (kind === "orchestrator_compromise" && this.#options.use === undefined) ||
         (kind === "timing_attack" && byzantineShare === 0 && this.#counts["timing-attack"] === 0);
       if (isFalse && state === "open")
-        this.#witness.accuse("threats", `${id}: ${kind}: ${evidence}`);
+        this.#oracle.accuse("threats", `${id}: ${kind}: ${evidence}`);
     });
     listeners.on("incident", ({ delayMs, subject }) => {
       this.#trace.note(this.#time.elapsedMs, Event.incident, delayMs, 0);
       // Check now, before a lost state shows up as messages out of order.
-      const agent = indexOfAddress(this.#headquarters.dispatcher.view.topology, subject);
+      const agent = indexOfAddress(this.#mainServices.dispatcher.view.topology, subject);
       if (this.#countsEvery === 1 && this.#bookkeepers.includes(agent)) this.#stored.look();
     });
   }
@@ -427,7 +434,7 @@ class Simulation {
   #tick(): void {
     this.#time.later(TICK_MS, () => {
       this.#tick();
-      this.#threads.inside(0, () => this.#headquarters.tick());
+      this.#threads.inside(0, () => this.#mainServices.tick());
       this.#invariants.lookAtTree(this.#time.currentMs);
       this.#invariants.lookAtLog(this.#disk);
       this.#transitions.look();

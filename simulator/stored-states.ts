@@ -4,20 +4,20 @@ import { controlDoublesOf } from "../mailbox/lanes.ts";
 import { CONTROL_COMMITTED_F64, SLOT_AUX, SLOT_FRAME } from "../mailbox/layout.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { type Books, restoreBooks } from "./bookkeeper.ts";
-import type { Witness } from "./oracle.ts";
+import type { Oracle } from "./oracle.ts";
 
 /** The invariant `stored`: a bookkeeper's committed snapshot never disappears, and never loses an entry. */
 export class StoredStates {
   readonly #main: Dispatcher;
   readonly #bookkeepers: readonly number[];
-  readonly #witness: Witness;
+  readonly #oracle: Oracle;
   /** By agent: the entries in its snapshot at the last check. */
   readonly #entries = new Map<number, number>();
 
-  constructor(main: Dispatcher, bookkeepers: readonly number[], witness: Witness) {
+  constructor(main: Dispatcher, bookkeepers: readonly number[], oracle: Oracle) {
     this.#main = main;
     this.#bookkeepers = bookkeepers;
-    this.#witness = witness;
+    this.#oracle = oracle;
   }
 
   /** Checks the committed snapshots against the previous check, and returns them by agent. */
@@ -25,16 +25,13 @@ export class StoredStates {
     const stored = this.#read();
     for (const [agent, before] of this.#entries)
       if (!stored.has(agent))
-        this.#witness.accuse(
-          "stored",
-          `the snapshot of agent ${agent} is gone (${before} entries)`,
-        );
+        this.#oracle.accuse("stored", `the snapshot of agent ${agent} is gone (${before} entries)`);
     for (const [agent, { handled }] of stored) {
       const before = this.#entries.get(agent) ?? 0;
       let entries = 0;
       for (const { count } of handled.values()) entries += count;
       if (entries < before)
-        this.#witness.accuse("stored", `agent ${agent} had ${before} entries, and has ${entries}`);
+        this.#oracle.accuse("stored", `agent ${agent} had ${before} entries, and has ${entries}`);
       this.#entries.set(agent, entries);
     }
     return stored;

@@ -10,17 +10,17 @@ import {
   CONTROL_STATE,
   ThreadState,
 } from "../mailbox/layout.ts";
-import { Dispatcher, type Failpoint } from "../runtime/dispatch/dispatcher.ts";
-import type { Death } from "../runtime/dispatch/crash-recovery.ts";
-import type { WorkerHost } from "../runtime/main-services.ts";
 import { seededRandom } from "../platform/clock.ts";
-import { type MeshPlan, viewMemory } from "../thread/memory.ts";
+import type { Death } from "../runtime/dispatch/crash-recovery.ts";
+import { Dispatcher, type Failpoint } from "../runtime/dispatch/dispatcher.ts";
+import type { WorkerHost } from "../runtime/main-services.ts";
 import { bootShard } from "../runtime/workers/shard-boot.ts";
 import type { PoolListener } from "../runtime/workers/shard-pool.ts";
-import type { Chance } from "./random.ts";
+import { type MeshPlan, viewMemory } from "../thread/memory.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
+import type { Oracle } from "./oracle.ts";
+import type { SeededRandom } from "./random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Witness } from "./oracle.ts";
 
 /** Range of the delay from a worker's death until its successor starts, ms. */
 const REPLACED_FROM_MS = 60;
@@ -39,9 +39,9 @@ export interface ThreadsPorts {
   readonly plan: MeshPlan;
   readonly behaviors: readonly Behavior[];
   readonly time: VirtualTime;
-  readonly chance: Chance;
+  readonly chance: SeededRandom;
   readonly trace: EventTrace;
-  readonly witness: Witness;
+  readonly oracle: Oracle;
   readonly log: Log;
   /** Main's handler for lost and recovered workers. */
   readonly listener: () => PoolListener;
@@ -148,7 +148,7 @@ export class Threads implements WorkerHost {
   }
 
   #cycle(thread: Thread): Step {
-    const { time, trace, witness } = this.#ports;
+    const { time, trace, oracle } = this.#ports;
     const dispatcher = thread.dispatcher as Dispatcher;
     standUp(thread.control);
     let worked: boolean;
@@ -159,7 +159,7 @@ export class Threads implements WorkerHost {
       if (!(error instanceof ThreadDeath)) this.#accuse(thread.index, error);
       return "worked";
     }
-    witness.step++;
+    oracle.step++;
     trace.note(time.elapsedMs, Event.cycle, thread.index, worked ? 1 : 0);
     if (thread.dispatcher !== dispatcher) return "worked";
     dispatcher.clockStale = true;
@@ -175,7 +175,7 @@ export class Threads implements WorkerHost {
 
   #accuse(index: number, error: unknown): void {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    this.#ports.witness.accuse("sound", `thread ${index}: ${text}`);
+    this.#ports.oracle.accuse("sound", `thread ${index}: ${text}`);
   }
 
   /** The virtual time at which the next thread wakes on its own, ms. */
@@ -195,7 +195,7 @@ export class Threads implements WorkerHost {
       if (dispatcher === undefined || booting || stalledUntilMs > nowMs) continue;
       if (dueMs <= nowMs + SPIN_MS || !dispatcher.busy) continue;
       const untilMs = (dueMs - nowMs).toFixed(3);
-      this.#ports.witness.accuse(
+      this.#ports.oracle.accuse(
         "sleeper",
         `thread ${index} sleeps for another ${untilMs} ms and has work`,
       );

@@ -1,11 +1,11 @@
+import type { CircuitEvent } from "../api/mesh/circuit-api.ts";
+import type { ModeEvent } from "../api/mesh/mode-api.ts";
 import { ACTIVE } from "../coordination/agent-state.ts";
 import { MODES, type OperatingMode, rankOf } from "../coordination/operating-mode.ts";
 import { CIRCUIT_MARKS } from "../coordination/routes.ts";
-import type { CircuitEvent } from "../api/mesh/circuit-api.ts";
-import type { ModeEvent } from "../api/mesh/mode-api.ts";
-import type { Headquarters } from "../runtime/main-services.ts";
+import type { MainServices } from "../runtime/main-services.ts";
+import type { Oracle } from "./oracle.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Witness } from "./oracle.ts";
 
 /** A circuit breaker's state according to its events. */
 interface Known {
@@ -37,9 +37,9 @@ const TINY = 1e-9;
  * simulated mesh has no operator, so the only mode that may be forced is `ordered`.
  */
 export class Transitions {
-  readonly #headquarters: Headquarters;
+  readonly #mainServices: MainServices;
   readonly #time: VirtualTime;
-  readonly #witness: Witness;
+  readonly #oracle: Oracle;
   /** By address: all breakers that are not CLOSED. */
   readonly #circuits = new Map<string, Known>();
   readonly #ordered: OperatingMode | undefined;
@@ -49,20 +49,20 @@ export class Transitions {
   #worseSinceMs = Number.POSITIVE_INFINITY;
 
   constructor(
-    headquarters: Headquarters,
+    mainServices: MainServices,
     time: VirtualTime,
-    witness: Witness,
+    oracle: Oracle,
     ordered?: OperatingMode,
   ) {
-    this.#headquarters = headquarters;
+    this.#mainServices = mainServices;
     this.#time = time;
-    this.#witness = witness;
+    this.#oracle = oracle;
     this.#ordered = ordered;
   }
 
   /** Starts following events. Call it when the mesh starts running. */
   begin(): void {
-    const { listeners } = this.#headquarters;
+    const { listeners } = this.#mainServices;
     this.#modeSinceMs = this.#time.currentMs;
     listeners.on("circuit", (event) => this.#onCircuit(event));
     listeners.on("mode", (event) => this.#onMode(event));
@@ -70,21 +70,20 @@ export class Transitions {
 
   /** Compares the mesh's reported state, and the state that its threads read, with its events. */
   look(): void {
-    const { guards, dispatcher } = this.#headquarters;
+    const { guards, dispatcher } = this.#mainServices;
     this.#follow();
     const { mode } = guards.modes;
-    if (mode !== this.#mode)
-      this.#witness.accuse("modes", `${this.#mode}, and then ${mode} unsaid`);
+    if (mode !== this.#mode) this.#oracle.accuse("modes", `${this.#mode}, and then ${mode} unsaid`);
     const told = MODES[dispatcher.view.routes.mode]?.mode;
-    if (told !== mode) this.#witness.accuse("modes", `threads read ${told} in mode ${mode}`);
+    if (told !== mode) this.#oracle.accuse("modes", `threads read ${told} in mode ${mode}`);
     const open = guards.circuits.list();
     for (const { target, state } of open) {
       const action = this.#circuits.get(target)?.action;
       if (action !== state)
-        this.#witness.accuse("circuits", `${target} is ${state} and was last said to be ${action}`);
+        this.#oracle.accuse("circuits", `${target} is ${state} and was last said to be ${action}`);
     }
     if (open.length !== this.#circuits.size)
-      this.#witness.accuse(
+      this.#oracle.accuse(
         "circuits",
         `${open.length} are not CLOSED, ${this.#circuits.size} were said`,
       );
@@ -97,7 +96,7 @@ export class Transitions {
     const isWorse = rankAt(this.#activeShare()) > rankOf(this.#mode);
     this.#worseSinceMs = isWorse ? Math.min(this.#worseSinceMs, nowMs) : Number.POSITIVE_INFINITY;
     if (nowMs - this.#worseSinceMs > FOLLOWED_MS)
-      this.#witness.accuse("modes", `${this.#mode} for ${FOLLOWED_MS} ms in which less was active`);
+      this.#oracle.accuse("modes", `${this.#mode} for ${FOLLOWED_MS} ms in which less was active`);
   }
 
   #onCircuit({ action, targetId, reason }: CircuitEvent): void {
@@ -106,7 +105,7 @@ export class Transitions {
     const from = before?.action ?? "CLOSE";
     const lastedMs = nowMs - (before?.sinceMs ?? nowMs) + TOLERANCE_MS;
     const accuse = (why: string): void =>
-      this.#witness.accuse("circuits", `${targetId}: ${from} → ${action} (${reason}), ${why}`);
+      this.#oracle.accuse("circuits", `${targetId}: ${from} → ${action} (${reason}), ${why}`);
     switch (action) {
       case "OPEN":
         if (from === "OPEN") accuse("which it was");
@@ -141,7 +140,7 @@ export class Transitions {
     const lastedMs = nowMs - this.#modeSinceMs + TOLERANCE_MS;
     const share = this.#activeShare();
     const said = `${from} → ${to} at ${(activeRate * 100).toFixed(1)} %`;
-    const accuse = (why: string): void => this.#witness.accuse("modes", `${said}, ${why}`);
+    const accuse = (why: string): void => this.#oracle.accuse("modes", `${said}, ${why}`);
     const isWorse = rankOf(to) > rankOf(from);
     if (forced) accuse("which nobody has ordered");
     if (from !== this.#mode) accuse(`where ${this.#mode} was the mode`);
@@ -156,13 +155,13 @@ export class Transitions {
 
   /** Whether breakers refuse traffic for more than half of the agents, which ends FULL at once. */
   #isMostlyIsolated(): boolean {
-    const { routes, topology } = this.#headquarters.dispatcher.view;
+    const { routes, topology } = this.#mainServices.dispatcher.view;
     const marks = routes.marks.subarray(0, topology.agents);
     return 2 * marks.filter((mark) => (mark & CIRCUIT_MARKS) !== 0).length > topology.agents;
   }
 
   #activeShare(): number {
-    const { registry, topology } = this.#headquarters.dispatcher.view;
+    const { registry, topology } = this.#mainServices.dispatcher.view;
     let active = 0;
     for (let agent = 0; agent < topology.agents; agent++)
       if (registry.state[agent] === ACTIVE) active++;

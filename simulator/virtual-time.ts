@@ -1,6 +1,6 @@
 import type { Clock } from "../api/actor/ports.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
 import { type TimerId, type TimerTarget, TimerWheel } from "../thread/timer-wheel.ts";
-import type { Later } from "../platform/scheduler.ts";
 
 /** The cost of reading the clock, ms. Nothing else advances virtual time while a thread works. */
 const READING_MS = 0.001;
@@ -8,7 +8,7 @@ const READING_MS = 0.001;
 const BEGIN_MS = 1_700_000_000_000;
 
 /** Ticks of the event queue per millisecond. */
-const TICKS_A_MS = 16;
+const TICKS_PER_MS = 16;
 
 /**
  * The time of a simulated mesh: one clock for all threads, and a queue of outside events (networks, faults, main's
@@ -17,7 +17,7 @@ const TICKS_A_MS = 16;
  */
 export class VirtualTime implements Clock {
   #nowMs = BEGIN_MS;
-  readonly #agenda = new TimerWheel(BEGIN_MS, TICKS_A_MS);
+  readonly #agenda = new TimerWheel(BEGIN_MS, TICKS_PER_MS);
 
   /** Reads the clock, which advances it slightly. */
   nowMs(): number {
@@ -60,7 +60,7 @@ export class VirtualTime implements Clock {
   }
 
   /** Main's timers: schedules `act` after a delay and returns a function that cancels it. */
-  readonly later: Later = (delayMs, act) => {
+  readonly later: Scheduler = (delayMs, act) => {
     const id = this.at(this.#nowMs + delayMs, act);
     return () => this.takeOff(id);
   };

@@ -1,10 +1,10 @@
 import { assert, describe, test } from "vitest";
-import { IMPEDANCE_CLASSES, type ImpedanceClass } from "../coordination/impedance-class.ts";
 import type { GatherResult } from "../api/mesh/operation-api.ts";
+import { IMPEDANCE_CLASSES, type ImpedanceClass } from "../coordination/impedance-class.ts";
 import { startMesh } from "../test/support/mesh.ts";
 import { profile } from "../test/support/simulated.ts";
 import { type LivePicture, takePicture } from "./live-picture.ts";
-import { type Loss, rehearse } from "./what-if.ts";
+import { type Loss, simulateWhatIf } from "./what-if.ts";
 
 const AGENTS = 40;
 
@@ -36,7 +36,7 @@ async function scattered(
   how: { readonly loss?: Loss; readonly needs?: readonly string[]; readonly priority?: 3 } = {},
 ): Promise<GatherResult> {
   let result: GatherResult | undefined;
-  const { violation, uses } = await rehearse({
+  const { violation, uses } = await simulateWhatIf({
     picture,
     seed: 5,
     faults: profile("none"),
@@ -93,7 +93,7 @@ describe("a rehearsal", () => {
 
   test("goes on for as long as it should, at its pace, and leaves nobody out for what is learned", async () => {
     const ready: number[] = [];
-    const { uses, elapsedMs, kpis } = await rehearse({
+    const { uses, elapsedMs, kpis } = await simulateWhatIf({
       picture: pictureOf(4),
       seed: 5,
       faults: profile("none"),
@@ -119,7 +119,7 @@ test("operations that wait for people have the time they need, one after another
     processingMs: Array(AGENTS).fill(400_000),
   });
   let asked = 0;
-  const { elapsedMs } = await rehearse({
+  const { elapsedMs } = await simulateWhatIf({
     picture: people,
     seed: 5,
     faults: profile("none"),
@@ -167,7 +167,7 @@ test("a picture is of a mesh as it is, which goes on as before", async () => {
 test("programs that are labelled as people are not skipped in a what-if", async () => {
   const programs = Array.from({ length: AGENTS }, (_, agent) => agent);
   let addressed = 0;
-  await rehearse({
+  await simulateWhatIf({
     picture: pictureOf(0, { classOf: allOf("CLASS_F_HUMAN"), programs }),
     seed: 5,
     faults: profile("none"),

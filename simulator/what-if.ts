@@ -1,12 +1,12 @@
-import { MeshError } from "../api/actor/errors.ts";
-import type { Kpis } from "../coordination/kpis.ts";
 import { loadTraceMix } from "../adapters/trace/traces.ts";
+import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
+import type { Kpis } from "../coordination/kpis.ts";
 import type { FaultCounts, FaultProfile } from "./faults.ts";
 import type { LivePicture } from "./live-picture.ts";
+import type { Violation } from "./oracle.ts";
 import { custodyBytesFor } from "./shape.ts";
 import { type MeshInUse, simulate } from "./simulation.ts";
-import type { Violation } from "./oracle.ts";
 import { HOURLY_LOAD } from "./workload.ts";
 
 /** Warm-up before the first operation, in which heartbeats measure the agents' latencies, ms. */
@@ -23,7 +23,7 @@ export type Loss =
 export type OperableMesh = Pick<Mesh, "cascade" | "scatterGather" | "forecast">;
 
 /** The options of a what-if simulation. */
-export interface RehearsalOptions {
+export interface WhatIfOptions {
   readonly picture: LivePicture;
   readonly seed: number;
   readonly faults: FaultProfile;
@@ -38,7 +38,7 @@ export interface RehearsalOptions {
 }
 
 /** The result of a what-if simulation. */
-export interface RehearsalOutcome {
+export interface WhatIfOutcome {
   /** How often the operation ran. */
   readonly uses: number;
   readonly kpis: Kpis;
@@ -52,7 +52,7 @@ export interface RehearsalOutcome {
  * Runs a planned operation on a simulated copy of the mesh in `picture`. Rejects with the mesh's MeshError if the mesh
  * refuses the operation.
  */
-export async function rehearse(options: RehearsalOptions): Promise<RehearsalOutcome> {
+export async function simulateWhatIf(options: WhatIfOptions): Promise<WhatIfOutcome> {
   const { picture, seed, faults, forMs, onProgress } = options;
   const { workers } = picture;
   let uses = 0;
@@ -96,8 +96,8 @@ export async function rehearse(options: RehearsalOptions): Promise<RehearsalOutc
 }
 
 /** Applies the picture's absent agents, avoided routes, open breakers and mode to the simulated mesh. */
-function makeAlike({ headquarters }: MeshInUse, { away, avoided, open, mode }: LivePicture): void {
-  const { route, guards } = headquarters;
+function makeAlike({ mainServices }: MeshInUse, { away, avoided, open, mode }: LivePicture): void {
+  const { route, guards } = mainServices;
   for (const target of away) route.avoid(target, { reason: "away" });
   for (const { target, ...options } of avoided) route.avoid(target, options);
   for (const target of open) guards.circuits.trip(target, "open in the picture");
@@ -126,15 +126,15 @@ function lose(mesh: MeshInUse, loss: Loss | undefined): void {
 }
 
 function operable(mesh: MeshInUse): OperableMesh {
-  const { entrance, orchestrator } = mesh.headquarters;
+  const { ingress, orchestrator } = mesh.mainServices;
   return {
     cascade: (operation, options) => {
       mesh.goOnFor(OPERATION_MS);
-      return entrance.cascade(operation, options);
+      return ingress.cascade(operation, options);
     },
     scatterGather: (operation, options) => {
       mesh.goOnFor(OPERATION_MS);
-      return entrance.scatterGather(operation, options);
+      return ingress.scatterGather(operation, options);
     },
     forecast: (operation, options) => orchestrator.forecast(operation, options),
   };

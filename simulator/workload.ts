@@ -1,13 +1,13 @@
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { CascadeResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
-import type { Headquarters } from "../runtime/main-services.ts";
+import type { MainServices } from "../runtime/main-services.ts";
 import type { Accounts } from "./accounts.ts";
-import type { Chance } from "./random.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import { checkOperation } from "./operation-check.ts";
+import type { Oracle } from "./oracle.ts";
+import type { SeededRandom } from "./random.ts";
 import type { Threads } from "./threads.ts";
 import type { VirtualTime } from "./virtual-time.ts";
-import type { Witness } from "./oracle.ts";
 
 /** The load on a simulated mesh. Intervals are in ms; 0 means never. */
 export interface Load {
@@ -48,12 +48,12 @@ const HANDS = 3;
 /** What a workload needs. */
 export interface WorkloadPorts {
   readonly load: Load;
-  readonly headquarters: Headquarters;
+  readonly mainServices: MainServices;
   readonly time: VirtualTime;
-  readonly chance: Chance;
+  readonly chance: SeededRandom;
   readonly threads: Threads;
   readonly trace: EventTrace;
-  readonly witness: Witness;
+  readonly oracle: Oracle;
   readonly accounts: Accounts;
   readonly bookkeepers: readonly number[];
 }
@@ -115,7 +115,7 @@ export class Workload {
 
   /** Checks that a promise settles, either way, within `withinMs`. */
   #expect<T>(what: string, withinMs: number, promise: Promise<T>, then: (value: T) => void): void {
-    const { time, threads, witness } = this.#ports;
+    const { time, threads, oracle } = this.#ports;
     this.#open++;
     let callOff: () => void;
     const allow = (ms: number): void => {
@@ -125,7 +125,7 @@ export class Workload {
         // Nothing can finish while main is stalled.
         const lostMs = threads.stalledMsOf(0) - stalledMs;
         if (lostMs > 0) allow(lostMs);
-        else witness.accuse("settles", `${what} has not ended ${SLACK_MS} ms after it should have`);
+        else oracle.accuse("settles", `${what} has not ended ${SLACK_MS} ms after it should have`);
       });
     };
     allow(withinMs + SLACK_MS);
@@ -148,27 +148,27 @@ export class Workload {
   /** Refusals and failures are valid results, but an error without a code is a bug. */
   #refused(what: string, error: unknown): void {
     const { code } = error as { readonly code?: string };
-    if (code === undefined) this.#ports.witness.accuse("settles", `${what}: ${String(error)}`);
+    if (code === undefined) this.#ports.oracle.accuse("settles", `${what}: ${String(error)}`);
   }
 
   #cascade(): void {
-    const { headquarters, chance } = this.#ports;
+    const { mainServices, chance } = this.#ports;
     const strategy = chance.happens(0.8) ? "wave" : "parallel";
     const operation = { payload: { go: strategy } };
     this.#operation("a cascade", operation, undefined, () =>
-      headquarters.orchestrator.cascade(operation, { strategy }),
+      mainServices.orchestrator.cascade(operation, { strategy }),
     );
   }
 
   #scatter(): void {
-    const { headquarters, chance } = this.#ports;
-    const { topology } = headquarters.dispatcher.view;
+    const { mainServices, chance } = this.#ports;
+    const { topology } = mainServices.dispatcher.view;
     const select = `sector-${1 + chance.below(topology.sectors)}`;
     const verb = chance.happens(0.3) ? "observe" : "act";
     const at = chance.pick(["earliest-quorum", "earliest-quorum", "now", "in 700ms"]);
     const operation: Operation = { payload: { look: select }, verb, at };
     this.#operation("a scatter-gather", operation, select, () =>
-      headquarters.orchestrator.scatterGather(operation, {
+      mainServices.orchestrator.scatterGather(operation, {
         select,
         // Timed operations skip people, but `now` includes them.
         ...(at === "now" && { quorum: 0.9 }),
@@ -183,8 +183,8 @@ export class Workload {
     select: string | undefined,
     start: () => Promise<GatherResult | CascadeResult>,
   ): Promise<void> {
-    const { trace, time, threads, witness, headquarters } = this.#ports;
-    const { orchestrator, dispatcher } = headquarters;
+    const { trace, time, threads, oracle, mainServices } = this.#ports;
+    const { orchestrator, dispatcher } = mainServices;
     const options = { ...(select !== undefined && { select }), limit: 0 };
     let availableMs: number;
     let started: Promise<GatherResult | CascadeResult>;
@@ -208,7 +208,7 @@ export class Workload {
     this.#expect(what, withinMs, started, (result) => {
       trace.note(time.elapsedMs, Event.operation, result.ready, result.addressed);
       this.#judgeTime(what, result.arrivalMs, latestT, threads.stalledMsOf(0) - stalledMs);
-      checkOperation(result, witness, dispatcher.view.topology, operation.verb === "observe");
+      checkOperation(result, oracle, dispatcher.view.topology, operation.verb === "observe");
     });
   }
 
@@ -220,34 +220,34 @@ export class Workload {
     stalledMs: number,
   ): void {
     if (arrivalMs === undefined) return;
-    const { witness, time } = this.#ports;
+    const { oracle, time } = this.#ports;
     const late = (ms: number): string => (ms / 1000).toFixed(3);
     if (arrivalMs > latestT)
-      witness.accuse("settles", `${what} was planned ${late(arrivalMs - latestT)} s too late`);
+      oracle.accuse("settles", `${what} was planned ${late(arrivalMs - latestT)} s too late`);
     const afterMs = time.currentMs - arrivalMs;
     if (afterMs > WINDOW_MS + SLACK_MS + stalledMs)
-      witness.accuse("settles", `${what} has ended ${late(afterMs)} s after its T`);
+      oracle.accuse("settles", `${what} has ended ${late(afterMs)} s after its T`);
   }
 
   #ask(): void {
-    const { headquarters, chance } = this.#ports;
-    const { topology } = headquarters.dispatcher.view;
+    const { mainServices, chance } = this.#ports;
+    const { topology } = mainServices.dispatcher.view;
     const agent = chance.below(topology.agents);
     const timeoutMs = chance.pick([50, 500, 2000]);
-    const ask = headquarters.delegations.ask(agent, { how: agent }, { timeoutMs });
+    const ask = mainServices.delegations.ask(agent, { how: agent }, { timeoutMs });
     this.#expect("an ask", timeoutMs, ask, () => {});
   }
 
   #delegate(): void {
-    const { headquarters, chance } = this.#ports;
+    const { mainServices, chance } = this.#ports;
     const idempotent = chance.happens(0.5);
     const options = { requiresCapabilities: ["elsewhere"], timeoutMs: 2000, idempotent };
-    const task = headquarters.delegations.delegate({ task: 1 }, options);
+    const task = mainServices.delegations.delegate({ task: 1 }, options);
     this.#expect("a delegation", 3 * 2000, task, () => {});
   }
 
   #tell(): void {
-    const { headquarters, chance, bookkeepers, accounts } = this.#ports;
+    const { mainServices, chance, bookkeepers, accounts } = this.#ports;
     if (bookkeepers.length === 0) return;
     const to = chance.pick(bookkeepers);
     const priority = chance.pick([1, 1, 1, 2, 3] as const);
@@ -255,7 +255,7 @@ export class Workload {
     const pass = takesMs === undefined && chance.happens(0.3) ? this.#hands() : [];
     const entry = accounts.next(to, priority, pass, takesMs);
     const options = { priority, ...(chance.happens(0.05) && { ttlMs: 30 }) };
-    const receipt = headquarters.tell(to, entry, options);
+    const receipt = mainServices.tell(to, entry, options);
     this.#noteReceipt(to, priority, receipt);
   }
 

@@ -1,29 +1,29 @@
 import { ReportFlag } from "../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { Estate } from "../operations/sector/custody-reader.ts";
-import { HeldActs } from "../operations/sector/pending-acts.ts";
-import type { Part } from "../operations/sector/sector-operation.ts";
+import { CustodyReader } from "../operations/sector/custody-reader.ts";
+import { PendingActs } from "../operations/sector/pending-acts.ts";
+import type { SectorOperation } from "../operations/sector/sector-operation.ts";
 import { SectorReports } from "../operations/sector/sector-reports.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 
 /**
  * Acts as backup coordinator for sectors whose own thread is down. At the end of each operation it reports the sector's
  * progress from custody, so that the operation ends on time and READY agents count. It stops once the role has another
  * holder, as it does when the replacement worker is up.
  */
-export class Deputies {
+export class BackupCoordinator {
   readonly #dispatcher: Dispatcher;
-  readonly #heldActs: HeldActs;
+  readonly #heldActs: PendingActs;
   #reports: SectorReports | undefined;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.#heldActs = new HeldActs(dispatcher);
+    this.#heldActs = new PendingActs(dispatcher);
   }
 
   /** Takes over the operations in the custody of `thread`, for the sectors whose role this thread now holds. */
   assume(thread: number): void {
     const { view, plan, wheel } = this.#dispatcher;
-    const estate = new Estate(plan, view.topology, thread);
+    const estate = new CustodyReader(plan, view.topology, thread);
     for (const part of estate.parts()) {
       const { holder, term } = view.seats.coordinator(part.sector);
       const endMs = part.closeMs || part.deadlineMs;
@@ -33,7 +33,7 @@ export class Deputies {
     }
   }
 
-  #speak(estate: Estate, seen: Part, term: number): void {
+  #speak(estate: CustodyReader, seen: SectorOperation, term: number): void {
     const { seats, thread } = this.#dispatcher.view;
     const seat = seats.coordinator(seen.sector);
     if (seat.term !== term || seat.holder !== thread) return;

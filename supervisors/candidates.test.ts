@@ -7,18 +7,18 @@ import {
   registryBytes,
 } from "../coordination/registry.ts";
 import { createTopology } from "../coordination/topology.ts";
+import { RoleTable, seatsBytes, VACANT } from "../thread/role-table.ts";
 import { backupThread, fittestAdopter, fittestLead } from "./candidates.ts";
-import { Seats, seatsBytes, VACANT } from "../thread/role-table.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 3, agentsPerCluster: 3 });
 
-function mesh(): { registry: Registry; seats: Seats } {
+function mesh(): { registry: Registry; seats: RoleTable } {
   const registry = createRegistry(
     new SharedArrayBuffer(registryBytes(topology.rows)),
     topology.rows,
   );
   registry.state.fill(ACTIVE, 0, topology.agents);
-  const seats = new Seats(new SharedArrayBuffer(seatsBytes(topology)), topology);
+  const seats = new RoleTable(new SharedArrayBuffer(seatsBytes(topology)), topology);
   seats.begin(() => 1);
   return { registry, seats };
 }

@@ -2,7 +2,7 @@
 import { ACTIVE, isOver, NOT_STARTED } from "../coordination/agent-state.ts";
 import { FLAG_DEGRADED, FLAG_SPIKING, type Registry } from "../coordination/registry.ts";
 import type { Topology } from "../coordination/topology.ts";
-import { type Seats, VACANT } from "../thread/role-table.ts";
+import { type RoleTable, VACANT } from "../thread/role-table.ts";
 
 /**
  * Chooses a cluster's lead and returns its position. In order of importance, it prefers an active agent, one other than
@@ -46,7 +46,7 @@ export function mayLead(state: number): boolean {
 export function fittestAdopter(
   registry: Registry,
   topology: Topology,
-  seats: Seats,
+  seats: RoleTable,
   cluster: number,
 ): number {
   const { clustersPerSector, agentsPerCluster } = topology;

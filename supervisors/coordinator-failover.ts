@@ -1,14 +1,14 @@
 import { foldCluster, foldSector } from "../coordination/aggregate.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../mailbox/layout.ts";
-import { backupThread } from "./candidates.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { backupThread } from "./candidates.ts";
 
 /**
  * Coordinator failover on main. When a thread is lost, a backup takes its coordinator roles in the next term, and its
  * sectors' summaries are refreshed. The replacement worker takes the roles back once its agents are up.
  */
-export class Takeovers {
+export class CoordinatorFailover {
   readonly #dispatcher: Dispatcher;
 
   constructor(dispatcher: Dispatcher) {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { FAILURE_CLASSES, failureClass } from "./failure-classes.ts";
-import { retryWaitMs, Silences } from "./failure-detector.ts";
+import { FailureDetector, retryWaitMs } from "./failure-detector.ts";
 
 test("the third silence on end escalates, once", () => {
-  const silences = new Silences();
+  const silences = new FailureDetector();
   expect([1, 2, 3, 4, 5].map(() => silences.note(7, 10))).toEqual([
     "retry",
     "retry",
@@ -14,7 +14,7 @@ test("the third silence on end escalates, once", () => {
 });
 
 test("a message handled in between is a sign of life, and so is an answer", () => {
-  const silences = new Silences();
+  const silences = new FailureDetector();
   silences.note(7, 10);
   silences.note(7, 10);
   expect(silences.note(7, 11)).toBe("retry");
@@ -24,12 +24,12 @@ test("a message handled in between is a sign of life, and so is an answer", () =
 });
 
 test("agents are counted apart", () => {
-  const silences = new Silences();
+  const silences = new FailureDetector();
   for (let agent = 0; agent < 3; agent++) expect(silences.note(agent, 0)).toBe("retry");
 });
 
 test("no more than 10,000 are remembered, the latest", () => {
-  const silences = new Silences();
+  const silences = new FailureDetector();
   silences.note(0, 0);
   for (let agent = 1; agent <= 10_000; agent++) silences.note(agent, 0);
   silences.note(0, 0);

@@ -26,7 +26,7 @@ interface Silence {
 }
 
 /** Counts each agent's consecutive unanswered requests. */
-export class Silences {
+export class FailureDetector {
   readonly #silent = new Map<number, Silence>();
   readonly #escalateAt = failureClass("TRANSIENT_NETWORK").escalateAt;
 

@@ -1,3 +1,4 @@
+import type { AgentCell } from "../actors/cell.ts";
 import type { Probe } from "../api/actor/behavior.ts";
 import { ACTIVE } from "../coordination/agent-state.ts";
 import { foldCluster, foldSector } from "../coordination/aggregate.ts";
@@ -13,10 +14,9 @@ import {
 } from "../mailbox/heartbeat.ts";
 import { Count } from "../mailbox/layout.ts";
 import type { FrameMemory } from "../mailbox/ring.ts";
-import type { AgentCell } from "../actors/cell.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { Unanswered } from "./probe-retries.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
+import { ProbeRetries } from "./probe-retries.ts";
 
 /**
  * Slices of the heartbeat period over which the clusters are spread. Waking a thread costs as much as a thousand
@@ -34,7 +34,7 @@ const rowWords = new Int32Array(rowFloats.buffer);
  * The heartbeats of this thread's agents. Once a period each lead refreshes its rows and folds them into its summary;
  * after a sector's last cluster, the coordinator folds those summaries. Clusters are spread evenly over the period.
  */
-export class Heart implements TimerTarget {
+export class Heartbeats implements TimerTarget {
   readonly #dispatcher: Dispatcher;
   /** Clock offsets of agents whose probes report the remote time. */
   readonly #clocks = new Map<number, ClockOffset>();
@@ -44,11 +44,11 @@ export class Heart implements TimerTarget {
   #startMs = 0;
   /** Cluster heartbeats since the start. */
   #beaten = 0;
-  readonly #unanswered: Unanswered;
+  readonly #unanswered: ProbeRetries;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.#unanswered = new Unanswered(dispatcher, (agent) => this.probe(agent));
+    this.#unanswered = new ProbeRetries(dispatcher, (agent) => this.probe(agent));
   }
 
   /** Folds all clusters of this thread once, and then each once a period. */
@@ -159,7 +159,7 @@ export class Heart implements TimerTarget {
         this.#observe(cell.self, value, sentMs);
       },
       (error) =>
-        this.#dispatcher.standstill.whenGoing(() => {
+        this.#dispatcher.freezeBarrier.whenGoing(() => {
           if (!cell.alive) return;
           this.#dispatcher.readClock();
           this.#unanswered.failed(cell.self, error);
@@ -170,7 +170,7 @@ export class Heart implements TimerTarget {
   #observe(agent: number, probe: Probe | undefined, sentMs: number): void {
     if (probe === undefined) return;
     if (probe.clockMs !== undefined) this.#observeClock(agent, probe, probe.clockMs, sentMs);
-    this.#dispatcher.arrivals.ownWord.probed(agent, probe);
+    this.#dispatcher.arrivals.selfReported.probed(agent, probe);
   }
 
   /** Only the round trip and the remote time are known, so assume that the probe arrived halfway. */

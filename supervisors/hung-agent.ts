@@ -5,7 +5,7 @@ import type { Hang } from "./watchdog.ts";
  * The agent whose turn hangs a thread, or −1 if unknown. A hang in a continuation cannot be attributed with certainty.
  * It is blamed on the agent resumed last if that turn is still open, or else on the thread's only open turn.
  */
-export function culpritOf(hang: Hang, registry: Registry, placement: Uint8Array): number {
+export function hungAgentOf(hang: Hang, registry: Registry, placement: Uint8Array): number {
   const { currentSinceMs } = registry;
   if (hang.certain || (hang.agent >= 0 && currentSinceMs[hang.agent] > 0)) return hang.agent;
   let only = -1;

@@ -1,4 +1,6 @@
+import { type ControlSender, REQUEST_MS } from "../actors/messaging/control-sender.ts";
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
+import type { CoordinatorReport, LeadReport, Roles } from "../api/mesh/roles-api.ts";
 import {
   addressOf,
   clusterAddress,
@@ -6,22 +8,20 @@ import {
   sectorAddress,
 } from "../coordination/address.ts";
 import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../coordination/topology.ts";
-import { VACANT } from "../thread/role-table.ts";
-import type { CoordinatorReport, LeadReport, Roles } from "../api/mesh/roles-api.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { REQUEST_MS, type ShardRequests } from "../actors/messaging/control-sender.ts";
-import { Takeovers } from "./coordinator-failover.ts";
+import { VACANT } from "../thread/role-table.ts";
+import { CoordinatorFailover } from "./coordinator-failover.ts";
 
 /** Implements `mesh.roles` from shared memory, so reading works even if a worker does not answer. */
 export class MeshRoles implements Roles {
   readonly #dispatcher: Dispatcher;
-  readonly #requests: ShardRequests;
-  readonly #takeovers: Takeovers;
+  readonly #requests: ControlSender;
+  readonly #takeovers: CoordinatorFailover;
 
-  constructor(dispatcher: Dispatcher, requests: ShardRequests) {
+  constructor(dispatcher: Dispatcher, requests: ControlSender) {
     this.#dispatcher = dispatcher;
     this.#requests = requests;
-    this.#takeovers = new Takeovers(dispatcher);
+    this.#takeovers = new CoordinatorFailover(dispatcher);
   }
 
   lead(address: string): LeadReport {

@@ -1,9 +1,9 @@
 import { MODES } from "../coordination/operating-mode.ts";
-import { failureClass } from "./failure-classes.ts";
-import { CRASHED_AFTER_MS, retryWaitMs } from "./failure-detector.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { longestStallMs } from "../thread/stalls.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
+import { failureClass } from "./failure-classes.ts";
+import { CRASHED_AFTER_MS, retryWaitMs } from "./failure-detector.ts";
 
 interface Silence {
   readonly sinceMs: number;
@@ -22,7 +22,7 @@ const ESCALATE_AT = failureClass("TRANSIENT_NETWORK").escalateAt;
  * counts as a miss and schedules a retry with exponential back-off. After 30 s without an answer the agent counts as
  * crashed.
  */
-export class Unanswered implements TimerTarget {
+export class ProbeRetries implements TimerTarget {
   readonly #dispatcher: Dispatcher;
   readonly #probe: (agent: number) => void;
   readonly #silent = new Map<number, Silence>();

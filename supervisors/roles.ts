@@ -1,9 +1,9 @@
 import { addressOf, clusterAddress } from "../coordination/address.ts";
 import { OFFLINE } from "../coordination/agent-state.ts";
 import { clusterOf, coordinatorOf, leadOf } from "../coordination/topology.ts";
-import { fittestAdopter, fittestLead, mayLead } from "./candidates.ts";
-import { VACANT } from "../thread/role-table.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { VACANT } from "../thread/role-table.ts";
+import { fittestAdopter, fittestLead, mayLead } from "./candidates.ts";
 
 /**
  * The roles that this thread holds: coordinator of its sectors and lead of its clusters. A holder's knowledge is in
@@ -107,9 +107,9 @@ export class Roles {
         : `${addressOf(topology, cluster * topology.agentsPerCluster + position)} leads it`;
     const text = `${why}; ${leads} in term ${seats.leadTerm(cluster)}`;
     this.#dispatcher.agents.failures.note(leadOf(topology, cluster), text, "promote");
-    this.#beginAnew(cluster);
+    this.#beginAgain(cluster);
     for (let guest = this.#firstCluster; guest < this.#endCluster; guest++)
-      if (seats.adopterOf(guest) === cluster) this.#beginAnew(guest);
+      if (seats.adopterOf(guest) === cluster) this.#beginAgain(guest);
   }
 
   /**
@@ -125,7 +125,7 @@ export class Roles {
     for (let i = 0; i < clustersPerSector; i++) {
       const cluster = sector * clustersPerSector + i;
       if (!this.#isLed(cluster)) this.elect(cluster);
-      this.#beginAnew(cluster);
+      this.#beginAgain(cluster);
     }
   }
 
@@ -133,7 +133,7 @@ export class Roles {
    * Resets a cluster's supervision for a new holder. Agents that wait for a delayed restart are restarted at once,
    * because the earlier decision is void.
    */
-  #beginAnew(cluster: number): void {
+  #beginAgain(cluster: number): void {
     const { view, agents } = this.#dispatcher;
     agents.failures.forgetLead(cluster);
     const { agentsPerCluster } = view.topology;
@@ -158,7 +158,7 @@ export class Roles {
     const { failures } = this.#dispatcher.agents;
     const adopter = clusterAddress(topology, by);
     failures.note(leadOf(topology, cluster), `${why}; ${adopter} cares for its agents`, "adopt");
-    this.#beginAnew(cluster);
+    this.#beginAgain(cluster);
     return true;
   }
 
@@ -168,7 +168,7 @@ export class Roles {
     if (seats.adopterOf(cluster) < 0) return false;
     if (seats.lead(cluster).holder === VACANT && this.elect(cluster) === VACANT) return false;
     seats.adopt(cluster, -1);
-    this.#beginAnew(cluster);
+    this.#beginAgain(cluster);
     return true;
   }
 

@@ -1,14 +1,14 @@
-import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
-import { isOver, OFFLINE, STARTING } from "../coordination/agent-state.ts";
-import { clusterOf, leadOf } from "../coordination/topology.ts";
-import type { FailureClass } from "./failure-classes.ts";
-import type { ExitReason, Supervision } from "./restart.ts";
-import { Silences } from "./failure-detector.ts";
-import { type ChildSpec, type RestartDecision, Supervisor } from "./supervisor.ts";
-import { BY_OPERATOR, type Incident } from "../api/mesh/incident-api.ts";
 import type { EndReason } from "../actors/actor-lifecycle.ts";
 import type { AgentCell } from "../actors/cell.ts";
+import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
+import { BY_OPERATOR, type Incident } from "../api/mesh/incident-api.ts";
+import { isOver, OFFLINE, STARTING } from "../coordination/agent-state.ts";
+import { clusterOf, leadOf } from "../coordination/topology.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { FailureClass } from "./failure-classes.ts";
+import { FailureDetector } from "./failure-detector.ts";
+import type { ExitReason, Supervision } from "./restart.ts";
+import { type ChildSpec, type RestartDecision, Supervisor } from "./supervisor.ts";
 
 /** An incident as a shard reports it. Main formats the subject's address, to keep that off the restart path. */
 export interface ShardIncident extends Omit<Incident, "subject"> {
@@ -37,12 +37,12 @@ type Thrown = Pick<Incident, "exception" | "isStartFailure">;
  * cluster lead supervises its agents, a coordinator its leads, and a parent its spawned children. Supervisors are
  * created on demand, because most agents never fail.
  */
-export class Failures {
+export class SupervisionTree {
   readonly #dispatcher: Dispatcher;
   readonly #leads = new Map<number, Supervisor>();
   readonly #coordinators = new Map<number, Supervisor>();
   readonly #parents = new Map<number, Supervisor>();
-  readonly #silences = new Silences();
+  readonly #silences = new FailureDetector();
   /** Incidents to report once no agent waits for a turn, so that answers go out before reports. */
   #unreported: ShardIncident[] = [];
   readonly #agentSpecs: readonly ChildSpec[];

@@ -13,10 +13,10 @@ import {
   CONTROL_TURNS,
   ThreadState,
 } from "../mailbox/layout.ts";
-import { noteDebuggerPause } from "../thread/debugger-pauses.ts";
-import { StallLog } from "../thread/stalls.ts";
 import type { DebuggerPort } from "../platform/worker-stack.ts";
+import { noteDebuggerPause } from "../thread/debugger-pauses.ts";
 import type { MeshPlan } from "../thread/memory.ts";
+import { StallLog } from "../thread/stalls.ts";
 
 /** A thread that makes no progress. */
 export interface Hang {

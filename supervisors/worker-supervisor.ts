@@ -1,20 +1,14 @@
 import { MeshError } from "../api/actor/errors.ts";
+import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { addressOf } from "../coordination/address.ts";
-import {
-  ACTIVE,
-  DEGRADED,
-  OFFLINE,
-  QUARANTINED,
-  STARTING,
-} from "../coordination/agent-state.ts";
+import { ACTIVE, DEGRADED, OFFLINE, QUARANTINED, STARTING } from "../coordination/agent-state.ts";
+import type { Incidents } from "../inspection/incidents.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../mailbox/layout.ts";
-import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { Takeovers } from "./coordinator-failover.ts";
-import type { Incidents } from "../inspection/incidents.ts";
-import { culpritOf } from "./hung-agent.ts";
 import type { PoolListener } from "../runtime/workers/shard-pool.ts";
+import { CoordinatorFailover } from "./coordinator-failover.ts";
+import { hungAgentOf } from "./hung-agent.ts";
 import type { Hang } from "./watchdog.ts";
 
 /** What main needs to handle lost workers. */
@@ -29,13 +23,13 @@ export interface LossPorts {
 }
 
 /** Main's response when a worker dies, hangs, recovers or cannot start: registry rows, incidents and events. */
-export class WorkerLosses implements PoolListener {
+export class WorkerSupervisor implements PoolListener {
   readonly #ports: LossPorts;
   /** Threads whose loss has already been reported as a hang. */
   readonly #reported = new Set<number>();
   /** By thread: the redelivery count before the last loss. */
   readonly #redeliveredBefore: number[] = [];
-  readonly #takeovers: Takeovers;
+  readonly #takeovers: CoordinatorFailover;
   /** By agent: the consecutive worker deaths that it caused, and the time of the last. One entry per agent at most. */
   readonly #kills = new Map<number, { readonly count: number; readonly atMs: number }>();
   /** By thread: the agent that its next worker starts without, and how many deaths it has caused. */
@@ -44,7 +38,7 @@ export class WorkerLosses implements PoolListener {
 
   constructor(ports: LossPorts) {
     this.#ports = ports;
-    this.#takeovers = new Takeovers(ports.dispatcher);
+    this.#takeovers = new CoordinatorFailover(ports.dispatcher);
   }
 
   /** Why a worker could not start; undefined while all could. */
@@ -145,7 +139,7 @@ export class WorkerLosses implements PoolListener {
     const { dispatcher, incidents, replace } = this.#ports;
     const nowMs = dispatcher.ports.clock.nowMs();
     const { registry, placement } = dispatcher.view;
-    const culprit = culpritOf(hang, registry, placement);
+    const culprit = hungAgentOf(hang, registry, placement);
     const name = culprit < 0 ? "an unknown callback" : addressOf(dispatcher.view.topology, culprit);
     const guess = hang.certain ? "" : " (by what its thread did last)";
     const where = hang.starting ? " in its init" : "";
@@ -162,7 +156,7 @@ export class WorkerLosses implements PoolListener {
     replace(hang.thread, `${what} ${advice}`);
   }
 
-  onHopeless(thread: number, error: Error, retryMs?: number): void {
+  onStartFailed(thread: number, error: Error, retryMs?: number): void {
     const { dispatcher, incidents } = this.#ports;
     this.#vacate(thread);
     const sentence = `worker-${thread} cannot start: ${error.message}`;

@@ -10,11 +10,11 @@ const SIGNED_TURNS_MS = 4;
  * Maximum frames per commit: how many a thread takes from a lane before it runs turns, and how many a handler sends
  * between cycles before they are published.
  */
-export function framesACommit(trust: Pick<ThreadTrust, "signs"> | undefined): number {
+export function framesPerCommit(trust: Pick<ThreadTrust, "signs"> | undefined): number {
   return trust?.signs === true ? SIGNED_FRAMES : FRAMES;
 }
 
 /** Time budget for turns before a commit while more agents are waiting, ms. */
-export function turnsMsACommit(trust: Pick<ThreadTrust, "signs"> | undefined): number {
+export function turnsMsPerCommit(trust: Pick<ThreadTrust, "signs"> | undefined): number {
   return trust?.signs === true ? SIGNED_TURNS_MS : TURNS_MS;
 }

@@ -40,9 +40,9 @@ import type { MailboxBounds } from "../mailbox/overflow.ts";
 import { ShapeTable, shapesBytes } from "../mailbox/shapes.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import type { RestartType, Supervision } from "../supervisors/restart.ts";
-import { Seats, seatsBytes } from "./role-table.ts";
-import { gatesBytes, WaveGates } from "./wave-gate.ts";
 import type { TrustPlan } from "../trust/lanes/trust-plan.ts";
+import { RoleTable, seatsBytes } from "./role-table.ts";
+import { gatesBytes, WaveGates } from "./wave-gate.ts";
 
 /** The journal settings that every thread receives; cloneable. */
 export interface JournalPlan {
@@ -144,7 +144,7 @@ export function createMemory(
   for (let agent = 0; topology.growth > 0 && agent < topology.agents; agent++)
     if (!isSeatedAtStart(topology, agent)) state[agent] = VACANT_SEAT;
   const seats = new SharedArrayBuffer(seatsBytes(topology));
-  new Seats(seats, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
+  new RoleTable(seats, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
   return {
     control: new SharedArrayBuffer(threads * CONTROL_WORDS * 4),
     lanes: new SharedArrayBuffer(lanesBytes(threads, lanes)),
@@ -205,7 +205,7 @@ export interface ThreadView {
   readonly shapes: ShapeTable;
   readonly placement: Uint8Array;
   readonly gates: WaveGates;
-  readonly seats: Seats;
+  readonly seats: RoleTable;
   readonly routes: RouteMarks;
   readonly reports: ReportCounts;
   readonly traces: MessageTrace;
@@ -234,7 +234,7 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     shapes: new ShapeTable(memory.shapes, thread),
     placement: new Uint8Array(memory.placement),
     gates: new WaveGates(memory.gates, topology.sectors),
-    seats: new Seats(memory.seats, topology),
+    seats: new RoleTable(memory.seats, topology),
     routes: new RouteMarks(memory.routes, topology, registry.class),
     reports: createReportCounts(memory.reports, topology),
     traces: new MessageTrace(memory.traces, thread),

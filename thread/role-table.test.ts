@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { createTopology } from "../coordination/topology.ts";
-import { Seats, seatsBytes, VACANT } from "./role-table.ts";
+import { RoleTable, seatsBytes, VACANT } from "./role-table.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerCluster: 3 });
 
-function seats(): Seats {
-  const made = new Seats(new SharedArrayBuffer(seatsBytes(topology)), topology);
+function seats(): RoleTable {
+  const made = new RoleTable(new SharedArrayBuffer(seatsBytes(topology)), topology);
   made.begin((sector) => sector + 1);
   return made;
 }
@@ -48,6 +48,8 @@ describe("seats", () => {
 
   test("need their memory", () => {
     const short = new SharedArrayBuffer(seatsBytes(topology) - 4);
-    expect(() => new Seats(short, topology)).toThrow("buffer: expected at least 40 bytes, got 36");
+    expect(() => new RoleTable(short, topology)).toThrow(
+      "buffer: expected at least 40 bytes, got 36",
+    );
   });
 });

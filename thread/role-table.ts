@@ -29,7 +29,7 @@ export function seatsBytes(topology: Topology): number {
  * fencing token: it identifies decisions and reports from earlier holders as stale. It wraps after two million
  * promotions.
  */
-export class Seats {
+export class RoleTable {
   readonly #words: Int32Array;
   readonly #sectors: number;
   readonly #clusters: number;

@@ -1,10 +1,10 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { firstNameAt } from "../../mailbox/origin-id.ts";
 import { FRAME_SOURCE, FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
-import { DeadLetterCode } from "./dead-letter-code.ts";
+import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { DeadLetterCode } from "./dead-letter-code.ts";
 
 /** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
 export interface AbortRequest {
@@ -34,8 +34,8 @@ export class Aborts {
 
   /** The caller's side: `asker` no longer waits for the ask that it sent to `target`. */
   send(asker: number, target: number, sequence: number, createdMs: number): void {
-    const { view, outbox, standstill } = this.#dispatcher;
-    standstill.whenGoing(() => {
+    const { view, outbox, freezeBarrier } = this.#dispatcher;
+    freezeBarrier.whenGoing(() => {
       if (outbox.expireAsk(sequence)) return;
       const request: AbortRequest = { verb: "abort", sequence, createdMs };
       if (view.thread !== 0 && view.placement[target] === view.thread)
@@ -47,7 +47,7 @@ export class Aborts {
 
   /** The agent's side. Only the ask's own sender can abort it. */
   receive(asker: number, agent: number, { sequence, createdMs }: AbortRequest): void {
-    const { agents, mailboxes, burials } = this.#dispatcher;
+    const { agents, mailboxes, deadLetterRouter } = this.#dispatcher;
     const key = keyOf(asker, sequence, createdMs);
     const isIt = (slot: number): boolean => {
       const name = this.#nameOf(slot);
@@ -62,7 +62,7 @@ export class Aborts {
     const stash = cell?.extras?.stash ?? [];
     const stashed = stash.findIndex(isIt);
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isIt);
-    if (slot !== EMPTY) burials.bury(slot, DeadLetterCode.EXPIRED);
+    if (slot !== EMPTY) deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
     else this.#expect(key);
   }
 

@@ -1,5 +1,5 @@
-import type { FailureClass } from "../../supervisors/failure-classes.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { FailureClass } from "../../supervisors/failure-classes.ts";
 
 /** Refusals of one sender within the window that make one anomaly: an honest agent may try a bad token a few times. */
 const REFUSALS_AN_ANOMALY = 10;
@@ -11,7 +11,7 @@ const MOST_SENDERS = 1_024;
  * Counts each agent's refused sends, and reports every tenth refusal to main. Several reports of the class
  * BYZANTINE_BEHAVIOR, such as forged tokens, make a rogue agent (`coordination/anomaly-tree.ts`).
  */
-export class Suspicions {
+export class AbuseCounter {
   readonly #dispatcher: Dispatcher;
   readonly #refused = new Map<number, { count: number; readonly sinceMs: number }>();
 

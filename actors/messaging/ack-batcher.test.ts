@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { emptyHeader } from "../../mailbox/header.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
+import { recoverThread } from "../../runtime/dispatch/crash-recovery.ts";
+import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
 import { viewMemory } from "../../thread/memory.ts";
-import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { FramePlacer } from "./frame-router.ts";
-import { emptyHeader } from "../../mailbox/header.ts";
-import { succeed } from "../../runtime/dispatch/crash-recovery.ts";
+import { FrameRouter } from "./frame-router.ts";
 
 const RECEIPTS = [1, 2, 3];
 
@@ -21,7 +21,7 @@ async function told() {
     finished: (receipt) => finished.push(receipt),
     departures: { holdsBack: () => false, keep: () => false },
   };
-  const frames = new FramePlacer(main);
+  const frames = new FrameRouter(main);
   for (const receipt of RECEIPTS) {
     const sequence = main.outbox.nextSequence();
     const header = { ...emptyHeader(), kind: FrameKind.TELL, target: 1, source: -1, sequence };
@@ -45,7 +45,7 @@ function successorOf(main: Dispatcher, { ports }: Dispatcher): Dispatcher {
   const view = viewMemory(main.plan, 1, 2);
   view.control[CONTROL_EPOCH] = 2;
   const successor = new Dispatcher(main.plan, view, ports);
-  succeed(successor, { blameless: true, current: 0 }).redeliver();
+  recoverThread(successor, { blameless: true, current: 0 }).redeliver();
   return successor;
 }
 

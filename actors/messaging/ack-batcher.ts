@@ -4,12 +4,12 @@ import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Gateway } from "./gateway.ts";
 
 /** Receipts per frame; a commit may have several frames. */
-const RECEIPTS_A_FRAME = 128;
+const RECEIPTS_PER_FRAME = 128;
 
 /** Batches the acknowledgements that main waits for. They are sent in the commit that finishes their messages. */
-export class Receipts {
+export class AckBatcher {
   readonly #dispatcher: Dispatcher;
-  readonly #numbers = new Float64Array(RECEIPTS_A_FRAME);
+  readonly #numbers = new Float64Array(RECEIPTS_PER_FRAME);
   readonly #words = new Int32Array(this.#numbers.buffer);
   #count = 0;
 
@@ -18,7 +18,7 @@ export class Receipts {
   }
 
   add(receipt: number): void {
-    if (this.#count === RECEIPTS_A_FRAME) this.write();
+    if (this.#count === RECEIPTS_PER_FRAME) this.write();
     this.#numbers[this.#count++] = receipt;
   }
 

@@ -1,26 +1,26 @@
 import { assert, describe, test } from "vitest";
 import { createRegistry } from "../../coordination/registry.ts";
 import { createTopology } from "../../coordination/topology.ts";
+import { emptyHeader } from "../../mailbox/header.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { createMemory, planLanes } from "../../thread/memory.ts";
 import type { AgentCell } from "../cell.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { emptyHeader } from "../../mailbox/header.ts";
-import { HeldTurns } from "./backpressure-deadlocks.ts";
+import { BackpressureDeadlocks } from "./backpressure-deadlocks.ts";
 
 /** Cells of the first agents of a mesh that has just been made, and what holds their turns. */
-function agentsOf(count: number): { cells: readonly AgentCell[]; held: HeldTurns } {
+function agentsOf(count: number): { cells: readonly AgentCell[]; held: BackpressureDeadlocks } {
   const topology = createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: count });
   const memory = createMemory(topology, 2, planLanes(2, 1024), 65_536, "arrival");
   const registry = createRegistry(memory.registry, topology.rows);
   const ended: AgentCell[] = [];
   const turns = { onSendsDone: (cell: AgentCell) => ended.push(cell) };
-  const held = new HeldTurns({ view: { registry }, turns } as unknown as Dispatcher);
+  const held = new BackpressureDeadlocks({ view: { registry }, turns } as unknown as Dispatcher);
   const cells = Array.from({ length: count }, (_, self) => ({ self, sendsWaiting: 1 }));
   return { cells: cells as unknown as readonly AgentCell[], held };
 }
 
 /** Whether it closes a ring that `cell` waits for `target`. */
-function waits(held: HeldTurns, cell: AgentCell, target: number): boolean {
+function waits(held: BackpressureDeadlocks, cell: AgentCell, target: number): boolean {
   held.note({ cell, header: { ...emptyHeader(), target } });
   return held.isRing(cell.self, target);
 }

@@ -1,5 +1,5 @@
-import type { AgentCell } from "../cell.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { AgentCell } from "../cell.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 
 /** Maximum number of wait edges to follow. Agents in a longer cycle wait for a deadline. */
@@ -10,7 +10,7 @@ const LONGEST = 256;
  * mailboxes, so that none can take the turn that would free space. Letting one message exceed the limit unblocks them
  * all. The wait edges are in the registry, where other threads and `why` can read them.
  */
-export class HeldTurns {
+export class BackpressureDeadlocks {
   readonly #dispatcher: Dispatcher;
   /** Agents whose sends have all gone out since the last {@link end}. */
   readonly #free: AgentCell[] = [];

@@ -4,13 +4,13 @@ import { DROPPED, type Receipt } from "../../api/actor/receipt.ts";
 import { type Conflict, type ConflictDetail, conflict } from "../../api/actor/result.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { capabilitiesOf, hasCapability, MAX_CAPABILITIES } from "../../coordination/capability.ts";
-import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
+import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { FRAME_SOURCE } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { MAX_TOKEN_BYTES, type TrustedToken, useFault } from "../../trust/crypto/token-chain.ts";
 import { isForged } from "../../trust/lanes/token-checks.ts";
 import type { AgentCell } from "../cell.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 
 const NOTHING: readonly string[] = Object.freeze([]);
 /** Whether a message must be wrapped with its required capabilities or its token. */
@@ -30,7 +30,7 @@ export function isEnclosing(options: SendOptions | undefined): options is SendOp
  * the recipient lacks, or is `{ token: names }`, and `received` says what was wrong. Messages from outside the mesh,
  * and those that an agent sends itself, need no token.
  */
-export class Admittance {
+export class CapabilityGuard {
   readonly #dispatcher: Dispatcher;
 
   constructor(dispatcher: Dispatcher) {
@@ -61,14 +61,14 @@ export class Admittance {
     message: unknown,
     options: SendOptions,
     via: "tell" | "ask",
-  ): EnclosedMessage | ConflictDetail {
+  ): AuthorizedMessage | ConflictDetail {
     const { requiresCapabilities: requires = NOTHING } = options;
     checkRequires(requires);
     const token = options.token === undefined ? undefined : bytesOfToken(options.token);
     const detail =
       this.#lacking(target, requires) ??
       (token === undefined ? undefined : this.#unserved(source, target, token, requires));
-    if (detail === undefined) return new EnclosedMessage(requires, token, message);
+    if (detail === undefined) return new AuthorizedMessage(requires, token, message);
     const { ledger, conflicts, view } = this.#dispatcher;
     // No shard counts conflicts of main's own sends.
     if (view.thread !== 0) ledger.counts[Count.CONFLICTS]++;
@@ -79,13 +79,13 @@ export class Admittance {
   /** Why the agent must not handle the message in `slot`; undefined when it may. */
   refusal(cell: AgentCell, slot: number, message: unknown): Conflict | undefined {
     const { self, behavior } = cell;
-    const enclosed = message instanceof EnclosedMessage ? message : undefined;
+    const enclosed = message instanceof AuthorizedMessage ? message : undefined;
     const requires = enclosed?.requires ?? NOTHING;
     const lacking = this.#lacking(self, requires);
     if (lacking !== undefined) return conflict(lacking);
     const source = this.#sourceOf(slot);
     if (this.#isTrustedWithAll(source, self)) return undefined;
-    const guarded = guardedOf(behavior.guarded, EnclosedMessage.contentOf(message));
+    const guarded = guardedOf(behavior.guarded, AuthorizedMessage.contentOf(message));
     const token = enclosed?.token;
     if (token !== undefined) {
       const needs = guarded.length === 0 ? requires : [...guarded, ...requires];
@@ -103,9 +103,9 @@ export class Admittance {
     const message = inbox.decodeWhole(words, bytes, slot + SLOT_FRAME);
     if (this.#isTrustedWithAll(source, self)) {
       const guarded = agents.cellOf(self)?.behavior.guarded;
-      return guardedOf(guarded, EnclosedMessage.contentOf(message));
+      return guardedOf(guarded, AuthorizedMessage.contentOf(message));
     }
-    const token = message instanceof EnclosedMessage ? message.token : undefined;
+    const token = message instanceof AuthorizedMessage ? message.token : undefined;
     if (token === undefined) return NOTHING;
     const found = this.#check(token, source);
     if (typeof found === "string") return NOTHING;

@@ -1,20 +1,20 @@
 import { describe, expect, test } from "vitest";
 import { createRegistry, type Registry, registryBytes } from "../../coordination/registry.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds } from "../../mailbox/overflow.ts";
-import { MailboxRoom } from "./capacity-cache.ts";
+import { CapacityCache } from "./capacity-cache.ts";
 
 const ROWS = 4;
 const BYTES = 100;
 
-function mailboxes(bounds: Partial<MailboxBounds>): { registry: Registry; room: MailboxRoom } {
+function mailboxes(bounds: Partial<MailboxBounds>): { registry: Registry; room: CapacityCache } {
   const registry = createRegistry(new SharedArrayBuffer(registryBytes(ROWS)), ROWS);
   const placement = new Uint8Array(ROWS).fill(1);
   const view = { thread: 0, placement, registry };
-  return { registry, room: new MailboxRoom({ ...DEFAULT_BOUNDS, ...bounds }, view) };
+  return { registry, room: new CapacityCache({ ...DEFAULT_BOUNDS, ...bounds }, view) };
 }
 
 /** Messages that `room` lets through when nothing is ever taken out of the mailbox. */
-function untilFull(registry: Registry, room: MailboxRoom, target: number, cycle: number): number {
+function untilFull(registry: Registry, room: CapacityCache, target: number, cycle: number): number {
   let sent = 0;
   while (room.has(target, BYTES, cycle)) {
     sent++;

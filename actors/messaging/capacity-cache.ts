@@ -18,7 +18,7 @@ export interface Mailboxes {
  * each read moves a cache line between cores. A reading that found much free capacity is therefore reused for a few
  * messages to the same mailbox within the cycle.
  */
-export class MailboxRoom {
+export class CapacityCache {
   readonly #bounds: MailboxBounds;
   /** Limits for agents that are placed on main, which are those of other nodes. */
   readonly #boundsOnMain: MailboxBounds;

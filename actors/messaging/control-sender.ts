@@ -1,14 +1,14 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { addressOf } from "../../coordination/address.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Request } from "../../runtime/dispatch/control-handler.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 
 /** Timeout of a control request, ms. */
 export const REQUEST_MS = 10_000;
 
 /** Sends main's control requests to shards. */
-export class ShardRequests {
+export class ControlSender {
   readonly #dispatcher: Dispatcher;
   readonly #isHalted: () => boolean;
 

@@ -13,13 +13,13 @@ import {
   frameKind,
   framePriority,
 } from "../../mailbox/frame.ts";
+import { doubleAt, type Header, writeHeader } from "../../mailbox/header.ts";
 import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
-import { DeadLetterCode, STORED_LETTER } from "./dead-letter-code.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { DeadLetterCode, STORED_LETTER } from "./dead-letter-code.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
-import { doubleAt, type Header, writeHeader } from "../../mailbox/header.ts";
 
 /** Bytes of stored dead letters that may wait for space on the lane to main; more are listed after the next start. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
@@ -43,7 +43,7 @@ const REFUSALS: Readonly<Record<number, string>> = {
 };
 
 /** Counts undeliverable messages, routes them to main's dead letters and rejects their asks. */
-export class Burials {
+export class DeadLetterRouter {
   readonly #dispatcher: Dispatcher;
   /** Counts, by reason, of dead letters that could not be sent to main because the lane was full. */
   readonly #unlisted = new Map<number, number>();
@@ -56,7 +56,7 @@ export class Burials {
   }
 
   /** Dead-letters a message in custody, and rejects it if it is an ask. */
-  bury(slot: number, code: number): void {
+  deadLetter(slot: number, code: number): void {
     const { view, ledger, trust } = this.#dispatcher;
     const { words, doubles, bytes } = view.custody;
     const at = slot + SLOT_FRAME;
@@ -85,7 +85,7 @@ export class Burials {
    * Dead-letters a message that never reached custody; its payload is in the codec's scratch buffer. `isJournaled` says
    * that the journal has the message, or the turn that will send it again.
    */
-  buryUnsent(header: Header, length: number, code: number, isJournaled = false): void {
+  deadLetterUnsent(header: Header, length: number, code: number, isJournaled = false): void {
     const { ledger, codec } = this.#dispatcher;
     const words = new Int32Array(((FRAME_BYTES + length + 11) >>> 2) & ~1);
     const doubles = new Float64Array(words.buffer);

@@ -2,16 +2,16 @@ import type { TellOptions } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { ACCEPTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
-import type { AgentCell } from "../cell.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Header } from "../../mailbox/header.ts";
-import type { WaitingSend } from "./send-backlog.ts";
-import { checkTellOptions } from "./send-options.ts";
 import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { AgentCell } from "../cell.ts";
+import type { WaitingSend } from "./send-backlog.ts";
 import type { TurnSends } from "./send-deduplicator.ts";
+import { checkTellOptions } from "./send-options.ts";
 
 /** Carries a message's delivery mode, durable or volatile, from its send options through to its receipt. */
-export class SendMarks {
+export class DeliveryMode {
   readonly #dispatcher: Dispatcher;
   /** Flag of the message that is sent next: DURABLE, VOLATILE or neither. */
   #mark = 0;

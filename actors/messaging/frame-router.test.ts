@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
-import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
+import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
+import { emptyHeader } from "../../mailbox/header.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
-import { FramePlacer } from "./frame-router.ts";
-import { emptyHeader } from "../../mailbox/header.ts";
+import { FrameRouter } from "./frame-router.ts";
 
 test("what another node is to read as it stands carries its keys, and only what was said", async () => {
   const { shard } = await twoThreads({});
   const { codec, plan, view } = shard;
-  const frames = new FramePlacer(shard);
+  const frames = new FrameRouter(shard);
   const header = { ...emptyHeader(), target: 0 };
   const encode = (message: unknown, isDurable?: boolean): Buffer => {
     const length = frames.encode(header, message, isDurable);
@@ -30,7 +30,7 @@ test("what another node is to read as it stands carries its keys, and only what 
   // By its bytes a repeated turn knows what it has sent durably, wherever that goes now.
   expect(encode(message, true).equals(numbered)).toBe(true);
   expect(header.flags).toBe(0);
-  const enclosed = new EnclosedMessage(["summarise"], undefined, message);
+  const enclosed = new AuthorizedMessage(["summarise"], undefined, message);
   encode(enclosed);
   expect(header.flags).toBe(0);
   // One that is too long only for its keys goes all the same.

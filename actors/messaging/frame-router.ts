@@ -1,9 +1,7 @@
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { sectorOf } from "../../coordination/topology.ts";
-import { bytesOfSends } from "../../mailbox/sent-digests.ts";
+import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
-import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
-import { bytesOfFirstName, type FirstName } from "../../mailbox/origin-id.ts";
 import {
   FRAME_BYTES,
   FRAME_DATA,
@@ -11,10 +9,12 @@ import {
   FrameKind,
   MAX_FRAME_KIND,
 } from "../../mailbox/frame.ts";
-import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
-import { FULL } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { type Header, isMessage, writeHeader } from "../../mailbox/header.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { bytesOfFirstName, type OriginId } from "../../mailbox/origin-id.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import { bytesOfSends } from "../../mailbox/sent-digests.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 
 /** By kind of frame: what errors and warnings call its value. */
 const ROOTS: string[] = new Array(MAX_FRAME_KIND + 1).fill("message");
@@ -32,7 +32,7 @@ export interface FrameBody {
 }
 
 /** Writes frames where they will be read: into this thread's custody, or into the lane to the target's thread. */
-export class FramePlacer {
+export class FrameRouter {
   readonly #dispatcher: Dispatcher;
 
   constructor(dispatcher: Dispatcher) {
@@ -59,7 +59,7 @@ export class FramePlacer {
     const { codec, plan } = this.#dispatcher;
     const { maxPayloadBytes } = plan;
     header.flags = 0;
-    const isEnclosed = message instanceof EnclosedMessage;
+    const isEnclosed = message instanceof AuthorizedMessage;
     // A repeated turn recognises its durable sends by their bytes, so these must not depend on where the target or the
     // sender runs.
     const isKeyed = isDurable ? plan.hasNodes === true : !isEnclosed && this.#isAway(header.target);
@@ -82,7 +82,7 @@ export class FramePlacer {
    * Appends the turn's `sent` digests and the origin id to the payload of `length` bytes in the codec's scratch buffer;
    * returns the total length.
    */
-  name(header: Header, length: number, name: FirstName, sent: readonly number[] = []): number {
+  name(header: Header, length: number, name: OriginId, sent: readonly number[] = []): number {
     header.flags |= FrameFlag.NAMED;
     const { codec, plan } = this.#dispatcher;
     const room = plan.maxPayloadBytes - length;

@@ -1,5 +1,3 @@
-import { bytesOfSends } from "../../mailbox/sent-digests.ts";
-import { bytesOfFirstName, firstNameAt } from "../../mailbox/origin-id.ts";
 import {
   FRAME_BYTES,
   FRAME_LENGTH,
@@ -11,7 +9,9 @@ import {
   framePriority,
 } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { bytesOfFirstName, firstNameAt } from "../../mailbox/origin-id.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import { bytesOfSends } from "../../mailbox/sent-digests.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 
 /**

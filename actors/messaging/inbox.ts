@@ -1,6 +1,6 @@
 import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
 import { observeHop } from "../../coordination/profile.ts";
-import { EnclosedMessage } from "../../mailbox/authorized-message.ts";
+import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DATA,
@@ -17,17 +17,17 @@ import {
   frameKind,
   framePriority,
 } from "../../mailbox/frame.ts";
+import { doubleAt } from "../../mailbox/header.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { hasRoom } from "../../mailbox/overflow.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { childStampAt } from "./child-stamp.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { type DepartureQueue, sendOn } from "./gateway.ts";
-import { doubleAt } from "../../mailbox/header.ts";
 
 /** How long an ask that was withdrawn before it arrived is remembered, ms. */
 const ON_LANE_MS = 10_000;
@@ -110,7 +110,7 @@ export class Inbox {
 
   /** Takes a message from an untrusted sender and dead-letters it. False leaves it on the lane: custody is full. */
   refuse(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
-    const { view, ledger, burials } = this.#dispatcher;
+    const { view, ledger, deadLetterRouter } = this.#dispatcher;
     const { words } = ring;
     const target = words[word + FRAME_TARGET];
     // Allocated as urgent: it is held for this cycle only, and must not block the messages behind it.
@@ -119,7 +119,7 @@ export class Inbox {
     view.custody.stamp(slot, SlotState.QUEUED, 0);
     ledger.counts[Count.ACCEPTED]++;
     ledger.counts[Count.IN_FLIGHT]++;
-    burials.bury(slot, DeadLetterCode.UNTRUSTED);
+    deadLetterRouter.deadLetter(slot, DeadLetterCode.UNTRUSTED);
     return true;
   }
 
@@ -135,7 +135,7 @@ export class Inbox {
 
   /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it as state and limits demand. */
   deliver(slot: number): void {
-    const { view, mailboxes, runQueue, plan, burials, agents, aborts } = this.#dispatcher;
+    const { view, mailboxes, runQueue, plan, deadLetterRouter, agents, aborts } = this.#dispatcher;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
     const agent = words[at + FRAME_TARGET];
@@ -144,7 +144,7 @@ export class Inbox {
     const priority = framePriority(words[at + FRAME_TYPE]);
     const { gateway } = this.#dispatcher;
     if (gateway !== undefined) {
-      if (!gateway.take(slot)) burials.bury(slot, DeadLetterCode.UNKNOWN_ACTOR);
+      if (!gateway.take(slot)) deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
       return;
     }
     const state = view.registry.state[agent];
@@ -152,19 +152,19 @@ export class Inbox {
       (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(view, slot))) ||
       (aborts.isExpecting && aborts.drops(slot))
     ) {
-      burials.bury(slot, DeadLetterCode.EXPIRED);
+      deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
       return;
     }
     if (agent >= view.topology.spawnBase && isForEarlierChild(view, slot)) {
-      burials.bury(slot, agents.stoppedCode);
+      deadLetterRouter.deadLetter(slot, agents.stoppedCode);
       return;
     }
     if (state === QUARANTINED) {
-      burials.bury(slot, DeadLetterCode.QUARANTINED);
+      deadLetterRouter.deadLetter(slot, DeadLetterCode.QUARANTINED);
       return;
     }
     if (state === STOPPED) {
-      burials.bury(slot, agents.stoppedCode);
+      deadLetterRouter.deadLetter(slot, agents.stoppedCode);
       return;
     }
     // A vacant place has no cell either. A topology agent that is about to start already has a mailbox.
@@ -172,7 +172,7 @@ export class Inbox {
     const starts = isHere && state === NOT_STARTED && agent < view.topology.agents;
     if (cell === undefined && !starts) {
       // An agent that has moved is reached through main.
-      if (isHere) burials.bury(slot, DeadLetterCode.UNKNOWN_ACTOR);
+      if (isHere) deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
       else this.passOn(slot);
       return;
     }
@@ -182,16 +182,16 @@ export class Inbox {
     ) {
       const policy = plan.bounds.overflow[priority];
       if (policy === "drop-newest") {
-        burials.bury(slot, DeadLetterCode.MAILBOX_FULL);
+        deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
         return;
       }
       if (policy === "drop-oldest") {
         const oldest = this.#oldestDroppable(agent, priority);
         if (oldest === EMPTY) {
-          burials.bury(slot, DeadLetterCode.MAILBOX_FULL);
+          deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
           return;
         }
-        burials.bury(oldest, DeadLetterCode.DROPPED_OLDEST);
+        deadLetterRouter.deadLetter(oldest, DeadLetterCode.DROPPED_OLDEST);
       }
       // "block" and "reject" are decided at the sender, which sees this mailbox's depth in the registry. Messages that
       // were already in transit are accepted: at most a lane's worth.
@@ -223,7 +223,7 @@ export class Inbox {
    * an ask that is not found may still be on its lane, and expires when it arrives.
    */
   withdraw(agent: number, asks: ReadonlySet<number>): void {
-    const { mailboxes, view, burials, wheel, nowMs } = this.#dispatcher;
+    const { mailboxes, view, deadLetterRouter, wheel, nowMs } = this.#dispatcher;
     const { words } = view.custody;
     const missing = new Set(asks);
     for (let priority = 0; priority < 4; priority++) {
@@ -231,7 +231,8 @@ export class Inbox {
       for (;;) {
         const slot = mailboxes.popOldest(agent, priority);
         if (slot === EMPTY) break;
-        if (missing.delete(outsideAsk(view, slot))) burials.bury(slot, DeadLetterCode.EXPIRED);
+        if (missing.delete(outsideAsk(view, slot)))
+          deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
         else kept.push(slot);
       }
       for (const slot of kept) {
@@ -269,10 +270,10 @@ export class Inbox {
 
   /** Decodes the message of the frame at `word`, without any capability wrapper. */
   decodeAt(words: Int32Array, bytes: Uint8Array, word: number): unknown {
-    return EnclosedMessage.contentOf(this.decodeWhole(words, bytes, word));
+    return AuthorizedMessage.contentOf(this.decodeWhole(words, bytes, word));
   }
 
-  /** Like {@link decodeAt}, but keeps an {@link EnclosedMessage} wrapper with its capabilities and token. */
+  /** Like {@link decodeAt}, but keeps an {@link AuthorizedMessage} wrapper with its capabilities and token. */
   decodeWhole(words: Int32Array, bytes: Uint8Array, word: number): unknown {
     const flags = frameFlags(words[word + FRAME_TYPE]);
     if ((flags & FrameFlag.NOTHING) !== 0) return undefined;

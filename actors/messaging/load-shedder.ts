@@ -5,9 +5,9 @@ import { UrgentShare } from "../../coordination/urgent-share.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { boundsAcrossNodes, type MailboxBounds } from "../../mailbox/overflow.ts";
-import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { Suspicions } from "./abuse-counter.ts";
+import { AbuseCounter } from "./abuse-counter.ts";
+import { DeadLetterCode } from "./dead-letter-code.ts";
 
 // A local copy: V8 reloads imported constants from memory on each use.
 const { REVOKED } = RouteMark;
@@ -16,7 +16,7 @@ const { REVOKED } = RouteMark;
 const URGENT_ROOM = 2;
 
 /** Load shedding at the sender: refuses the excess of a flood, and background messages in degraded modes. */
-export class Admission {
+export class LoadShedder {
   readonly #dispatcher: Dispatcher;
   readonly #gate: FloodGate;
   readonly #urgent: UrgentShare;
@@ -30,7 +30,7 @@ export class Admission {
     this.#urgent = new UrgentShare(rows);
     this.#boundsOnMain = boundsAcrossNodes(dispatcher.plan.bounds);
     // The sender is only reported. Refusing its excess contains the flood, whose cause may be a busy worker.
-    const floods = new Suspicions(dispatcher, undefined);
+    const floods = new AbuseCounter(dispatcher, undefined);
     this.#gate.onCutOff = (sender) =>
       floods.note(sender, "a flood, of which it sent more than its share");
   }

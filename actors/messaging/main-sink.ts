@@ -1,3 +1,4 @@
+import { agentInConflict } from "../../conflicts/conflict-reporter.ts";
 import {
   FRAME_OPERATION_F64,
   FRAME_SOURCE,
@@ -6,7 +7,6 @@ import {
   frameTrinary,
 } from "../../mailbox/frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { agentInConflict } from "../../conflicts/conflict-reporter.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { readReceipts } from "./ack-batcher.ts";
 

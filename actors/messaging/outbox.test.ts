@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import { STOPPED } from "../../coordination/agent-state.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
-import { planThreads } from "../../test/support/two-threads.ts";
 import { seededRandom } from "../../platform/clock.ts";
-import { viewMemory } from "../../thread/memory.ts";
-import { framesACommit } from "../../thread/commit-size.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { planThreads } from "../../test/support/two-threads.ts";
+import { framesPerCommit } from "../../thread/commit-size.ts";
+import { viewMemory } from "../../thread/memory.ts";
 import type { MainSink } from "./main-sink.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
@@ -135,7 +135,7 @@ test("a backlog that takes long to go through leaves half of the time to turns",
 
 test("what is sent between cycles is committed in whole batches, counted from the last commit of any kind", () => {
   const { main } = twoThreads();
-  const batch = framesACommit(main.trust);
+  const batch = framesPerCommit(main.trust);
   const tell = (count: number): void => {
     for (let i = 0; i < count; i++) main.outbox.tell(0, 1, i, undefined, undefined);
   };

@@ -3,25 +3,25 @@ import { UndeliverableError } from "../../api/actor/errors.ts";
 import { DROPPED, REJECTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { answerPriority, FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
-import { Admission } from "./load-shedder.ts";
+import { ttlPausesWhenFrozen } from "../../persistence/freeze/freeze-barrier.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { framesPerCommit } from "../../thread/commit-size.ts";
+import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { AgentCell } from "../cell.ts";
-import { framesACommit } from "../../thread/commit-size.ts";
+import { BackpressureDeadlocks } from "./backpressure-deadlocks.ts";
+import { CapacityCache } from "./capacity-cache.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import { type DeferredLoad, DeferredSends } from "./deferred-sends.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { FramePlacer } from "./frame-router.ts";
-import { emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
-import { HeldTurns } from "./backpressure-deadlocks.ts";
-import { MailboxRoom } from "./capacity-cache.ts";
+import { DeliveryMode, isDurable } from "./delivery-mode.ts";
+import { FrameRouter } from "./frame-router.ts";
+import { LoadShedder } from "./load-shedder.ts";
 import { MAX_WAITING, MAX_WAITING_BYTES, SendBacklog, type WaitingSend } from "./send-backlog.ts";
-import { isDurable, SendMarks } from "./delivery-mode.ts";
+import type { TurnSends } from "./send-deduplicator.ts";
 import { deadlineAfter, SEQUENCES_AN_EPOCH } from "./send-options.ts";
 import { traceSend } from "./send-trace.ts";
 import { isLastWord, StagedSends } from "./staged-sends.ts";
-import { isPatient } from "../../persistence/freeze/freeze-barrier.ts";
-import type { TurnSends } from "./send-deduplicator.ts";
-import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
 /** The outcome of one attempt to send. */
@@ -54,12 +54,12 @@ export class Outbox implements TimerTarget {
   readonly #posts: SendBacklog;
   readonly #deferred = new DeferredSends();
   #isFlushScheduled = false;
-  readonly #room: MailboxRoom;
-  readonly #admission: Admission;
-  readonly #marks: SendMarks;
-  readonly #frames: FramePlacer;
+  readonly #room: CapacityCache;
+  readonly #admission: LoadShedder;
+  readonly #marks: DeliveryMode;
+  readonly #frames: FrameRouter;
   readonly #staged: StagedSends;
-  readonly #heldTurns: HeldTurns;
+  readonly #heldTurns: BackpressureDeadlocks;
   /** The asks in the backlog, by sequence number. */
   readonly #waitingAsks = new Map<number, WaitingSend>();
   readonly #header: Header = emptyHeader();
@@ -76,12 +76,12 @@ export class Outbox implements TimerTarget {
     this.#dispatcher = dispatcher;
     this.#sequence = dispatcher.epoch * SEQUENCES_AN_EPOCH;
     const { placement } = dispatcher.view;
-    this.#admission = new Admission(dispatcher);
-    this.#marks = new SendMarks(dispatcher);
-    this.#frames = new FramePlacer(dispatcher);
+    this.#admission = new LoadShedder(dispatcher);
+    this.#marks = new DeliveryMode(dispatcher);
+    this.#frames = new FrameRouter(dispatcher);
     this.#staged = new StagedSends(dispatcher);
-    this.#heldTurns = new HeldTurns(dispatcher);
-    this.#room = new MailboxRoom(dispatcher.plan.bounds, dispatcher.view);
+    this.#heldTurns = new BackpressureDeadlocks(dispatcher);
+    this.#room = new CapacityCache(dispatcher.plan.bounds, dispatcher.view);
     this.#backlog = new SendBacklog({
       maxMessages: MAX_WAITING,
       maxBytes: MAX_WAITING_BYTES,
@@ -215,7 +215,7 @@ export class Outbox implements TimerTarget {
       case "sent": {
         // Before any commit: the record of the send must commit together with the message.
         const sentReceipt = this.#marks.receipt(this.#header);
-        if (++this.unseen >= framesACommit(this.#dispatcher.trust))
+        if (++this.unseen >= framesPerCommit(this.#dispatcher.trust))
           this.#dispatcher.commitBetweenCycles();
         return sentReceipt;
       }
@@ -325,12 +325,12 @@ export class Outbox implements TimerTarget {
 
   /** Dead-letters the prepared message. A durable one may first have to wait for space in the journal. */
   #drop(length: number, code: number, cell: AgentCell | undefined): Receipt {
-    const { burials, journal } = this.#dispatcher;
+    const { deadLetterRouter, journal } = this.#dispatcher;
     // A replay that meets the same obstacle: the stored letter stays, and there must not be two.
     if (this.#writeAhead?.replacing !== undefined) return DROPPED;
     if (isDurable(this.#header) && journal?.hasRoomForDead(length) === false)
       return this.#wait(length, cell, code);
-    burials.buryUnsent(this.#header, length, code);
+    deadLetterRouter.deadLetterUnsent(this.#header, length, code);
     this.#marks.buried(this.#header);
     return DROPPED;
   }
@@ -474,9 +474,9 @@ export class Outbox implements TimerTarget {
       this.#staged.release(entry);
       return true;
     });
-    const { view, burials } = this.#dispatcher;
+    const { view, deadLetterRouter } = this.#dispatcher;
     const writeAhead = this.#writeAhead;
-    if (burials.waiting > 0) burials.retry();
+    if (deadLetterRouter.waiting > 0) deadLetterRouter.retry();
     if (writeAhead !== undefined) writeAhead.hasNews = false;
     if (this.#held) return;
     // Targets with a message that could not be handed to the journal: later ones must not get there first.
@@ -530,12 +530,12 @@ export class Outbox implements TimerTarget {
 
   /** Dead-letters a waiting message after `#takeUp`; false if the journal has no space for it yet. */
   #dropWaiting(entry: WaitingSend, code: number): boolean {
-    const { burials, journal } = this.#dispatcher;
+    const { deadLetterRouter, journal } = this.#dispatcher;
     const { header, length, slot, replaces } = entry;
     if (replaces === undefined) {
       if (isDurable(header) && journal?.hasRoomForDead(slot === 0 ? length : 0) === false)
         return false;
-      burials.buryUnsent(this.#header, length, code, slot !== 0);
+      deadLetterRouter.deadLetterUnsent(this.#header, length, code, slot !== 0);
     }
     this.#marks.settle(entry, "dropped");
     return true;
@@ -662,7 +662,7 @@ export class Outbox implements TimerTarget {
     this.#held = false;
     const outside = this.#dispatcher.view.topology.orchestrator;
     for (const { header } of this.#backlog.entries) {
-      if (header.deadlineMs !== 0 && isPatient(header.kind, header.source, outside))
+      if (header.deadlineMs !== 0 && ttlPausesWhenFrozen(header.kind, header.source, outside))
         header.deadlineMs += stoodMs;
     }
     if (this.waiting > 0) this.retrySoon();
@@ -674,20 +674,22 @@ export class Outbox implements TimerTarget {
 
   /** Sends that wait for capacity, or for the outcome of their turn. */
   get waiting(): number {
-    const { burials } = this.#dispatcher;
-    return this.#backlog.length + this.#posts.length + this.#deferred.length + burials.waiting;
+    const { deadLetterRouter } = this.#dispatcher;
+    return (
+      this.#backlog.length + this.#posts.length + this.#deferred.length + deadLetterRouter.waiting
+    );
   }
 
   /** At shutdown: dead-letters the messages that are still waiting. */
   abandon(): void {
-    const { burials } = this.#dispatcher;
+    const { deadLetterRouter } = this.#dispatcher;
     this.#backlog.retry((entry) => {
       const { ahead, slot, turn, replaces, length } = entry;
       const isAhead = ahead === "writing" || ahead === "written";
       const isRepeated = turn?.key !== undefined && !turn.isOver;
       this.#takeUp(entry);
       if (ahead !== "rejected" && replaces === undefined)
-        burials.buryUnsent(
+        deadLetterRouter.deadLetterUnsent(
           this.#header,
           length,
           DeadLetterCode.MESH_STOPPING,

@@ -20,7 +20,7 @@ export interface AskEnd {
  * The table of a thread's pending asks. Ids include the thread's epoch, so that an answer to an ask of a dead thread is
  * recognised and ignored.
  */
-export class Asks implements TimerTarget {
+export class PendingAsks implements TimerTarget {
   readonly #wheel: TimerWheel;
   readonly #end: AskEnd;
   readonly #epochBase: number;

@@ -16,16 +16,16 @@ import {
 } from "../../mailbox/frame.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { isTooLong } from "../../supervisors/failure-detector.ts";
-import type { AskEnd } from "./pending-asks.ts";
-import { extendedDeadline } from "../../thread/debugger-pauses.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { failureError } from "./failure-text.ts";
-import { isSilent } from "./silent-agents.ts";
 import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { isTooLong } from "../../supervisors/failure-detector.ts";
+import { extendedDeadline } from "../../thread/debugger-pauses.ts";
+import { failureError } from "./failure-text.ts";
+import type { AskEnd } from "./pending-asks.ts";
+import { isSilent } from "./silent-agents.ts";
 
 /** Routes the answers of finished turns to their askers, on this thread or another. */
-export class Answers implements AskEnd {
+export class ReplyRouter implements AskEnd {
   readonly #dispatcher: Dispatcher;
 
   constructor(dispatcher: Dispatcher) {
@@ -179,8 +179,8 @@ export class Answers implements AskEnd {
       return;
     }
     const agent = ring.words[word + FRAME_SOURCE];
-    const { standstill } = this.#dispatcher;
-    if (standstill.stands) standstill.whenGoing(() => this.#arrived(agent, id, type, value));
+    const { freezeBarrier } = this.#dispatcher;
+    if (freezeBarrier.stands) freezeBarrier.whenGoing(() => this.#arrived(agent, id, type, value));
     else this.#arrived(agent, id, type, value);
   }
 

@@ -1,6 +1,6 @@
 import type { WaitingReceipt } from "../../api/actor/receipt.ts";
-import type { AgentCell } from "../cell.ts";
 import type { Header } from "../../mailbox/header.ts";
+import type { AgentCell } from "../cell.ts";
 import type { TurnSends } from "./send-deduplicator.ts";
 import type { Replaced, WriteAheadState } from "./write-ahead.ts";
 

@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
-import { belongingIn, keepBelonging, type SentBelonging } from "../../mailbox/actor-resource.ts";
-import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
+import { keepResource, resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_OPERATION_F64,
@@ -12,12 +11,13 @@ import {
   frameFlags,
   frameKind,
 } from "../../mailbox/frame.ts";
+import type { Header } from "../../mailbox/header.ts";
 import { turnKeyOf } from "../../mailbox/journal-entry.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import type { AgentCell } from "../cell.ts";
+import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Header } from "../../mailbox/header.ts";
+import type { AgentCell } from "../cell.ts";
 
 /** Bytes of the digest that are kept, so that it fits in a double. */
 const DIGEST_BYTES = 6;
@@ -46,7 +46,7 @@ export interface TurnSends {
 /** A record in custody of a send by a predecessor's turn. */
 interface Left {
   readonly slot: number;
-  readonly note: SentBelonging;
+  readonly note: SentResource;
 }
 
 /**
@@ -56,7 +56,7 @@ interface Left {
  * journal repeats the turn, from the commit of the send until the commit that ends the turn. When another node takes
  * the message over, the records travel with it: `sent-digests.ts`.
  */
-export class OpenSends {
+export class SendDeduplicator {
   readonly #dispatcher: Dispatcher;
   readonly #fresh = new Set<TurnSends>();
   /** By agent. */
@@ -129,7 +129,7 @@ export class OpenSends {
     const turn = this.of(cell);
     if (turn !== undefined) turn.isCutOff = true;
     for (const slot of turn?.slots.splice(0) ?? [])
-      this.adopt(slot, belongingIn(custody, slot) as SentBelonging);
+      this.adopt(slot, resourceIn(custody, slot) as SentResource);
   }
 
   /** Digests of what the turn for the message in this slot had sent, if this thread sent any of it. */
@@ -148,7 +148,7 @@ export class OpenSends {
   }
 
   /** Takes over a record that was found in custody, or put there from a cut. */
-  adopt(slot: number, note: SentBelonging): void {
+  adopt(slot: number, note: SentResource): void {
     // It comes from another mesh's cut; a mesh without a journal sends nothing durable.
     if (this.#dispatcher.journal === undefined) {
       this.#dispatcher.giveBack(slot);
@@ -252,7 +252,7 @@ export class OpenSends {
     for (const digest of turn.fresh) {
       const place = turn.place++;
       const note = { kind: "sent", agent, place, sequence, createdMs, digest } as const;
-      const slot = keepBelonging(view.custody, note, ledger.cycle);
+      const slot = keepResource(view.custody, note, ledger.cycle);
       if (slot === FULL)
         ports.log.warn({ agent }, "no custody to note what a turn has sent: it may be sent again");
       else turn.slots.push(slot);

@@ -1,7 +1,7 @@
 import { FRAME_SEQUENCE_F64, FRAME_SOURCE, NOBODY } from "../../mailbox/frame.ts";
+import type { Header } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Header } from "../../mailbox/header.ts";
 
 /** Records a send in the causal trace, with its cause: the message in `slot` (0: none) whose turn sends it. */
 export function traceSend(dispatcher: Dispatcher, header: Header, slot: number): void {

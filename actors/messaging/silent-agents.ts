@@ -1,8 +1,8 @@
 import { RouteMark } from "../../coordination/routes.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_SINCE_F64 } from "../../mailbox/layout.ts";
-import { CRASHED_AFTER_MS, isTooLong } from "../../supervisors/failure-detector.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { CRASHED_AFTER_MS, isTooLong } from "../../supervisors/failure-detector.ts";
 import { stalledMs } from "../../thread/stalls.ts";
 
 /**

@@ -10,6 +10,7 @@ import {
   FrameKind,
   frameKind,
 } from "../../mailbox/frame.ts";
+import type { Header } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import {
@@ -20,9 +21,8 @@ import {
   type SpanStart,
   type Telemetry,
 } from "../../platform/telemetry.ts";
-import type { AgentCell } from "../cell.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Header } from "../../mailbox/header.ts";
+import type { AgentCell } from "../cell.ts";
 
 /** The flag of a message that was sent in a span, shifted to its position in a frame's type word. */
 const TRACED = FrameFlag.TRACED << 16;

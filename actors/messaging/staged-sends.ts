@@ -15,13 +15,13 @@ import {
   frameFlags,
   frameKind,
 } from "../../mailbox/frame.ts";
+import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import type { AgentCell } from "../cell.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { type Header, writeHeader } from "../../mailbox/header.ts";
-import type { WaitingSend } from "./send-backlog.ts";
+import type { AgentCell } from "../cell.ts";
 import { isDurable } from "./delivery-mode.ts";
+import type { WaitingSend } from "./send-backlog.ts";
 
 /** Largest share of a thread's custody for staged sends; the rest is for incoming messages. */
 const MOST_OF_CUSTODY = 1 / 4;

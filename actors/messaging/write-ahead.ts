@@ -1,8 +1,8 @@
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Header } from "../../mailbox/header.ts";
-import type { WaitingSend } from "./send-backlog.ts";
 import type { MessageName, ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { WaitingSend } from "./send-backlog.ts";
 
 /**
  * Bytes for one thread's agents that may be in the journal and not delivered yet. They have passed the mailbox limit,

@@ -1,6 +1,7 @@
 /** Converts between mesh values and A2A message parts. */
-import type { Part } from "./a2a-sdk.ts";
+
 import { withCollections } from "../shared/message-body.ts";
+import type { Part } from "./a2a-sdk.ts";
 
 /** A string becomes a text part, undefined no parts, and any other value a data part. */
 export function partsOf(value: unknown): Part[] {

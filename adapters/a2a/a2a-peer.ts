@@ -3,6 +3,10 @@ import type { Probe } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { ConflictDetail } from "../../coordination/conflict.ts";
+import { retryAfterMs } from "../../platform/back-off.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
+import { detailOf } from "../shared/http-answer.ts";
+import { type HttpPool, isTooLong, originOf } from "../shared/http-pool.ts";
 import { etaIn, outcomeIn, tellsImpedance } from "./a2a-impedance.ts";
 import { partsOf, textIn, valueIn } from "./a2a-parts.ts";
 import {
@@ -13,10 +17,6 @@ import {
   type SendMessageRequest,
   TASK_STATE,
 } from "./a2a-sdk.ts";
-import { retryAfterMs } from "../../platform/back-off.ts";
-import { detailOf } from "../shared/http-answer.ts";
-import { type HttpPool, isTooLong, originOf } from "../shared/http-pool.ts";
-import { untilAborted } from "../../platform/until-aborted.ts";
 
 type A2aClient = InstanceType<A2aClientSdk["Client"]>;
 type Sent = Awaited<ReturnType<A2aClient["sendMessage"]>>;

@@ -5,19 +5,19 @@ import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { conflict, type Result, ready } from "../../api/actor/result.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
 import type {
-  AgentDesk,
+  AdapterService,
+  AdapterServiceHost,
   AgentHost,
-  DeskHost,
   HumanAgentOptions,
 } from "../../api/mesh/agent-api.ts";
 import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { indexOfAddress } from "../../coordination/address.ts";
 import { seededRandom, systemClock, systemSeed } from "../../platform/clock.ts";
-import { decisionOf, type NamedQuestion, readQuestion } from "./human-question.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { createSigner } from "../shared/request-signature.ts";
+import { decisionOf, type NamedQuestion, readQuestion } from "./human-question.ts";
 import { type NoticeTarget, WebhookNotices } from "./webhook-notices.ts";
 
 const MEMBERS: readonly (keyof HumanAgentOptions)[] = [
@@ -138,7 +138,11 @@ function answer(
 }
 
 /** The main-thread side: opens inbox items and sends webhook notifications about them. */
-export function attend(mesh: Mesh, options: HumanAgentOptions, { log }: DeskHost): AgentDesk {
+export function attend(
+  mesh: Mesh,
+  options: HumanAgentOptions,
+  { log }: AdapterServiceHost,
+): AdapterService {
   const { kind, notify, remindEveryMs } = readSettings(options);
   const { inbox } = mesh;
   const ports = { clock: systemClock, random: seededRandom(systemSeed()), log };

@@ -1,7 +1,12 @@
 // Adapter for untrusted agents. Their code runs in a separate process, and only this proxy on their worker touches the
 // mesh. The agents of one module on one thread share a process.
 import { type Behavior, type CleanupReason, defineAgent } from "../../api/actor/behavior.ts";
-import type { ActorContext, AskOptions, SendOptions, TellOptions } from "../../api/actor/context.ts";
+import type {
+  ActorContext,
+  AskOptions,
+  SendOptions,
+  TellOptions,
+} from "../../api/actor/context.ts";
 import { describeError, withoutInternals } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
@@ -9,10 +14,10 @@ import { isRefusal, RefusalError, type RefusalReason } from "../../api/actor/ref
 import { conflict, type Result, ready } from "../../api/actor/result.ts";
 import type { AgentHost, IsolatedAgentOptions } from "../../api/mesh/agent-api.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { KindOptions } from "../../platform/kind-options.ts";
 import { isolatedCommand } from "./isolated-command.ts";
 import type { Order, Saying, Who } from "./isolated-messages.ts";
 import { IsolatedProcess } from "./isolated-process.ts";
-import { KindOptions } from "../../platform/kind-options.ts";
 
 const MEMBERS: readonly (keyof IsolatedAgentOptions | "mesh")[] = [
   "module",

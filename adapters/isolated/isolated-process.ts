@@ -7,7 +7,7 @@ import type { Duplex } from "node:stream";
 import { describeError, reviveError, withoutInternals } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { ValueMode } from "../../mailbox/value-rewriter.ts";
-import { reportStrayError, STRAYS_A_WINDOW } from "../../platform/stray-errors.ts";
+import { reportStrayError, STRAYS_PER_WINDOW } from "../../platform/stray-errors.ts";
 import { isolatedCommand, type Reach } from "./isolated-command.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import { type Order, readSaying, type Saying } from "./isolated-messages.ts";
@@ -44,9 +44,9 @@ interface OpenTurn extends TurnEnd {
 /** Baseline memory of a Node process, MiB. */
 const BASE_MIB = 160;
 /** Maximum messages from the process in one turn; more count as a flood. */
-const SAYINGS_A_TURN = 10_000;
+const SAYINGS_PER_TURN = 10_000;
 /** Burst limit for stray errors. Each memory check allows one more, a rate that a well-behaved host stays under. */
-const STRAYS_AT_ONCE = 10 * STRAYS_A_WINDOW;
+const STRAYS_AT_ONCE = 10 * STRAYS_PER_WINDOW;
 /** Interval between memory checks, ms. */
 const LOOK_MS = 50;
 /** Timeout for loading the module, ms. */
@@ -197,8 +197,8 @@ export class IsolatedProcess {
     const turn = this.#turns.get(saying.turn);
     // The process may send only in an open turn, and therefore only as that turn's agent.
     if (turn === undefined) throw new RangeError("it spoke in a turn that is not open");
-    if (++turn.said > SAYINGS_A_TURN)
-      throw new RangeError(`more than ${SAYINGS_A_TURN} sayings in a turn`);
+    if (++turn.said > SAYINGS_PER_TURN)
+      throw new RangeError(`more than ${SAYINGS_PER_TURN} sayings in a turn`);
     if (saying.kind !== "done" && saying.kind !== "failed") {
       turn.say(saying);
       return;

@@ -24,8 +24,12 @@ const OWN_FOLDER = `a folder of its own, of at most ${MAX_ENTRIES} files, for th
 /** Computes a module's view. `read` lists extra readable paths; `dataDir` is the mesh's data directory. */
 export function viewOf(module: string, read: readonly string[], dataDir: string | undefined): View {
   const isSource = import.meta.url.endsWith(".ts");
-  const house = resolve(fileURLToPath(new URL(isSource ? "../.." : "../../..", import.meta.url)));
-  const program = isSource ? [house] : [join(house, "dist"), join(house, "package.json")];
+  const packageRoot = resolve(
+    fileURLToPath(new URL(isSource ? "../.." : "../../..", import.meta.url)),
+  );
+  const program = isSource
+    ? [packageRoot]
+    : [join(packageRoot, "dist"), join(packageRoot, "package.json")];
   const file = module.startsWith("file:") ? fileURLToPath(module) : undefined;
   const own = file === undefined ? [] : [dirname(file)];
   const loose = [...own, ...read.map((path) => resolve(path))].flatMap(bothEnds);
@@ -34,8 +38,8 @@ export function viewOf(module: string, read: readonly string[], dataDir: string 
   const hidden = outermost(secrets);
   if (file !== undefined && hidden.some((path) => path === file || isWithin(file, path)))
     throw new InvalidOptionError("agent.module", file, OPEN_MODULE);
-  const shown = [...program, ...loose, ...[house, ...own].flatMap(packagePaths)];
-  return { cwd: own[0] ?? house, shown: outermost(shown), hidden };
+  const shown = [...program, ...loose, ...[packageRoot, ...own].flatMap(packagePaths)];
+  return { cwd: own[0] ?? packageRoot, shown: outermost(shown), hidden };
 }
 
 /** Finds owner-only entries and special files under a directory: keys, tokens, data directories and sockets. */

@@ -1,16 +1,16 @@
 import { afterEach, assert, beforeEach, test, vi } from "vitest";
-import { PauseTeller } from "./backoff-broadcast.ts";
-import { PAUSE_BYTES, SharedPause } from "./shared-backoff.ts";
+import { BackoffBroadcast } from "./backoff-broadcast.ts";
+import { PAUSE_BYTES, SharedBackoff } from "./shared-backoff.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 test("a node that comes while the pause lasts keeps it too, and nothing is told when it is over", () => {
   const clock = { nowMs: () => Date.now() };
-  const heard = new Map<PauseTeller, (word: unknown) => void>();
+  const heard = new Map<BackoffBroadcast, (word: unknown) => void>();
   let told = 0;
-  const join = (): { pause: SharedPause; teller: PauseTeller } => {
-    const pause = new SharedPause(new SharedArrayBuffer(PAUSE_BYTES), 0);
+  const join = (): { pause: SharedBackoff; teller: BackoffBroadcast } => {
+    const pause = new SharedBackoff(new SharedArrayBuffer(PAUSE_BYTES), 0);
     let hear = (_word: unknown): void => {};
     const tellOthers = (_name: string, word: unknown): void => {
       told++;
@@ -20,7 +20,7 @@ test("a node that comes while the pause lasts keeps it too, and nothing is told 
       hear = listener;
     };
     const nodes = { tellOthers, onTold };
-    const teller: PauseTeller = new PauseTeller({ pause, nodes, name: "0", clock });
+    const teller: BackoffBroadcast = new BackoffBroadcast({ pause, nodes, name: "0", clock });
     heard.set(teller, hear);
     return { pause, teller };
   };

@@ -1,13 +1,13 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import type { Nodes } from "../../api/mesh/node-api.ts";
-import type { SharedPause } from "./shared-backoff.ts";
+import type { SharedBackoff } from "./shared-backoff.ts";
 
 /** Rebroadcast interval while a pause lasts, ms. */
 const AGAIN_MS = 1_000;
 
-/** Dependencies of {@link PauseTeller}. */
+/** Dependencies of {@link BackoffBroadcast}. */
 export interface PauseTellerPorts {
-  readonly pause: SharedPause;
+  readonly pause: SharedBackoff;
   readonly nodes: Pick<Nodes, "tellOthers" | "onTold">;
   /** Identifies this pause among those of all agent modules. */
   readonly name: string;
@@ -18,7 +18,7 @@ export interface PauseTellerPorts {
  * Shares a rate-limit pause among all nodes. Nodes broadcast the remaining time because their clocks differ, so transit
  * time lengthens the pause slightly.
  */
-export class PauseTeller {
+export class BackoffBroadcast {
   readonly #ports: PauseTellerPorts;
   #timer: NodeJS.Timeout | undefined;
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { AgentDesk } from "../../api/mesh/agent-api.ts";
+import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import type { Nodes } from "../../api/mesh/node-api.ts";
 import {
   type BudgetLedger,
@@ -180,7 +180,7 @@ export function shareBudget(
   nodes: LedgerNodes | undefined,
   name: string,
   log: Log,
-): AgentDesk {
+): AdapterService {
   const purses = limitedPurses(budget);
   if (nodes !== undefined && purses.length > 0) return new BudgetShares(budget, nodes, name, log);
   for (const purse of purses) budget.put(purse, budget.limitOf(purse) ?? 0);

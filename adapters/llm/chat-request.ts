@@ -1,7 +1,7 @@
 /** Builds chat completion requests and bounds their cost. */
 import type { LlmMessage } from "../../api/mesh/agent-api.ts";
-import type { Amount } from "./llm-budget.ts";
 import { withCollections } from "../shared/message-body.ts";
+import type { Amount } from "./llm-budget.ts";
 
 /** Settings that apply to all messages of an agent. */
 export interface ChatDefaults {
@@ -29,11 +29,11 @@ export interface ChatRequest {
 }
 
 /** Upper bound on the framing tokens per message, and per conversation, in known chat templates. */
-const TOKENS_A_MESSAGE = 16;
+const TOKENS_PER_MESSAGE = 16;
 /** Average for ordinary text. */
-const BYTES_A_TOKEN = 4;
+const BYTES_PER_TOKEN = 4;
 /** Tokens per unit of weight, as in the LLM traces. */
-const TOKENS_A_WEIGHT = 100;
+const TOKENS_PER_WEIGHT = 100;
 /** Time to first token, expressed in generated tokens (examples/traces/llm.csv.gz). */
 const TOKENS_TO_BEGIN = 25;
 /** Assumed answer length without `expectedTokens`. `maxTokens` is only a limit, and usually far higher. */
@@ -53,7 +53,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
   );
   let bytes = 0;
   for (const { role, content } of all) bytes += Buffer.byteLength(content) + role.length;
-  const reading = (bytes / BYTES_A_TOKEN) * defaults.promptCost;
+  const reading = (bytes / BYTES_PER_TOKEN) * defaults.promptCost;
   return {
     body: (asksForUsage) =>
       JSON.stringify({
@@ -64,9 +64,9 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
         [defaults.maxTokensField]: maxTokens,
         ...(temperature !== undefined && { temperature }),
       }),
-    mostPromptTokens: bytes + TOKENS_A_MESSAGE * (all.length + 1),
+    mostPromptTokens: bytes + TOKENS_PER_MESSAGE * (all.length + 1),
     maxTokens,
-    weight: (TOKENS_TO_BEGIN + reading + expected) / TOKENS_A_WEIGHT,
+    weight: (TOKENS_TO_BEGIN + reading + expected) / TOKENS_PER_WEIGHT,
   };
 }
 

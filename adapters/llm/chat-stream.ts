@@ -34,7 +34,7 @@ interface Chunk {
 }
 
 /** Used to estimate the token count of a non-streamed answer. */
-const LETTERS_A_TOKEN = 4;
+const LETTERS_PER_TOKEN = 4;
 
 /** Reads a stream to its end. Updates `seen` as it goes, so that usage is known even if the stream breaks. */
 export async function readChatStream(
@@ -63,7 +63,7 @@ export async function readWholeChat(
   for await (const chunk of chunks) text += decoder.decode(chunk, { stream: true });
   take(text, seen, nowMs);
   seen.done = true;
-  seen.pieces = Math.ceil(seen.text.length / LETTERS_A_TOKEN);
+  seen.pieces = Math.ceil(seen.text.length / LETTERS_PER_TOKEN);
   mustBeWhole(seen);
 }
 

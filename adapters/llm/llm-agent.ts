@@ -5,16 +5,20 @@ import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { conflict, type Result, ready } from "../../api/actor/result.ts";
-import type { Topology } from "../../coordination/topology.ts";
 import type {
-  AgentDesk,
+  AdapterService,
+  AdapterServiceHost,
   AgentHost,
-  DeskHost,
   LlmAgentOptions,
   LlmAnswer,
 } from "../../api/mesh/agent-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Topology } from "../../coordination/topology.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "../../platform/back-off.ts";
+import { KindOptions } from "../../platform/kind-options.ts";
+import { refusalOf } from "../shared/http-answer.ts";
+import { HttpPool, type HttpStream, isTooLong, originOf } from "../shared/http-pool.ts";
+import { BackoffBroadcast } from "./backoff-broadcast.ts";
 import { shareBudget } from "./budget-shares.ts";
 import { amountOf, type ChatDefaults, type ChatRequest, chatRequest } from "./chat-request.ts";
 import {
@@ -24,12 +28,8 @@ import {
   readChatStream,
   readWholeChat,
 } from "./chat-stream.ts";
-import { refusalOf } from "../shared/http-answer.ts";
-import { HttpPool, type HttpStream, isTooLong, originOf } from "../shared/http-pool.ts";
-import { KindOptions } from "../../platform/kind-options.ts";
 import { type Amount, BudgetTree, budgetBytes, type Limits, type Refusal } from "./llm-budget.ts";
-import { PauseTeller } from "./backoff-broadcast.ts";
-import { PAUSE_BYTES, SharedPause } from "./shared-backoff.ts";
+import { PAUSE_BYTES, SharedBackoff } from "./shared-backoff.ts";
 
 const MEMBERS: readonly (keyof LlmAgentOptions)[] = [
   "url",
@@ -55,7 +55,7 @@ const MEMBERS: readonly (keyof LlmAgentOptions)[] = [
 const HOUR_MS = 3_600_000;
 /** Billionths of a dollar per dollar, and per token at a price of one dollar per million tokens. */
 const NANO_USD = 1e9;
-const NANO_USD_A_TOKEN = 1000;
+const NANO_USD_PER_TOKEN = 1000;
 /** Minimum polling interval while waiting for other calls to release their reservations, ms. */
 const LOOK_MS = 20;
 /** After a pause, calls are spread over a tenth of its length, but at most this long, ms. */
@@ -105,7 +105,7 @@ class ChatEndpoint {
   readonly #settings: LlmSettings;
   readonly #pool: HttpPool;
   readonly #budget: BudgetTree;
-  readonly #pause: SharedPause;
+  readonly #pause: SharedBackoff;
   readonly #onPause: () => void;
   /** False once the endpoint has rejected the request for usage figures. */
   #asksForUsage = true;
@@ -114,7 +114,7 @@ class ChatEndpoint {
     settings: LlmSettings,
     pool: HttpPool,
     budget: BudgetTree,
-    pause: SharedPause,
+    pause: SharedBackoff,
     onPause: () => void,
   ) {
     this.#onPause = onPause;
@@ -312,7 +312,7 @@ export function createAgent(options: LlmAgentOptions, host: AgentHost): Behavior
   });
   const { topology, thread, shared } = host;
   const budget = new BudgetTree(shared, PAUSE_BYTES, topology, readLimits(read), thread);
-  const pause = new SharedPause(shared, 0);
+  const pause = new SharedBackoff(shared, 0);
   // Main notifies the other nodes. The call fails only when the mesh is shutting down.
   const onPause = (): void => void host.call("paused").catch(() => {});
   const endpoint = new ChatEndpoint(settings, pool, budget, pause, onPause);
@@ -329,14 +329,14 @@ export function createAgent(options: LlmAgentOptions, host: AgentHost): Behavior
 export function attend(
   { topology, nodes }: Mesh,
   options: LlmAgentOptions,
-  { shared, module, log, clock }: DeskHost,
-): AgentDesk {
+  { shared, module, log, clock }: AdapterServiceHost,
+): AdapterService {
   const limits = readLimits(new KindOptions("agent.llm", options, MEMBERS));
   const budget = new BudgetTree(shared, PAUSE_BYTES, topology, limits, 0);
   const name = String(module);
   const shares = shareBudget(budget, nodes, name, log);
-  const pause = new SharedPause(shared, 0);
-  const teller = nodes && new PauseTeller({ pause, nodes, name, clock });
+  const pause = new SharedBackoff(shared, 0);
+  const teller = nodes && new BackoffBroadcast({ pause, nodes, name, clock });
   return {
     call: async () => teller?.tell(),
     close: () => {
@@ -353,7 +353,7 @@ function readSettings(read: KindOptions): LlmSettings {
   if (model === undefined) throw new InvalidOptionError("agent.llm.model", model, "a model");
   const price = read.within("price", ["input", "output"]);
   const dollars = (name: string): number =>
-    (price?.number(name, 0, 0, 1e6, true) ?? 0) * NANO_USD_A_TOKEN;
+    (price?.number(name, 0, 0, 1e6, true) ?? 0) * NANO_USD_PER_TOKEN;
   const key = read.secret("apiKey");
   const field = read.text("maxTokensField") ?? "max_tokens";
   if (field !== "max_tokens" && field !== "max_completion_tokens")

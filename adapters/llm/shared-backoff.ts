@@ -10,7 +10,7 @@ const UNTIL = 0;
 const STRIKES = 1;
 
 /** One thread's view of the pause. Times are in ms of the mesh clock, which all threads share. */
-export class SharedPause {
+export class SharedBackoff {
   readonly #words: BigInt64Array;
 
   constructor(memory: SharedArrayBuffer, offset: number) {

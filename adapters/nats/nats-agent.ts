@@ -7,14 +7,14 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Result } from "../../api/actor/result.ts";
 import type { AgentHost, NatsAgentOptions } from "../../api/mesh/agent-api.ts";
 import { type BackOff, backOffMs } from "../../platform/back-off.ts";
-import { understand } from "../shared/http-answer.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
-import { messageBody } from "../shared/message-body.ts";
-import { messageKey } from "../shared/message-key.ts";
-import { NatsLine } from "./nats-client.ts";
 import { withoutLogin } from "../../platform/nats-login.ts";
 import { requireNatsClient } from "../../platform/nats-transport.ts";
+import { understand } from "../shared/http-answer.ts";
+import { messageBody } from "../shared/message-body.ts";
+import { messageKey } from "../shared/message-key.ts";
 import { OneWayTimes } from "../shared/one-way.ts";
+import { NatsClient } from "./nats-client.ts";
 
 const MEMBERS: readonly (keyof NatsAgentOptions)[] = [
   "url",
@@ -58,11 +58,11 @@ interface NatsSettings {
 /** The endpoint shared by a thread's agents. Keeps no per-message state, so any thread can take a message over. */
 class NatsEndpoint {
   readonly #settings: NatsSettings;
-  readonly #line: NatsLine;
+  readonly #line: NatsClient;
   readonly #times = new OneWayTimes();
   #probed: { readonly atMs: number; readonly probe: Promise<Probe | undefined> } | undefined;
 
-  constructor(settings: NatsSettings, line: NatsLine) {
+  constructor(settings: NatsSettings, line: NatsClient) {
     this.#settings = settings;
     this.#line = line;
   }
@@ -157,7 +157,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
     },
   };
   const tls = read.within("tls", ["ca", "cert", "key"]);
-  const line = new NatsLine(
+  const line = new NatsClient(
     {
       servers: serversOf(read),
       access: {

@@ -1,7 +1,12 @@
 /** A thread's NATS connection for remote agents. Opened on first use and kept open. */
 import { setMaxListeners } from "node:events";
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import { connectNats, type NatsAccess, type NatsConnection, wordsOf } from "../../platform/nats-transport.ts";
+import {
+  connectNats,
+  type NatsAccess,
+  type NatsConnection,
+  wordsOf,
+} from "../../platform/nats-transport.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 
 /** The outcome of one request. */
@@ -39,7 +44,7 @@ const ERROR_CODE = "Nats-Service-Error-Code";
 const ERROR = "Nats-Service-Error";
 const PLACE = /^[1-9]\d{0,6}(?:\.[1-9]\d{0,6}){0,2}$/;
 
-export class NatsLine {
+export class NatsClient {
   readonly #options: NatsLineOptions;
   readonly #clock: Clock;
   readonly #log: Log;

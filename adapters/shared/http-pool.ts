@@ -1,7 +1,7 @@
 /** HTTP keep-alive connection pool, with limits on connections, request time and response size. */
 import type { Agent, Dispatcher } from "undici";
 import { MeshError } from "../../api/actor/errors.ts";
-import { Turnstile } from "./semaphore.ts";
+import { Semaphore } from "./semaphore.ts";
 
 /** Limits of a pool. */
 export interface PoolBounds {
@@ -59,7 +59,7 @@ export class HttpPool {
   readonly #bounds: PoolBounds;
   #agent: Agent | undefined;
   /** A semaphore per origin, so that a request's timeout does not run while it waits for a connection. */
-  readonly #lines = new Map<string, Turnstile>();
+  readonly #lines = new Map<string, Semaphore>();
 
   constructor(bounds: PoolBounds) {
     this.#bounds = bounds;
@@ -106,7 +106,7 @@ export class HttpPool {
   /** Resolves with a release function when a connection is available. */
   async enter(url: string, signal: AbortSignal): Promise<() => void> {
     const origin = originOf(url);
-    const line = this.#lines.get(origin) ?? new Turnstile(this.#bounds.connections);
+    const line = this.#lines.get(origin) ?? new Semaphore(this.#bounds.connections);
     this.#lines.set(origin, line);
     await line.enter(signal);
     return () => line.leave();

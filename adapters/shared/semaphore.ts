@@ -1,5 +1,5 @@
 /** A FIFO counting semaphore. */
-export class Turnstile {
+export class Semaphore {
   #free: number;
   readonly #waiting = new Set<() => void>();
 

@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { assert, describe, test } from "vitest";
+import { QUANTILE_LEVELS, SERVERLESS_STREAMS } from "./serverless-table.ts";
 import {
   DRAWN_SAMPLES,
   drawPeople,
@@ -8,7 +9,6 @@ import {
   HUMAN_RESPONSE,
   hash32,
 } from "./synthetic-traces.ts";
-import { QUANTILE_LEVELS, SERVERLESS_STREAMS } from "./serverless-table.ts";
 
 /** How far a draw may be from what was measured. */
 const TOLERANCE = 0.02;

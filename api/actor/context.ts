@@ -61,7 +61,7 @@ export interface AskOptions extends SendOptions {
 }
 
 /** A request for a capability token. */
-export interface TokenWish {
+export interface TokenRequest {
   /** The holder: the only agent that can use the token. */
   readonly to: Target;
   /** The capabilities to grant. A delegated token may have only those of its parent, or fewer. */
@@ -224,7 +224,10 @@ export interface ActorContext<Message = unknown, State = unknown> {
    * permissions is rejected when used. Rejects with MESH_TOKEN if this agent is not the holder, and with MESH_KEYS if
    * the mesh has no keys.
    */
-  passOn(token: Uint8Array | string, grant: TokenWish): Promise<Uint8Array>;
+  passOn(token: Uint8Array | string, grant: TokenRequest): Promise<Uint8Array>;
   /** Reports this turn's measurements of the remote system, which replace the runtime's own. */
   measured(rttMs: number, processingMs: number): void;
 }
+
+/** @deprecated Use {@link TokenRequest}. */
+export type TokenWish = TokenRequest;

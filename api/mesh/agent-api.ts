@@ -1,7 +1,7 @@
-import type { Behavior } from "../actor/behavior.ts";
-import type { Clock, Log } from "../actor/ports.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import type { Topology } from "../../coordination/topology.ts";
+import type { Behavior } from "../actor/behavior.ts";
+import type { Clock, Log } from "../actor/ports.ts";
 import type { Mesh } from "./mesh-api.ts";
 
 /** Where an agent's code comes from: the URL or path of a module, or a built-in kind with its options. */
@@ -371,7 +371,7 @@ export interface AgentModule {
   /** Bytes of zero-initialized memory that these agents share across all threads (main is thread 0). */
   readonly sharedBytes?: (options: unknown, topology: Topology, threads: number) => number;
   /** Creates the module's main-thread service; called once the mesh is running. */
-  readonly attend?: (mesh: Mesh, options: unknown, host: DeskHost) => AgentDesk;
+  readonly attend?: (mesh: Mesh, options: unknown, host: AdapterServiceHost) => AdapterService;
 }
 
 /** The mesh facilities that are passed to `createAgent`. */
@@ -384,12 +384,12 @@ export interface AgentHost {
   readonly log: Log;
   /** The memory requested by `sharedBytes`; empty if none was requested. */
   readonly shared: SharedArrayBuffer;
-  /** Calls the main-thread service ({@link AgentDesk}), at most once. It answers once the mesh is running. */
+  /** Calls the main-thread service ({@link AdapterService}), at most once. It answers once the mesh is running. */
   call(request: unknown): Promise<unknown>;
 }
 
 /** The mesh facilities that are passed to `attend`. */
-export interface DeskHost {
+export interface AdapterServiceHost {
   /** Index of the module among the mesh's modules; the same on all nodes. */
   readonly module: number;
   /** See {@link AgentHost}. */
@@ -399,9 +399,15 @@ export interface DeskHost {
 }
 
 /** The main-thread service of one agent module. */
-export interface AgentDesk {
+export interface AdapterService {
   /** Handles an agent's `host.call`. The request and the response must be cloneable. */
   call?(request: unknown): Promise<unknown>;
   /** Called when the mesh has stopped. */
   close?(): void | Promise<void>;
 }
+
+/** @deprecated Use {@link AdapterService}. */
+export type AgentDesk = AdapterService;
+
+/** @deprecated Use {@link AdapterServiceHost}. */
+export type DeskHost = AdapterServiceHost;

@@ -1,4 +1,3 @@
-import { MeshError } from "../actor/errors.ts";
 import type { ArrivalShare } from "../../coordination/arrival-move.ts";
 import type { Arrival } from "../../coordination/arrival-time.ts";
 import type { OperatingMode } from "../../coordination/operating-mode.ts";
@@ -9,9 +8,10 @@ import {
   type TopologyOptions,
   type TopologySize,
 } from "../../coordination/topology.ts";
-import type { Belonging } from "../../mailbox/actor-resource.ts";
-import type { FirstName } from "../../mailbox/origin-id.ts";
+import type { ActorResource } from "../../mailbox/actor-resource.ts";
+import type { OriginId } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
+import { MeshError } from "../actor/errors.ts";
 import type { DeadLetterReason } from "./mesh-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
 import type { Threat } from "./threat-api.ts";
@@ -50,7 +50,7 @@ export interface Cut {
   /** Durable messages that became dead letters, oldest first; absent in a cut of 0.1.0. */
   readonly deadLetters?: readonly CutDeadLetter[];
   /** The agents' timers, children, watches and open sends, in creation order; a child comes after its parent. */
-  readonly belongings: readonly Belonging[];
+  readonly belongings: readonly ActorResource[];
   /** Each sector's part of the running operations. */
   readonly operations: readonly CutOperation[];
   /** The orchestrator's state of running operations. A mesh that starts from the cut resumes them. */
@@ -102,7 +102,7 @@ export interface CutMessage {
   /** Workers that died while it ran. */
   readonly deaths: number;
   /** The message's origin id, if it was created on another node: see `mailbox/origin-id.ts`. */
-  readonly firstName?: FirstName;
+  readonly firstName?: OriginId;
   /** For a durable message: its origin (`mailbox/journal-entry.ts`), under which it is journaled. */
   readonly origin?: number;
 }
@@ -274,7 +274,7 @@ export function checkCut(cut: Cut): void {
     within("deadLetters", "sender", letter.sender, -1, rows - 1);
     within("deadLetters", "priority", letter.priority, 0, 3);
   }
-  for (const belonging of cut.belongings) checkBelonging(belonging, topology);
+  for (const belonging of cut.belongings) checkResource(belonging, topology);
   for (const { sector } of cut.operations) within("operations", "sector", sector, 0, sectors - 1);
   for (const { shares } of cut.gathers)
     for (const { sector } of shares) within("gathers", "sector", sector, 0, sectors - 1);
@@ -286,7 +286,7 @@ export function checkCut(cut: Cut): void {
   checkBalance(cut);
 }
 
-function checkBelonging(belonging: Belonging, { rows, spawnBase }: Topology): void {
+function checkResource(belonging: ActorResource, { rows, spawnBase }: Topology): void {
   const part = "belongings";
   switch (belonging.kind) {
     case "timer":

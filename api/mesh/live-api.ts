@@ -1,7 +1,8 @@
 /** Types of `mesh.live`, the data for visualizations. Everything is read from shared memory on demand. */
+
+import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
 import type { Verb } from "../actor/message.ts";
 import type { ActorRef } from "../actor/ref.ts";
-import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
 
 /** What a cell shows of its agent, as a byte: see {@link Live.cells}. */
 export type CellColumn = "impedance" | "state" | "class" | "operation";

@@ -1,7 +1,3 @@
-import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
-import type { Receipt } from "../actor/receipt.ts";
-import type { ActorRef, Target } from "../actor/ref.ts";
-import type { Answer } from "../actor/result.ts";
 import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import type { Kpis } from "../../coordination/kpis.ts";
@@ -10,6 +6,10 @@ import type { ClusterSummary, GlobalStats, SectorSummary } from "../../coordinat
 import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
 import type { ValueMode } from "../../mailbox/value-rewriter.ts";
 import type { RestartType, SupervisionOptions } from "../../supervisors/restart.ts";
+import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
+import type { Receipt } from "../actor/receipt.ts";
+import type { ActorRef, Target } from "../actor/ref.ts";
+import type { Answer } from "../actor/result.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
 import type { BreakerOptions, CircuitEvent, Circuits, OpenCircuits } from "./circuit-api.ts";
 import type { Conflicts, HumanInbox, Quarantine } from "./conflict-api.ts";

@@ -38,7 +38,7 @@ export interface NodeOptions {
    * with up to 1,024 messages per frame. "jetstream" uses an in-memory stream on the server, with up to 256 per frame,
    * and buffers them for a node that is briefly disconnected. Default "core", which is faster.
    */
-  readonly frames?: FrameWay;
+  readonly frames?: FrameTransport;
   /**
    * The shared secret with which nodes authenticate each other, at least 32 characters (`openssl rand -hex 32`).
    * Default: MESH_JOIN_SECRET, else ~/.mesh-30k/join.secret, which the first node creates. Not used if the data
@@ -55,10 +55,10 @@ export interface NodeOptions {
 }
 
 /** The values of `NodeOptions.frames`, the default first. */
-export const FRAME_WAYS: readonly FrameWay[] = ["core", "jetstream"];
+export const FRAME_WAYS: readonly FrameTransport[] = ["core", "jetstream"];
 
 /** The transport for frames between nodes. */
-export type FrameWay = "core" | "jetstream";
+export type FrameTransport = "core" | "jetstream";
 
 /** A node as this one sees it. */
 export interface NodeStatus {
@@ -164,7 +164,7 @@ export interface MeshShape extends TopologySize {
 }
 
 /** The mesh-wide configuration: one record that all nodes share and apply. */
-export interface MeshOrders {
+export interface SharedConfig {
   /** Revision, incremented by each change; 0 before the first. */
   readonly number: number;
   readonly mode: OperatingMode;
@@ -204,7 +204,7 @@ export interface JournalKeeper {
   readonly isHeir: boolean;
 }
 
-export const NO_ORDERS: MeshOrders = Object.freeze({
+export const NO_ORDERS: SharedConfig = Object.freeze({
   number: 0,
   mode: "FULL",
   forced: false,
@@ -251,9 +251,9 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   readonly leads: boolean;
   /** Whether anything that this node has sent is still in flight. */
   readonly isTalking: boolean;
-  readonly orders: MeshOrders;
+  readonly orders: SharedConfig;
   /** Updates the shared record, unless `change` returns undefined. MESH_NODES_APART if the nodes are unreachable. */
-  order(change: (orders: MeshOrders) => Partial<MeshOrders> | undefined): Promise<MeshOrders>;
+  order(change: (orders: SharedConfig) => Partial<SharedConfig> | undefined): Promise<SharedConfig>;
   /** Resolves when every sector is run by some node. */
   join(signal?: AbortSignal): Promise<void>;
   /** Hands its sectors over to other nodes, if there are any, within about `drainMs`. */
@@ -261,3 +261,6 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   /** Announces that this node is leaving, and disconnects. */
   close(): Promise<void>;
 }
+
+/** @deprecated Use {@link FrameTransport}. */
+export type FrameWay = FrameTransport;

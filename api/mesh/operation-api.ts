@@ -1,12 +1,12 @@
 /** Options and results of multi-agent operations: `mesh.scatterGather`, `mesh.cascade` and related methods. */
 
+import type { ArrivalTime } from "../../coordination/arrival-time.ts";
+import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { QuorumDecision } from "../../coordination/quorum.ts";
 import type { AskOptions, Priority } from "../actor/context.ts";
 import type { MeshMessage, Verb } from "../actor/message.ts";
 import type { RefusalReason } from "../actor/refusal.ts";
 import type { Answer, ConflictDetail, Trinary } from "../actor/result.ts";
-import type { ArrivalTime } from "../../coordination/arrival-time.ts";
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
-import type { QuorumDecision } from "../../coordination/quorum.ts";
 
 /** One coordinated action of many agents. */
 export interface Operation<Payload = unknown> {

@@ -2,8 +2,8 @@ import { Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import { type ConflictLog, LOG_VERBS } from "../../api/mesh/conflict-log.ts";
 import { sourceLoader } from "../../platform/source-loader.ts";
-import type { StorePlan } from "./store-plan.ts";
 import { makeLogSigner } from "../../trust/keys/log-signer.ts";
+import type { StorePlan } from "./store-plan.ts";
 
 /** Input of the log thread: a data directory, or a shared store plus the directory for this node's local files. */
 export interface LogTask {

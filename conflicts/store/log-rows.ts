@@ -1,4 +1,13 @@
 /** Converts conflict log rows from any database engine into entries. */
+
+import {
+  type Conflict,
+  type ConflictHistory,
+  type Held,
+  type HeldSums,
+  historyOf,
+} from "../../api/mesh/conflict-log.ts";
+import type { StoredAudit } from "../../api/mesh/store-api.ts";
 import type {
   ConflictRecord,
   InboxNote,
@@ -8,14 +17,6 @@ import type {
   Resolution,
 } from "../../coordination/conflict-entry.ts";
 import { readValue } from "../../coordination/written-value.ts";
-import {
-  type Conflict,
-  type ConflictHistory,
-  type Held,
-  type HeldSums,
-  historyOf,
-} from "../../api/mesh/conflict-log.ts";
-import type { StoredAudit } from "../../api/mesh/store-api.ts";
 
 /** A row with the column names used in `log-queries.ts`. */
 export type LogRow = Readonly<Record<string, unknown>>;

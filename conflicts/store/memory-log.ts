@@ -1,18 +1,4 @@
 import type {
-  ConflictRecord,
-  EntryKind,
-  InboxNote,
-  QuarantineNote,
-  Resolution,
-} from "../../coordination/conflict-entry.ts";
-import {
-  ChainCheck,
-  type ChainHead,
-  EMPTY_CHAIN,
-  extendChain,
-} from "../../coordination/log-chain.ts";
-import { readValue } from "../../coordination/written-value.ts";
-import type {
   Append,
   Conflict,
   ConflictFile,
@@ -26,6 +12,20 @@ import type {
 } from "../../api/mesh/conflict-log.ts";
 import { DEFAULT_LIMIT, dataHash, entryText, historyOf } from "../../api/mesh/conflict-log.ts";
 import type { StoredAudit } from "../../api/mesh/store-api.ts";
+import type {
+  ConflictRecord,
+  EntryKind,
+  InboxNote,
+  QuarantineNote,
+  Resolution,
+} from "../../coordination/conflict-entry.ts";
+import {
+  ChainCheck,
+  type ChainHead,
+  EMPTY_CHAIN,
+  extendChain,
+} from "../../coordination/log-chain.ts";
+import { readValue } from "../../coordination/written-value.ts";
 import { systemClock } from "../../platform/clock.ts";
 
 /** Maximum entries kept. The oldest are dropped, together with their conflicts and notes. */

@@ -7,7 +7,6 @@ import {
   type PgRow,
   type PgValue,
 } from "../../platform/postgres.ts";
-import { STORE_PASSWORD, type StorePlan } from "./store-plan.ts";
 import {
   migrate,
   SCHEMA_NAME,
@@ -15,6 +14,7 @@ import {
   schemaVersion,
   serverFacts,
 } from "./postgres-schema.ts";
+import { STORE_PASSWORD, type StorePlan } from "./store-plan.ts";
 
 const CONNECT_MS = 5_000;
 /** Write timeout. The connection is dropped along with the write. */
@@ -34,7 +34,7 @@ export type LinkListener = (trouble: MeshError | undefined) => void;
  * The connections to a store: a bounded pool for reads, and one write connection that holds the lock on the node's
  * name. A lost write connection is reopened on demand. Every error names the store and what was expected.
  */
-export class PostgresLink {
+export class PostgresConnections {
   readonly #plan: StorePlan;
   readonly #node: string;
   readonly #listener: LinkListener;
@@ -265,7 +265,7 @@ function destroy(client: PgClient): void {
 }
 
 /** For read-only access: rejects with MESH_STORE unless the tables exist in this program's version. */
-export async function mustBeReadable(link: PostgresLink, shown: string): Promise<void> {
+export async function mustBeReadable(link: PostgresConnections, shown: string): Promise<void> {
   const version = await schemaVersion({
     query: async (text) => ({ rows: await link.read(text) }),
   });

@@ -2,12 +2,6 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { EntryKind, InboxNote } from "../../coordination/conflict-entry.ts";
-import { type ChainHead, EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
-import { fingerprintOf, signerOf } from "../../trust/crypto/identity.ts";
-import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
-import type { Signer } from "../../trust/crypto/signatures.ts";
-import { headSigner, signHead } from "../../trust/crypto/signed-head.ts";
 import {
   type Append,
   type Conflict,
@@ -23,10 +17,15 @@ import {
   type Verification,
 } from "../../api/mesh/conflict-log.ts";
 import type { StoredAudit } from "../../api/mesh/store-api.ts";
+import type { EntryKind, InboxNote } from "../../coordination/conflict-entry.ts";
+import { type ChainHead, EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
+import { replaceFile } from "../../platform/atomic-write.ts";
 import { systemClock } from "../../platform/clock.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/postgres.ts";
-import { replaceFile } from "../../platform/atomic-write.ts";
-import type { StorePlan } from "./store-plan.ts";
+import { fingerprintOf, signerOf } from "../../trust/crypto/identity.ts";
+import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
+import type { Signer } from "../../trust/crypto/signatures.ts";
+import { headSigner, signHead } from "../../trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
 import { logSigner } from "../../trust/keys/log-signer.ts";
 import { randomSecret } from "../../trust/keys/sealed-file.ts";
@@ -45,9 +44,10 @@ import {
   sizeOf,
   sumsOf,
 } from "./log-rows.ts";
-import { type LinkListener, mustBeReadable, PostgresLink } from "./postgres-connections.ts";
+import { type LinkListener, mustBeReadable, PostgresConnections } from "./postgres-connections.ts";
 import { POSTGRES_DIALECT, SCHEMA_NAME } from "./postgres-schema.ts";
 import { SignedCheck } from "./signed-check.ts";
+import type { StorePlan } from "./store-plan.ts";
 
 /** Entries read per page when verifying the chains. */
 const PAGE = 2_000;
@@ -93,7 +93,7 @@ export interface PostgresTask {
  */
 export class PostgresLog implements ConflictLog {
   readonly node: string;
-  readonly #link: PostgresLink;
+  readonly #link: PostgresConnections;
   readonly #queries: LogQueries;
   readonly #anchorPath: string | undefined;
   readonly #anchor: ChainAnchor | undefined;
@@ -115,7 +115,7 @@ export class PostgresLog implements ConflictLog {
   ) {
     this.node = node;
     this.#shown = store.shown;
-    this.#link = new PostgresLink(store, node, listener);
+    this.#link = new PostgresConnections(store, node, listener);
     this.#queries = new LogQueries(POSTGRES_DIALECT, node);
     this.#anchorPath = dataDir && join(dataDir, ANCHOR_FILE);
     if (toRead) return;

@@ -1,17 +1,6 @@
 import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { ConflictRecord, EntryKind, InboxNote } from "../../coordination/conflict-entry.ts";
-import {
-  ChainCheck,
-  type ChainHead,
-  EMPTY_CHAIN,
-  extendChain,
-} from "../../coordination/log-chain.ts";
-import { fingerprintOf } from "../../trust/crypto/identity.ts";
-import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
-import type { Signer } from "../../trust/crypto/signatures.ts";
-import { headSigner, signHead } from "../../trust/crypto/signed-head.ts";
 import {
   type Append,
   type Conflict,
@@ -27,16 +16,32 @@ import {
   type Verification,
 } from "../../api/mesh/conflict-log.ts";
 import type { StoredAudit } from "../../api/mesh/store-api.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { ConflictRecord, EntryKind, InboxNote } from "../../coordination/conflict-entry.ts";
+import {
+  ChainCheck,
+  type ChainHead,
+  EMPTY_CHAIN,
+  extendChain,
+} from "../../coordination/log-chain.ts";
 import { syncFolder } from "../../platform/atomic-write.ts";
+import { systemClock } from "../../platform/clock.ts";
 import {
   openSqlite,
   type SqliteDatabase,
   type SqliteStatement,
   type SqliteValue,
 } from "../../platform/sqlite.ts";
+import { fingerprintOf } from "../../trust/crypto/identity.ts";
+import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
+import type { Signer } from "../../trust/crypto/signatures.ts";
+import { headSigner, signHead } from "../../trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
-import { logSigner, logSignerName, openLogSigner, sealForConflicts } from "../../trust/keys/log-signer.ts";
+import {
+  logSigner,
+  logSignerName,
+  openLogSigner,
+  sealForConflicts,
+} from "../../trust/keys/log-signer.ts";
 import { type Anchored, ChainAnchor, readAnchor, readUnsignedAnchor } from "./chain-anchor.ts";
 import { type LogDialect, LogQueries, type LogQuery, surplusOf } from "./log-queries.ts";
 import {

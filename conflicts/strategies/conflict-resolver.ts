@@ -2,6 +2,9 @@ import type { Priority } from "../../api/actor/context.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import type { Signal } from "../../api/actor/signal.ts";
+import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
+import type { DelegateOptions, DelegationResult } from "../../api/mesh/operation-api.ts";
+import type { Trace } from "../../api/mesh/trace-api.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
 import type { CapabilityTable } from "../../coordination/capability.ts";
 import type { ResolutionMethod } from "../../coordination/conflict.ts";
@@ -11,9 +14,6 @@ import type {
   ResolutionStep,
 } from "../../coordination/conflict-entry.ts";
 import { readValue } from "../../coordination/written-value.ts";
-import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
-import type { DelegateOptions, DelegationResult } from "../../api/mesh/operation-api.ts";
-import type { Trace } from "../../api/mesh/trace-api.ts";
 import type { Look, Request } from "../../runtime/dispatch/control-handler.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { strategyBranch } from "./strategy-branch.ts";
@@ -86,7 +86,7 @@ const STRATEGIES: Readonly<Record<ResolutionMethod, (at: Case) => Promise<Findin
 };
 
 /** Runs resolution strategies. What they cannot settle goes to human review. */
-export class Strategist {
+export class ConflictResolver {
   readonly #ports: StrategyPorts;
 
   constructor(ports: StrategyPorts) {

@@ -2,7 +2,11 @@
  * The A2A agent card of a mesh or a part of it. The public card gives the URL and the authentication scheme. Skills
  * (the agents' capabilities) and load figures require the token.
  */
-import { type CardImpedance, IMPEDANCE_URI, type Impedance } from "../../adapters/a2a/a2a-impedance.ts";
+import {
+  type CardImpedance,
+  IMPEDANCE_URI,
+  type Impedance,
+} from "../../adapters/a2a/a2a-impedance.ts";
 import type { AgentCard } from "../../adapters/a2a/a2a-sdk.ts";
 import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
 import { formatNumber } from "../terminal/format.ts";

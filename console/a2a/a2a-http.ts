@@ -13,7 +13,7 @@ import type { Tasks } from "../../api/mesh/task-api.ts";
 import type { Command } from "../command/command.ts";
 import { HttpError, SAFE_HEADERS, sendJson } from "../http/http-answer.ts";
 import { checkDepth, readBody } from "../http/http-arguments.ts";
-import type { Gate } from "../operator/authorizer.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller } from "../operator/role.ts";
 import { codeOf, sentenceOf } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";
@@ -34,7 +34,7 @@ type Look = ReturnType<Tasks["forecast"]>;
 /** What {@link A2aHttp} needs. */
 export interface A2aHttpOptions {
   readonly commands: readonly Command[];
-  readonly gate: Gate;
+  readonly gate: Authorizer;
   /** Milliseconds, monotonic. */
   readonly nowMs: () => number;
 }

@@ -3,10 +3,10 @@ import { type Message, ROLE, TASK_STATE } from "../../adapters/a2a/a2a-sdk.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../commands.ts";
-import { Gate } from "../operator/authorizer.ts";
+import { Authorizer } from "../operator/authorizer.ts";
 import { A2aTasks, MAX_LISTENERS, MAX_TASKS } from "./a2a-tasks.ts";
 
-const gate = new Gate();
+const gate = new Authorizer();
 const watch = { gate, caller: gate.tokenCaller("a2a", "127.0.0.1") };
 /** Agents that never end a task. */
 const mesh = Object.assign(Object.create(new FakeMesh().mesh), {

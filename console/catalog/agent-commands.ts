@@ -1,6 +1,7 @@
 /** Commands about agents: inspect, agents, restart, kill. */
-import { IMPEDANCE_CLASSES, type ImpedanceClass } from "../../coordination/impedance-class.ts";
+
 import type { AgentFilter, Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
+import { IMPEDANCE_CLASSES, type ImpedanceClass } from "../../coordination/impedance-class.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
 import { choice, flag, text, wholeNumber } from "../command/values.ts";

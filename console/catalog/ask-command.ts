@@ -17,7 +17,7 @@ import { text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 import { ADDRESS } from "./agent-commands.ts";
 
 /** Hex digests are shown by their prefix, which is enough to tell groups apart. */
@@ -153,7 +153,7 @@ function renderOutcome(outcome: AskGroups["groups"][number]["outcome"], paint: P
 /** Shortens a value to fit on one line. */
 function brief(value: unknown): string {
   const written = typeof value === "string" ? value : JSON.stringify(value);
-  const line = tame(written.replaceAll(/\s+/g, " "));
+  const line = escapeControls(written.replaceAll(/\s+/g, " "));
   if (DIGEST.test(line)) return `${line.slice(0, DIGEST_LETTERS)}...`;
   return line.length > VALUE_LETTERS ? `${line.slice(0, VALUE_LETTERS)}...` : line;
 }

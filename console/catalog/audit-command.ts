@@ -1,8 +1,8 @@
 /** `audit`: lists, shows and verifies the audit log. */
 
-import type { ChainHead } from "../../coordination/log-chain.ts";
 import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
 import type { AuditStore } from "../../api/mesh/store-api.ts";
+import type { ChainHead } from "../../coordination/log-chain.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { chainHead, choice, flag, text, wholeNumber } from "../command/values.ts";
 import { readLog } from "../control/offline-data.ts";
@@ -13,7 +13,7 @@ import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
-import { jsonText, tame } from "../terminal/text-width.ts";
+import { escapeControls, jsonText } from "../terminal/text-width.ts";
 import { gateOf } from "./operators-command.ts";
 
 const ACTIONS = ["list", "show", "verify"] as const;
@@ -210,7 +210,7 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
     cell(
       [entry.outcome, entry.repeated && `× ${entry.repeated}`, entry.why].filter(Boolean).join(" "),
     ),
-    ...(isShared ? [tame(entry.elsewhere ?? "–")] : []),
+    ...(isShared ? [escapeControls(entry.elsewhere ?? "–")] : []),
   ]);
   return table(isShared ? [...COLUMNS, NODE] : COLUMNS, rows, "nothing was done yet", paint);
 }
@@ -222,7 +222,7 @@ function argumentsOf({ args = {} }: NumberedEntry): string {
 }
 
 function cell(written: string): string {
-  const plain = tame(written.trim());
+  const plain = escapeControls(written.trim());
   return plain.length > MAX_CELL ? `${plain.slice(0, MAX_CELL - 1)}…` : plain;
 }
 

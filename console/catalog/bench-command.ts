@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type FaceCommand, faceCommand } from "../command/command.ts";
-import type { Face } from "../command/front-end.ts";
+import type { FrontEnd } from "../command/front-end.ts";
 import { ConsoleError, EXIT } from "../terminal/exit.ts";
 
 /** `bench [NAME…] [--json] [--smoke]`. */
@@ -21,7 +21,7 @@ export const benchCommand: FaceCommand = faceCommand({
   exitCode: (code) => code ?? EXIT.ok,
 });
 
-async function runBenches(face: Face, words: readonly string[]): Promise<number> {
+async function runBenches(face: FrontEnd, words: readonly string[]): Promise<number> {
   const script = benchScript();
   if (script === undefined) {
     throw new ConsoleError(

@@ -6,7 +6,7 @@ import { UsageError } from "../terminal/exit.ts";
 import { formatMoment, formatNumber } from "../terminal/format.ts";
 import { type Paint, paintState } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "trip", "reset"] as const;
 
@@ -95,7 +95,7 @@ function renderCircuits(circuits: readonly CircuitStatus[], paint: Paint): strin
     formatNumber(circuit.failures),
     formatNumber(circuit.openings),
     circuit.dueMs === undefined ? "–" : `${nextOf(circuit)} at ${formatMoment(circuit.dueMs)}`,
-    tame(circuit.reason ?? "–"),
+    escapeControls(circuit.reason ?? "–"),
   ]);
   return table(COLUMNS, rows, "all circuits are closed", paint);
 }

@@ -1,4 +1,13 @@
 /** `conflicts`: lists, shows and resolves the conflicts that agents reported, and verifies their log. */
+
+import type {
+  ConflictFilter,
+  ConflictHistory,
+  Conflicts,
+  RecordedConflict,
+  Verification,
+} from "../../api/mesh/conflict-api.ts";
+import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
 import {
   CONFLICT_TYPES,
   type ConflictPriority,
@@ -10,14 +19,6 @@ import {
   type Resolution,
 } from "../../coordination/conflict-entry.ts";
 import type { ChainHead } from "../../coordination/log-chain.ts";
-import type {
-  ConflictFilter,
-  ConflictHistory,
-  Conflicts,
-  RecordedConflict,
-  Verification,
-} from "../../api/mesh/conflict-api.ts";
-import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {
@@ -35,7 +36,7 @@ import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "resolve", "verify"] as const;
 /** Maximum of `--last`, ms. */
@@ -266,7 +267,7 @@ function renderVerification(found: Verification, paint: Paint): string {
   const { ok, entries, fault, head, signer, takenOver, chains, elapsedMs } = found;
   const size = `${formatNumber(entries)} entries`;
   if (!ok)
-    return `${paint.red("the log is NOT what was recorded")}: ${tame(fault ?? "")}; right up to there: ${size}`;
+    return `${paint.red("the log is NOT what was recorded")}: ${escapeControls(fault ?? "")}; right up to there: ${size}`;
   const lines = [
     `${paint.green("the log is what was recorded")}: ${size} in ${formatDuration(elapsedMs)}`,
   ];
@@ -275,7 +276,7 @@ function renderVerification(found: Verification, paint: Paint): string {
       `the first ${formatNumber(takenOver)} were written before logs were signed: as they were found then`,
     );
   for (const chain of chains ?? [{ ...head, signer, node: undefined }]) {
-    const whose = chain.node === undefined ? "" : `node ${tame(chain.node)}: `;
+    const whose = chain.node === undefined ? "" : `node ${escapeControls(chain.node)}: `;
     lines.push(`${whose}signed by ${chain.signer ?? "nobody"}, head ${chain.count}:${chain.hash}`);
   }
   return lines.join("\n");
@@ -285,12 +286,12 @@ function cells({ record, state, resolution }: RecordedConflict): string[] {
   return [
     record.conflictId,
     formatDay(record.atMs),
-    tame(record.type),
+    escapeControls(record.type),
     String(record.priority),
     state,
     record.agent,
     record.strategy.method,
-    tame(resolution?.outcome ?? "–"),
+    escapeControls(resolution?.outcome ?? "–"),
   ];
 }
 
@@ -299,32 +300,36 @@ function renderConflict(conflict: ConflictHistory, paint: Paint): string {
   const lines = [facts(pairsOf(record, state), paint)];
   for (const resolution of resolutions) lines.push("", renderResolution(resolution, paint));
   for (const { atMs, state: now, by, outcome } of quarantine)
-    lines.push("", `data ${now} by ${tame(by)} at ${formatMoment(atMs)}: ${tame(outcome)}`);
+    lines.push(
+      "",
+      `data ${now} by ${escapeControls(by)} at ${formatMoment(atMs)}: ${escapeControls(outcome)}`,
+    );
   return lines.join("\n");
 }
 
 function pairsOf(record: ConflictRecord, state: string): (readonly [string, string])[] {
   const { priority, dueMs, source, operationId, missing, contextHash } = record;
-  const shown = (value: unknown): string => (value === undefined ? "–" : tame(briefly(value)));
+  const shown = (value: unknown): string =>
+    value === undefined ? "–" : escapeControls(briefly(value));
   const pairs: (readonly [string, string])[] = [
     ["conflict", record.conflictId],
     ["state", state],
-    ["type", tame(record.type)],
+    ["type", escapeControls(record.type)],
     ["priority", String(priority)],
     ["at", new Date(record.atMs).toISOString()],
     ["due", dueMs === undefined ? "when convenient" : new Date(dueMs).toISOString()],
     ["agent", record.agent],
-    ["message", `${tame(record.messageId)} (${record.via})`],
+    ["message", `${escapeControls(record.messageId)} (${record.via})`],
     ["from", source ?? "outside"],
-    ["caused by", tame(record.causationId)],
+    ["caused by", escapeControls(record.causationId)],
     ["lamport", String(record.lamport)],
     ["expected", shown(record.expected)],
     ["received", shown(record.received)],
     ["strategy", `${record.strategy.method}\n${record.strategy.steps.join("\n")}`],
   ];
-  if (operationId !== undefined) pairs.push(["operation", tame(operationId)]);
+  if (operationId !== undefined) pairs.push(["operation", escapeControls(operationId)]);
   if (contextHash !== undefined) pairs.push(["context", shown(contextHash)]);
-  if (missing !== undefined) pairs.push(["missing", tame(missing)]);
+  if (missing !== undefined) pairs.push(["missing", escapeControls(missing)]);
   return pairs;
 }
 
@@ -332,9 +337,9 @@ function renderResolution(resolution: Resolution, paint: Paint): string {
   const { state, method, by, outcome, atMs, steps } = resolution;
   const colour = state === "resolved" ? paint.green : paint.yellow;
   const lines = [
-    `${colour(state)} by ${tame(by)} at ${formatMoment(atMs)}, ${method}: ${tame(outcome)}`,
+    `${colour(state)} by ${escapeControls(by)} at ${formatMoment(atMs)}, ${method}: ${escapeControls(outcome)}`,
   ];
-  if ("value" in resolution) lines.push(`  value: ${tame(briefly(resolution.value))}`);
-  for (const { step, found } of steps) lines.push(`  ${step}: ${tame(found)}`);
+  if ("value" in resolution) lines.push(`  value: ${escapeControls(briefly(resolution.value))}`);
+  for (const { step, found } of steps) lines.push(`  ${step}: ${escapeControls(found)}`);
   return lines.join("\n");
 }

@@ -1,7 +1,7 @@
 /** `dead-letters`: lists, counts and replays undeliverable messages. */
 
-import type { DeadLetter, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
+import type { DeadLetter, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text, wholeNumber } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
@@ -9,7 +9,7 @@ import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "summary", "replay"] as const;
 
@@ -133,7 +133,7 @@ function letterCells(letter: DeadLetter): string[] {
     letter.target,
     letter.sender ?? "outside",
     String(letter.priority),
-    letter.message === undefined ? "–" : tame(briefly(letter.message)),
+    letter.message === undefined ? "–" : escapeControls(briefly(letter.message)),
   ];
 }
 

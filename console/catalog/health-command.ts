@@ -4,7 +4,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { type HealthReport, healthOf } from "../reports/health.ts";
 import { renderLines } from "../terminal/check-line.ts";
 import type { Paint } from "../terminal/style.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 /** Maximum items in the to-do list. The check lines show all of them. */
 const MOST_TODO = 5;
@@ -34,6 +34,6 @@ function renderHealth({ verdict, lines, todo }: HealthReport, paint: Paint): str
   return [
     page,
     `${word}: ${needs} ${when}. In this order:`,
-    ...todo.slice(0, MOST_TODO).map((command, at) => `  ${at + 1}. ${tame(command)}`),
+    ...todo.slice(0, MOST_TODO).map((command, at) => `  ${at + 1}. ${escapeControls(command)}`),
   ].join("\n");
 }

@@ -5,7 +5,7 @@ import { wholeNumber } from "../command/values.ts";
 import { readLog } from "../control/offline-data.ts";
 import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import { type Column, table } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const MOST = 10_000;
 const DEFAULT = 50;
@@ -57,7 +57,7 @@ export const historyCommand: MeshCommand = meshCommand({
 function cells(one: RecordedOperation): string[] {
   return [
     formatMoment(one.endedMs),
-    tame(one.operationId),
+    escapeControls(one.operationId),
     one.verb,
     one.strategy,
     formatDuration(one.endedMs - one.createdMs),
@@ -65,6 +65,6 @@ function cells(one: RecordedOperation): string[] {
     formatNumber(one.selected),
     formatNumber(one.skipped),
     one.end,
-    tame(one.elsewhere ?? "–"),
+    escapeControls(one.elsewhere ?? "–"),
   ];
 }

@@ -6,7 +6,7 @@ import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatMoment } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
-import { tame, tameLines } from "../terminal/text-width.ts";
+import { escapeControls, tameLines } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "approve", "deny", "comment"] as const;
 
@@ -99,29 +99,31 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
   if ("items" in outcome) {
     const rows = outcome.items.map((item) => [
       item.itemId,
-      tame(item.kind),
+      escapeControls(item.kind),
       item.state,
       formatDay(item.openedMs),
       deadlineOf(item),
-      tame(item.text),
+      escapeControls(item.text),
     ]);
     return table(COLUMNS, rows, "nobody is waited for", paint);
   }
   const { item } = outcome;
   const pairs: (readonly [string, string])[] = [
     ["item", item.itemId],
-    ["kind", tame(item.kind)],
+    ["kind", escapeControls(item.kind)],
     [
       "state",
-      item.decidedBy === undefined ? item.state : `${item.state} by ${tame(item.decidedBy)}`,
+      item.decidedBy === undefined
+        ? item.state
+        : `${item.state} by ${escapeControls(item.decidedBy)}`,
     ],
     ["since", formatDay(item.openedMs)],
     ["deadline", deadlineOf(item)],
     ["text", tameLines(item.text, "")],
-    ["about", tame(briefly(item.about))],
+    ["about", escapeControls(briefly(item.about))],
   ];
   for (const { atMs, by, text: said } of item.comments)
-    pairs.push(["comment", `${formatMoment(atMs)} ${tame(by)}: ${tameLines(said)}`]);
+    pairs.push(["comment", `${formatMoment(atMs)} ${escapeControls(by)}: ${tameLines(said)}`]);
   return facts(pairs, paint);
 }
 

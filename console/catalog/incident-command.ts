@@ -6,7 +6,7 @@ import { writtenCommand } from "../command/written-command.ts";
 import { type Finding, type Proposal, walkRunbook } from "../reports/incident-runbook.ts";
 import { sentenceOf, UsageError } from "../terminal/exit.ts";
 import { type Paint, paintState } from "../terminal/style.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 /** A command that the runbook recommends, and its outcome. */
 export interface IncidentCommand {
@@ -131,9 +131,9 @@ function shownCommand(
 function renderIncident({ steps, resolved, target }: IncidentReport, paint: Paint): string {
   const lines = steps.flatMap(({ step, state, found, commands, decide }) => [
     `${paint.bold(step)}  ${paintState(state, paint)}`,
-    ...found.map((fact) => `  ${tame(fact)}`),
+    ...found.map((fact) => `  ${escapeControls(fact)}`),
     ...commands.flatMap((command) => commandLines(command, paint)),
-    ...decide.map((question) => `  ${paint.yellow("decide")} ${tame(question)}`),
+    ...decide.map((question) => `  ${paint.yellow("decide")} ${escapeControls(question)}`),
   ]);
   const wanted = steps.some(({ commands }) => commands.some(({ state }) => state === "wanted"));
   if (wanted) lines.push(`To do what is wanted: incident ${target} --yes`);
@@ -157,5 +157,5 @@ function commandLines({ typed, why, state, error }: IncidentCommand, paint: Pain
         ? paint.red(word)
         : paint.yellow(word);
   const line = `  ${painted} ${paint.cyan(typed)}  (${why})`;
-  return error === undefined ? [line] : [line, `    ${tame(error)}`];
+  return error === undefined ? [line] : [line, `    ${escapeControls(error)}`];
 }

@@ -8,7 +8,7 @@ import { choice, duration, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
-import { tame, tameLines } from "../terminal/text-width.ts";
+import { escapeControls, tameLines } from "../terminal/text-width.ts";
 
 const LEVELS: readonly LogEntryLevel[] = ["debug", "info", "warn", "error"];
 const DEFAULT_LIMIT = 50;
@@ -96,6 +96,8 @@ function renderEntry({ timeMs, level, thread, message, fields }: LogEntry, paint
     level
   ];
   const head = `${new Date(timeMs).toISOString()} ${colour(level.toUpperCase().padEnd(5))}`;
-  const line = `${head} ${tame(`${thread}: ${message}`)}`;
-  return [facts === "{}" ? line : `${line} ${paint.dim(tame(facts))}`, ...stacks].join("\n");
+  const line = `${head} ${escapeControls(`${thread}: ${message}`)}`;
+  return [facts === "{}" ? line : `${line} ${paint.dim(escapeControls(facts))}`, ...stacks].join(
+    "\n",
+  );
 }

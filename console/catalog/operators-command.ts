@@ -7,8 +7,8 @@ import {
   meshCommand,
 } from "../command/command.ts";
 import { choice, flag, hours, text, words } from "../command/values.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import { clientAddress } from "../operator/client-address.ts";
-import type { Gate } from "../operator/authorizer.ts";
 import { INVITED_MS } from "../operator/logins.ts";
 import type { Limits } from "../operator/operators.ts";
 import { ROLES, type Role } from "../operator/role.ts";
@@ -55,7 +55,7 @@ interface Outcome {
 }
 
 /** The session's gate. Throws ConsoleError if the mesh has none. */
-export function gateOf({ watch }: MeshSession, command: string): Gate {
+export function gateOf({ watch }: MeshSession, command: string): Authorizer {
   if (watch !== undefined) return watch.gate;
   throw new ConsoleError(
     "CONSOLE_NO_GATE",
@@ -187,7 +187,7 @@ function nobody(name: string): ConsoleError {
   return new ConsoleError("MESH_NO_OPERATOR", sentence);
 }
 
-function outcomeOf(gate: Gate, action: Action, dryRun = false): Outcome {
+function outcomeOf(gate: Authorizer, action: Action, dryRun = false): Outcome {
   const { operators, breakGlass } = gate.logins;
   const listed = operators.list.map(({ name, role, authenticators, limits = {} }) => ({
     name,

@@ -11,7 +11,7 @@ import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatBytes, formatMoment } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "release", "discard"] as const;
 const RECEIVERS = ["agent", "caller"] as const;
@@ -136,7 +136,7 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
       ["since", formatMoment(atMs)],
       ["size", formatBytes(bytes)],
       ["agent", agent],
-      ["message", tame(messageId)],
+      ["message", escapeControls(messageId)],
       ["value", whole(value)],
     ];
     return facts(pairs, paint);
@@ -159,5 +159,5 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
 
 /** Never truncated, because released data has no other copy. */
 function whole(value: unknown): string {
-  return tame(JSON.stringify(value) ?? "nothing");
+  return escapeControls(JSON.stringify(value) ?? "nothing");
 }

@@ -5,7 +5,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { duration, text } from "../command/values.ts";
 import { formatCount } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -53,9 +53,9 @@ function moduleOf(written: string): string {
 
 /** Renders a module's reload result in one line. */
 export function renderReload({ module, outcome, agents, why }: ReloadResult, paint: Paint): string {
-  const name = tame(decodeURIComponent(module.split("/").at(-1) ?? module));
+  const name = escapeControls(decodeURIComponent(module.split("/").at(-1) ?? module));
   const count = formatCount(agents, "agent");
   if (outcome === "reloaded") return `${name} ${paint.green("reloaded")}: ${count} changed over`;
   const back = outcome === "refused" ? "nothing was changed" : `${count} changed back`;
-  return `${name} ${paint.red(outcome)}, ${back}: ${tame(why ?? "")}`;
+  return `${name} ${paint.red(outcome)}, ${back}: ${escapeControls(why ?? "")}`;
 }

@@ -6,7 +6,7 @@ import { UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "avoid", "allow"] as const;
 
@@ -138,7 +138,7 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
       target,
       capability ?? "any",
       formatMoment(sinceMs),
-      tame(reason ?? "–"),
+      escapeControls(reason ?? "–"),
     ]);
     return table(COLUMNS, rows, "nothing is avoided", paint);
   }

@@ -1,6 +1,6 @@
 /** `say`: shows the command for a natural-language sentence, without running it. */
 import { type FaceCommand, faceCommand } from "../command/command.ts";
-import { type Face, say } from "../command/front-end.ts";
+import { type FrontEnd, say } from "../command/front-end.ts";
 import { text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import {
@@ -57,7 +57,7 @@ export const sayCommand: FaceCommand = faceCommand({
 
 /** Asks the model. If that fails, prints the error and leaves the grammar's result in place. */
 async function ask(
-  face: Face,
+  face: FrontEnd,
   model: LanguageModel,
   words: string,
 ): Promise<Understanding | undefined> {

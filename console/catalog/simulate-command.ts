@@ -5,7 +5,7 @@ import { FAULT_PROFILES } from "../../simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../simulator/shape.ts";
 import type { SimulationOutcome } from "../../simulator/simulation.ts";
 import { type FaceCommand, faceCommand } from "../command/command.ts";
-import type { Face } from "../command/front-end.ts";
+import type { FrontEnd } from "../command/front-end.ts";
 import { choice, duration, seedRange, wholeNumber } from "../command/values.ts";
 import { SimulationProgress } from "../reports/simulation-progress.ts";
 import { EXIT, UsageError } from "../terminal/exit.ts";
@@ -156,7 +156,7 @@ interface Given {
   readonly jobs: number | undefined;
 }
 
-async function start(face: Face, given: Given): Promise<Outcome> {
+async function start(face: FrontEnd, given: Given): Promise<Outcome> {
   const { seeds, scale } = given;
   const hoursMs = given.hours === undefined ? undefined : given.hours * HOUR_MS;
   const usualMs = seeds !== undefined ? SWEEP_MS : scale !== undefined ? SCALE_MS : HOUR_MS;

@@ -1,7 +1,7 @@
 /** Runs one simulation for many seeds, in this process or split across child processes. */
 import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
-import type { Face } from "../command/front-end.ts";
+import type { FrontEnd } from "../command/front-end.ts";
 import { programScript } from "../command/program.ts";
 import type { SimulationProgress } from "../reports/simulation-progress.ts";
 import { ConsoleError } from "../terminal/exit.ts";
@@ -27,11 +27,11 @@ export interface Sweep {
 type RunOne = (request: SimulationRequest, seed: number) => Promise<RunDocument>;
 
 /** Number of seeds per child process. */
-const SEEDS_A_PROCESS = 50;
+const SEEDS_PER_PROCESS = 50;
 
 /** Runs the seeds in order until one fails, in several processes if there are cores for them. */
 export async function sweep(
-  face: Face,
+  face: FrontEnd,
   request: SimulationRequest,
   seeds: SeedRange,
   jobs: number | undefined,
@@ -39,7 +39,7 @@ export async function sweep(
   runOne: RunOne,
 ): Promise<Sweep> {
   const count = seeds.to - seeds.from + 1;
-  const processes = Math.min(jobs ?? availableParallelism(), Math.ceil(count / SEEDS_A_PROCESS));
+  const processes = Math.min(jobs ?? availableParallelism(), Math.ceil(count / SEEDS_PER_PROCESS));
   const script = processes > 1 ? programScript() : undefined;
   return script === undefined
     ? runHere(request, seeds, progress, runOne)
@@ -66,7 +66,7 @@ async function runHere(
 
 /** Hands out seeds in order, so that all seeds below the smallest failing one have run by the time it is reported. */
 async function runShared(
-  face: Face,
+  face: FrontEnd,
   request: SimulationRequest,
   seeds: SeedRange,
   processes: number,
@@ -80,7 +80,7 @@ async function runShared(
   const serve = async (): Promise<void> => {
     while (next <= seeds.to && failed.length === 0) {
       const from = next;
-      const to = Math.min(seeds.to, from + SEEDS_A_PROCESS - 1);
+      const to = Math.min(seeds.to, from + SEEDS_PER_PROCESS - 1);
       next = to + 1;
       const part = await runElsewhere(face, request, { from, to }, script);
       run += part.run;
@@ -96,7 +96,7 @@ async function runShared(
 
 /** Runs a range of seeds in a child process, with the same command. */
 function runElsewhere(
-  face: Face,
+  face: FrontEnd,
   { agents, forMs, faults, workers }: SimulationRequest,
   { from, to }: SeedRange,
   script: string,

@@ -8,7 +8,7 @@ import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "lift"] as const;
 
@@ -111,7 +111,7 @@ export const threatsCommand: MeshCommand = meshCommand({
 function threatOf(threats: Threats, id: string): Threat {
   const threat = threats.show(id);
   if (threat === undefined)
-    throw new ConsoleError("MESH_NO_THREAT", `no threat has the id ${tame(id)}`);
+    throw new ConsoleError("MESH_NO_THREAT", `no threat has the id ${escapeControls(id)}`);
   return threat;
 }
 
@@ -152,9 +152,9 @@ function renderList(
     id,
     stateOf(state, paint),
     kind,
-    tame(subject),
+    escapeControls(subject),
     formatMoment(detectedMs),
-    tame(responses.at(-1) ?? "–"),
+    escapeControls(responses.at(-1) ?? "–"),
   ]);
   return [table(COLUMNS, rows, "no threat was found", paint), ...inForce(status, paint)].join("\n");
 }
@@ -164,7 +164,7 @@ function inForce({ weightsLocked, held, suspended }: ThreatStatus, paint: Paint)
   const lines: string[] = [];
   if (weightsLocked) lines.push("impedance weights are locked");
   if (held) lines.push("the mesh stays frozen until the threat is lifted");
-  if (suspended.length > 0) lines.push(`suspended: ${suspended.map(tame).join(", ")}`);
+  if (suspended.length > 0) lines.push(`suspended: ${suspended.map(escapeControls).join(", ")}`);
   return lines.map((line) => paint.red(line));
 }
 
@@ -184,18 +184,25 @@ function renderThreat(
     ["threat", id],
     ["state", stateOf(state, paint)],
     ["kind", kind],
-    ["from", tame(subject)],
+    ["from", escapeControls(subject)],
     ...(rule === undefined ? [] : [["rule", rule] as const]),
     ["found", formatMoment(detectedMs)],
     ["answered", answered],
-    ...evidence.map((line, place) => [place === 0 ? "evidence" : "", tame(line)] as const),
-    ...responses.map((line, place) => [place === 0 ? "done" : "", tame(line)] as const),
+    ...evidence.map(
+      (line, place) => [place === 0 ? "evidence" : "", escapeControls(line)] as const,
+    ),
+    ...responses.map((line, place) => [place === 0 ? "done" : "", escapeControls(line)] as const),
     ...(liftedMs === undefined ? [] : [["ended", formatMoment(liftedMs)] as const]),
-    ...(liftedBy === undefined ? [] : [["by", tame(liftedBy)] as const]),
-    ...(reason === undefined ? [] : [["reason", tame(reason)] as const]),
+    ...(liftedBy === undefined ? [] : [["by", escapeControls(liftedBy)] as const]),
+    ...(reason === undefined ? [] : [["reason", escapeControls(reason)] as const]),
     ...(signedBy === undefined
       ? []
-      : [["signed", `by ${tame(signedBy)}: lift it at the console within 15 min`] as const]),
+      : [
+          [
+            "signed",
+            `by ${escapeControls(signedBy)}: lift it at the console within 15 min`,
+          ] as const,
+        ]),
   ];
   return facts(pairs, paint);
 }

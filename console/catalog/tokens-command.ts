@@ -1,5 +1,5 @@
 /** `tokens`: issues, narrows and shows short-lived capability tokens for calling guarded actions. */
-import type { TokenWish } from "../../api/actor/context.ts";
+import type { TokenRequest } from "../../api/actor/context.ts";
 import type { ReadToken, Trust } from "../../api/mesh/trust-api.ts";
 import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../trust/crypto/capability-token.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -8,7 +8,7 @@ import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["grant", "narrow", "show"] as const;
 
@@ -92,7 +92,7 @@ export const tokensCommand: MeshCommand = meshCommand({
     if (trust === undefined)
       throw new ConsoleError("MESH_TOKEN", "tokens: expected a mesh with trust: all, got off");
     if (action === "show") return outcomeOf(trust, Buffer.from(subject, "base64url"));
-    const wish: TokenWish = {
+    const wish: TokenRequest = {
       to: action === "grant" ? subject : to,
       capabilities,
       ...(audience !== undefined && { audience }),
@@ -112,12 +112,12 @@ function outcomeOf(trust: Trust, token: Uint8Array): Outcome {
 function renderToken(written: string, token: ReadToken, paint: Paint): string {
   const { fault, holder, capabilities, audience, notBeforeMs, notAfterMs, from } = token;
   const pairs: (readonly [string, string])[] = [
-    ["holds", fault === undefined ? paint.green("yes") : paint.red(`no: ${tame(fault)}`)],
+    ["holds", fault === undefined ? paint.green("yes") : paint.red(`no: ${escapeControls(fault)}`)],
   ];
   if (holder !== undefined)
     pairs.push(
       ["holder", holder],
-      ["may ask for", capabilities.map(tame).join(", ")],
+      ["may ask for", capabilities.map(escapeControls).join(", ")],
       ["of", audience],
       ["from", formatMoment(notBeforeMs)],
       ["until", formatMoment(notAfterMs)],

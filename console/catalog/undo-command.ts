@@ -1,8 +1,8 @@
 /** `undo`: reverts the last change. */
 import type { OperationsMet } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { lastDeeds, remember, takeLastDeeds } from "../command/undo-entries.ts";
 import { meshCommandNamed } from "../command/line.ts";
+import { lastUndoEntries, remember, takeLastUndoEntries } from "../command/undo-entries.ts";
 import { flag } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { formatCount } from "../terminal/format.ts";
@@ -40,7 +40,7 @@ export const undoCommand: MeshCommand = meshCommand({
   changes: ({ dryRun }) => dryRun !== true,
   asksFirst: true,
   run: async ({ mesh, commands, perform }, { dryRun = false }): Promise<Undone> => {
-    const deeds = dryRun ? lastDeeds(mesh) : await takeLastDeeds(mesh);
+    const deeds = dryRun ? lastUndoEntries(mesh) : await takeLastUndoEntries(mesh);
     const ways = deeds.flatMap((deed) => (deed.inverse == null ? [] : [{ deed, ...deed.inverse }]));
     const by: Undone["by"][number][] = [];
     try {

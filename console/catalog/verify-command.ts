@@ -4,14 +4,14 @@ import { resolve } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { createTopology } from "../../coordination/topology.ts";
-import { readIdentities } from "../../trust/keys/identity-file.ts";
-import { hasKeys, keyPaths, readKeys } from "../../trust/keys/key-files.ts";
-import { readRevokedFile } from "../../trust/keys/revoked-file.ts";
 import { type Certificate, readCertificate } from "../../trust/crypto/certificate.ts";
 import { type Evidence, type Proven, verifyEvidence } from "../../trust/crypto/evidence.ts";
 import { fingerprintOf } from "../../trust/crypto/identity.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { RevocationList } from "../../trust/crypto/revocation.ts";
+import { readIdentities } from "../../trust/keys/identity-file.ts";
+import { hasKeys, keyPaths, readKeys } from "../../trust/keys/key-files.ts";
+import { readRevokedFile } from "../../trust/keys/revoked-file.ts";
 import {
   type FaceCommand,
   faceCommand,

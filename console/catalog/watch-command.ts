@@ -1,8 +1,8 @@
 /** `watch`: repeats a read-only command until the user quits. */
 import { emitKeypressEvents } from "node:readline";
 import { type Command, changesWith, type MeshCommand, meshCommand } from "../command/command.ts";
-import { type Face, paintOf, print, printJson } from "../command/front-end.ts";
-import type { MeshLine } from "../command/line.ts";
+import { type FrontEnd, paintOf, print, printJson } from "../command/front-end.ts";
+import type { MeshConnection } from "../command/line.ts";
 import { readLineOf } from "../command/typed-line.ts";
 import { duration, text, wholeNumber } from "../command/values.ts";
 import { Deferred } from "../terminal/deferred.ts";
@@ -79,7 +79,11 @@ function lookingCommand(commands: readonly Command[], line: string): Looking {
   return { command, args: invocation.args };
 }
 
-async function showWatch(face: Face, line: MeshLine, args: WatchArguments): Promise<number> {
+async function showWatch(
+  face: FrontEnd,
+  line: MeshConnection,
+  args: WatchArguments,
+): Promise<number> {
   const looking = lookingCommand(face.commands, args.line);
   const isScreen = face.stdout.isTTY === true && face.stdin.isTTY === true && !face.json;
   const screen = isScreen ? new Screen(face, args) : undefined;
@@ -122,7 +126,7 @@ async function showWatch(face: Face, line: MeshLine, args: WatchArguments): Prom
 
 /** Draws in the alternate screen buffer. Each frame overwrites the last in one write to avoid flicker. */
 class Screen {
-  readonly #face: Face;
+  readonly #face: FrontEnd;
   readonly #title: string;
   #end: () => void = () => {};
   readonly #onKey = (_: unknown, key: Key | undefined): void => {
@@ -132,7 +136,7 @@ class Screen {
   // Restores the terminal even if something else exits the process.
   readonly #giveBack = (): unknown => this.#face.stdout.write(LEAVE_SCREEN);
 
-  constructor(face: Face, { line, every = STANDARD_MS }: WatchArguments) {
+  constructor(face: FrontEnd, { line, every = STANDARD_MS }: WatchArguments) {
     this.#face = face;
     this.#title = `every ${formatDuration(every)}: ${line} · q quit`;
   }

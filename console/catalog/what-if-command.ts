@@ -2,8 +2,8 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { FAULT_PROFILES } from "../../simulator/faults.ts";
 import { takePicture } from "../../simulator/live-picture.ts";
-import type { Loss } from "../../simulator/what-if.ts";
 import type { Violation } from "../../simulator/oracle.ts";
+import type { Loss } from "../../simulator/what-if.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import { readLineOf } from "../command/typed-line.ts";
 import { choice, duration, text, wholeNumber } from "../command/values.ts";
@@ -14,7 +14,7 @@ import { formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 import { kpiTable, missedTargets } from "./kpis-command.ts";
-import { runRehearsal } from "./what-if-run.ts";
+import { runWhatIf } from "./what-if-run.ts";
 
 const HOUR_MS = 3_600_000;
 const EVERY_MS = 60_000;
@@ -153,7 +153,7 @@ async function tried(
   request: WhatIfRequest,
 ): Promise<WhatIfDocument> {
   const picture = await readPicture(() => takePicture(mesh, () => turn()));
-  const { last, outcome } = await runRehearsal({ ...request, picture }, signal, tell);
+  const { last, outcome } = await runWhatIf({ ...request, picture }, signal, tell);
   const { hourly, daily, operations: _, ...indicators } = outcome.kpis;
   const { loss } = request;
   return {

@@ -8,25 +8,25 @@ import { constants, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
 import { sourceLoader } from "../../platform/source-loader.ts";
 import type { LivePicture } from "../../simulator/live-picture.ts";
-import type { RehearsalOutcome } from "../../simulator/what-if.ts";
+import type { WhatIfOutcome } from "../../simulator/what-if.ts";
 import type { OperationDocument } from "../reports/operation-report.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import type { WhatIfRequest } from "./what-if-command.ts";
 
 /** The input of the child process. */
-export interface RehearsalTask extends WhatIfRequest {
+export interface WhatIfTask extends WhatIfRequest {
   readonly picture: LivePicture;
 }
 
 /** The final result: the data of the command's last run, and the outcome of the whole simulation. */
 export interface Rehearsed {
   readonly last: OperationDocument;
-  readonly outcome: RehearsalOutcome;
+  readonly outcome: WhatIfOutcome;
 }
 
 /** An output line of the child process. */
-export type RehearsalLine =
+export type WhatIfLine =
   | { readonly progress: string }
   | { readonly data: Rehearsed }
   | { readonly error: { readonly code: string; readonly message: string } };
@@ -41,8 +41,8 @@ const MAX_TALK = 4000;
 let underWay = false;
 
 /** Runs a simulation. Rejects with CONSOLE_REHEARSAL if one is already running, or it times out or fails. */
-export async function runRehearsal(
-  task: RehearsalTask,
+export async function runWhatIf(
+  task: WhatIfTask,
   signal: AbortSignal,
   tell: ((progress: string) => void) | undefined,
 ): Promise<Rehearsed> {
@@ -58,7 +58,7 @@ export async function runRehearsal(
 }
 
 function rehearsed(
-  task: RehearsalTask,
+  task: WhatIfTask,
   signal: AbortSignal,
   tell: ((progress: string) => void) | undefined,
 ): Promise<Rehearsed> {
@@ -84,7 +84,7 @@ function rehearsed(
     const lines = new LineReader(
       MAX_LINE_BYTES,
       (line) => {
-        const said = JSON.parse(line) as RehearsalLine;
+        const said = JSON.parse(line) as WhatIfLine;
         if ("progress" in said) tell?.(said.progress);
         else if ("data" in said) resolve(said.data);
         else reject(new ConsoleError(said.error.code, said.error.message));

@@ -5,7 +5,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { words } from "../command/values.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Paint, paintState } from "../terminal/style.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 
 /** Maximum agents per command. */
 const MOST = 20;
@@ -85,16 +85,17 @@ function renderWhy(why: Why, paint: Paint): string {
   else {
     const how = current.suspended ? "awaiting something, its thread free for others" : "running";
     lines.push(
-      `- Task: ${current.message === undefined ? "not to be had" : tame(current.message)}`,
+      `- Task: ${current.message === undefined ? "not to be had" : escapeControls(current.message)}`,
     );
-    if (current.waitsFor !== undefined) lines.push(`- Waiting on: ${tame(current.waitsFor)}`);
+    if (current.waitsFor !== undefined)
+      lines.push(`- Waiting on: ${escapeControls(current.waitsFor)}`);
     if (current.waitsOn.length > 0) lines.push(`- Waits on: ${current.waitsOn.join(" → ")}`);
     lines.push(`- Duration: ${formatDuration(current.sinceMs)} (${how})`);
   }
   if (waitedFor !== undefined)
-    lines.push(`- Its last message ran out of time, waiting on: ${tame(waitedFor)}`);
+    lines.push(`- Its last message ran out of time, waiting on: ${escapeControls(waitedFor)}`);
   if (queue.depth > 0) {
-    const head = queue.head === undefined ? "" : `, next: ${tame(queue.head)}`;
+    const head = queue.head === undefined ? "" : `, next: ${escapeControls(queue.head)}`;
     lines.push(`- Queue: ${formatCount(queue.depth, "message")}${head}`);
   }
   if (!why.workerAnswers) {
@@ -103,7 +104,7 @@ function renderWhy(why: Why, paint: Paint): string {
         ? ""
         : ` by ${paint.red(blockedBy.address)} for ${formatDuration(blockedBy.sinceMs)}`;
     lines.push(`- ${why.worker} does not answer: ${paint.red(`blocked${by}`)}`);
-    for (const call of why.stack ?? []) lines.push(`    ${tame(call)}`);
+    for (const call of why.stack ?? []) lines.push(`    ${escapeControls(call)}`);
   }
   return lines.join("\n");
 }

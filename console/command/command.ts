@@ -10,7 +10,7 @@
  * plus step-up authentication to destroy. operator/gate.ts enforces this for every front end.
  */
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Gate } from "../operator/authorizer.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Paint } from "../terminal/style.ts";
@@ -21,8 +21,8 @@ import {
   renderBlastRadius,
   whomOf,
 } from "./blast-radius.ts";
-import type { Face } from "./front-end.ts";
-import type { MeshLine } from "./line.ts";
+import type { FrontEnd } from "./front-end.ts";
+import type { MeshConnection } from "./line.ts";
 import type { FileUse } from "./named-file.ts";
 import { flag, schemaOf, type ValueType } from "./values.ts";
 
@@ -85,7 +85,7 @@ export interface MeshSession {
 
 /** The caller of a command, and the gate that authorizes it. */
 export interface CommandWatch {
-  readonly gate: Gate;
+  readonly gate: Authorizer;
   readonly caller: Caller;
   /** True for repeated polling by a screen, as opposed to a user's request. */
   readonly isWatch?: boolean;
@@ -163,7 +163,7 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
    */
   readonly changed?: false | ((data: Data) => boolean);
   /** Takes over the terminal instead of printing once. With `--json` it prints the documents itself. */
-  readonly show?: (face: Face, line: MeshLine, args: Arguments<P>) => Promise<number>;
+  readonly show?: (face: FrontEnd, line: MeshConnection, args: Arguments<P>) => Promise<number>;
 }
 
 /** What {@link faceCommand} takes. */
@@ -174,7 +174,11 @@ export interface FaceCommandSpec<P extends Parameters, Data> extends CommandWord
   readonly inRepl?: boolean;
   /** Whether it writes anything with these arguments. If so, a natural-language request needs confirmation. */
   readonly changes?: (args: Arguments<P>) => boolean;
-  readonly run: (face: Face, args: Arguments<P>, words: readonly string[]) => Data | Promise<Data>;
+  readonly run: (
+    face: FrontEnd,
+    args: Arguments<P>,
+    words: readonly string[],
+  ) => Data | Promise<Data>;
   readonly render: (data: Data, paint: Paint) => string;
   /** What `--json` prints. Default: the data itself. Returning undefined prints nothing. */
   readonly toJson?: (data: Data) => unknown;
@@ -203,9 +207,13 @@ export interface MeshCommand extends CommandWords<Parameters> {
   render(data: unknown, paint: Paint): string;
   failed(data: unknown): boolean;
   /** Whether it may add an entry to the undo history. {@link changed} tells whether it did. */
-  leavesDeed(args: Record<string, unknown>): boolean;
+  isUndoable(args: Record<string, unknown>): boolean;
   changed(data: unknown): boolean;
-  readonly show?: (face: Face, line: MeshLine, args: Record<string, unknown>) => Promise<number>;
+  readonly show?: (
+    face: FrontEnd,
+    line: MeshConnection,
+    args: Record<string, unknown>,
+  ) => Promise<number>;
 }
 
 /** A command that runs in the user's process. */
@@ -214,7 +222,7 @@ export interface FaceCommand extends CommandWords<Parameters> {
   readonly raw: boolean;
   readonly inRepl: boolean;
   changesWith(args: Record<string, unknown>): boolean;
-  run(face: Face, args: Record<string, unknown>, words: readonly string[]): Promise<unknown>;
+  run(face: FrontEnd, args: Record<string, unknown>, words: readonly string[]): Promise<unknown>;
   render(data: unknown, paint: Paint): string;
   toJson(data: unknown): unknown;
   exitCode(data: unknown): number;
@@ -272,11 +280,11 @@ export function meshCommand<const P extends Parameters, Data>(
         ? renderBlastRadius(data, paint)
         : spec.render(data as Data, paint),
     failed,
-    leavesDeed: (args: Record<string, unknown>) => changed !== false && changesNow(args),
+    isUndoable: (args: Record<string, unknown>) => changed !== false && changesNow(args),
     changed: (data: unknown) =>
       changed === undefined ? !failed(data) : changed !== false && changed(data as Data),
     ...(show && {
-      show: (face: Face, line: MeshLine, args: Record<string, unknown>) =>
+      show: (face: FrontEnd, line: MeshConnection, args: Record<string, unknown>) =>
         show(face, line, args as Arguments<P>),
     }),
   }) as unknown as MeshCommand;
@@ -310,7 +318,7 @@ export function faceCommand<const P extends Parameters, Data>(
     raw: spec.raw ?? false,
     inRepl: spec.inRepl ?? false,
     changesWith: (args: Record<string, unknown>) => spec.changes?.(args as Arguments<P>) ?? false,
-    run: async (face: Face, args: Record<string, unknown>, words: readonly string[]) =>
+    run: async (face: FrontEnd, args: Record<string, unknown>, words: readonly string[]) =>
       spec.run(face, args as Arguments<P>, words),
     render: (data: unknown, paint: Paint) => spec.render(data as Data, paint),
     toJson: (data: unknown) => (spec.toJson === undefined ? data : spec.toJson(data as Data)),

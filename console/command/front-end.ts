@@ -1,13 +1,13 @@
 /** The front end's environment: streams, variables, signals and the command table. */
 import type { EventEmitter } from "node:events";
 import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { type Paint, paintFor } from "../terminal/style.ts";
 import type { Input, Output } from "../terminal/streams.ts";
+import { type Paint, paintFor } from "../terminal/style.ts";
 import { jsonText, tamePage } from "../terminal/text-width.ts";
 import type { Command } from "./command.ts";
 
 /** Everything the console uses from its process, so that tests can replace it. */
-export interface Face {
+export interface FrontEnd {
   readonly stdin: Input;
   /** Data. */
   readonly stdout: Output;
@@ -30,21 +30,21 @@ export interface Face {
 }
 
 /** Colours for what goes to stdout. */
-export function paintOf(face: Face): Paint {
+export function paintOf(face: FrontEnd): Paint {
   return paintFor(face.stdout, face.env);
 }
 
 /** Prints text to stdout with a trailing newline. Prints nothing for empty text. */
-export function print(face: Face, text: string): void {
+export function print(face: FrontEnd, text: string): void {
   if (text !== "") face.stdout.write(tamePage(text.endsWith("\n") ? text : `${text}\n`));
 }
 
 /** Prints a diagnostic line to stderr. */
-export function say(face: Face, sentence: string): void {
+export function say(face: FrontEnd, sentence: string): void {
   face.stderr.write(`${tamePage(sentence)}\n`);
 }
 
 /** Prints one JSON document on a line of its own. */
-export function printJson(face: Face, data: unknown): void {
+export function printJson(face: FrontEnd, data: unknown): void {
   if (data !== undefined) face.stdout.write(`${jsonText(data)}\n`);
 }

@@ -4,8 +4,8 @@
  */
 
 import { randomUUID } from "node:crypto";
-import { didYouMean } from "../../coordination/nearest.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { didYouMean } from "../../coordination/nearest.ts";
 import { visibleTo } from "../operator/error-visibility.ts";
 import { operatorOf, RefusedError } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -17,9 +17,9 @@ import {
   type FaceCommand,
   type MeshCommand,
 } from "./command.ts";
-import { followed } from "./undo-entries.ts";
 import { checkNamedFiles } from "./named-file.ts";
 import { actOf } from "./operator-acts.ts";
+import { followed } from "./undo-entries.ts";
 
 /** The size of a mesh, for completing addresses and worker names. */
 export interface Size {
@@ -30,7 +30,7 @@ export interface Size {
 }
 
 /** A connection to a mesh. */
-export interface MeshLine {
+export interface MeshConnection {
   readonly size: Size;
   /** Process id of the mesh. */
   readonly pid: number;
@@ -181,11 +181,11 @@ export function localLine(
   mesh: Mesh,
   commands: readonly Command[],
   watch?: CommandWatch,
-): MeshLine {
+): MeshConnection {
   const { sectors, startingClusters: clustersPerSector, agentsPerCluster } = mesh.topology;
   // An in-process connection is never lost.
   const never = new AbortController().signal;
-  const call: MeshLine["call"] = (command, args, signal = never, onProgress, order) =>
+  const call: MeshConnection["call"] = (command, args, signal = never, onProgress, order) =>
     runOnMesh(commands, mesh, command, args, signal, onProgress, watch, order);
   const again = watch && { ...watch, isWatch: true };
   return {

@@ -1,8 +1,8 @@
 /** Arguments shared by `forecast`, `scatter` and `cascade`: the operation and its target agents. */
 import type { Priority } from "../../api/actor/context.ts";
 import { VERBS, type Verb } from "../../api/actor/message.ts";
-import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import type { Operation } from "../../api/mesh/operation-api.ts";
+import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Parameter } from "./command.ts";
 import { DAY_MS, messageOf, PRIORITY, TTL, timeoutParameter } from "./message.ts";

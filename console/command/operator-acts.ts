@@ -1,8 +1,9 @@
 /** Classifies every command for the detection of compromised operators. */
-import { indexOfAddress } from "../../coordination/address.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ActKind, Operator, OperatorAct } from "../../api/mesh/threat-api.ts";
+import { indexOfAddress } from "../../coordination/address.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
 import { whomOf } from "./blast-radius.ts";
 import type { MeshCommand } from "./command.ts";

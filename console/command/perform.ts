@@ -5,7 +5,7 @@ import { setTimeout } from "node:timers/promises";
 import { describeError, formatError } from "../../api/actor/error-details.ts";
 import type { MeshError } from "../../api/actor/errors.ts";
 import { hasAudit } from "../operator/audit-file.ts";
-import { Gate } from "../operator/authorizer.ts";
+import { Authorizer } from "../operator/authorizer.ts";
 import { ownerOf } from "../operator/role.ts";
 import {
   ConfigError,
@@ -16,16 +16,16 @@ import {
   sentenceOf,
   UsageError,
 } from "../terminal/exit.ts";
-import { paintFor } from "../terminal/style.ts";
 import { toPlain } from "../terminal/plain.ts";
-import { tame } from "../terminal/text-width.ts";
+import { paintFor } from "../terminal/style.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";
 import type { Invocation } from "./arguments.ts";
 import { type Command, checkArguments, type MeshCommand } from "./command.ts";
 import { dataFolder } from "./config.ts";
-import { type Face, paintOf, print, printJson, say } from "./front-end.ts";
+import { type FrontEnd, paintOf, print, printJson, say } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
-import type { MeshLine } from "./line.ts";
+import type { MeshConnection } from "./line.ts";
 
 /** How long an offline command waits for the audit log's lock, and (below) the polling interval, ms. */
 const TURN_MS = 10_000;
@@ -53,13 +53,13 @@ export interface Performance {
   /** Makes a full-screen command print once, because no user is there to exit it. */
   readonly once?: boolean;
   /** Connects to the mesh. Called only for commands that need one. */
-  readonly reach: () => MeshLine | Promise<MeshLine>;
+  readonly reach: () => MeshConnection | Promise<MeshConnection>;
   /** Receives the data before it is printed. */
   readonly onData?: (data: unknown) => void;
 }
 
 /** Runs a command, prints its data and returns its exit code. Errors are thrown, not printed. */
-export async function perform(face: Face, what: Performance): Promise<number> {
+export async function perform(face: FrontEnd, what: Performance): Promise<number> {
   const { command, invocation, form } = what;
   if (invocation.help) {
     if (form === "page") print(face, helpOf(command));
@@ -95,10 +95,10 @@ export async function perform(face: Face, what: Performance): Promise<number> {
 
 /** Connects to the mesh. If none is running and the command works offline, runs it and returns its data instead. */
 async function reachOr(
-  face: Face,
+  face: FrontEnd,
   { reach, invocation }: Performance,
   command: MeshCommand,
-): Promise<MeshLine | { readonly data: unknown }> {
+): Promise<MeshConnection | { readonly data: unknown }> {
   try {
     return await reach();
   } catch (error) {
@@ -127,11 +127,11 @@ async function reachOr(
 async function writtenDown(
   command: MeshCommand,
   args: Record<string, unknown>,
-  { dataDir, env }: { readonly dataDir: string; readonly env: Face["env"] },
+  { dataDir, env }: { readonly dataDir: string; readonly env: FrontEnd["env"] },
   act: () => Promise<unknown>,
 ): Promise<unknown> {
   if (!command.changesWith(args) || !hasAudit(dataDir)) return act();
-  const gate = new Gate({ dataDir, env });
+  const gate = new Authorizer({ dataDir, env });
   await openInTurn(gate);
   try {
     const deed = { command: command.name, args, need: command.needOf(args), changes: true };
@@ -142,7 +142,7 @@ async function writtenDown(
 }
 
 /** Opens the audit log, retrying while another command holds it. */
-async function openInTurn(gate: Gate): Promise<void> {
+async function openInTurn(gate: Authorizer): Promise<void> {
   for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
     try {
       return gate.openLog();
@@ -154,7 +154,7 @@ async function openInTurn(gate: Gate): Promise<void> {
 }
 
 function finish(
-  face: Face,
+  face: FrontEnd,
   command: MeshCommand,
   data: unknown,
   { form, onData }: Performance,
@@ -169,7 +169,7 @@ function finish(
  * Prints an error and returns the exit code. The CLI follows a usage error with the usage; the REPL asks for the brief
  * form, because retrying there is cheap.
  */
-export function report(face: Face, error: unknown, length: "full" | "brief" = "full"): number {
+export function report(face: FrontEnd, error: unknown, length: "full" | "brief" = "full"): number {
   const { red } = paintFor(face.stderr, face.env);
   const problems = error instanceof ConfigError ? error.problems : [sentenceWithCode(error)];
   for (const problem of problems) say(face, `${red("error")}: ${problem}`);
@@ -180,7 +180,7 @@ export function report(face: Face, error: unknown, length: "full" | "brief" = "f
       face,
       formatError(describeError(cause))
         .split("\n")
-        .map((line) => `  ${tame(line)}`)
+        .map((line) => `  ${escapeControls(line)}`)
         .join("\n"),
     );
   if (face.env.MESH_DEBUG === "1" && error instanceof Error) say(face, error.stack ?? "");
@@ -192,16 +192,16 @@ function sentenceWithCode(error: unknown): string {
   const sentence = sentenceOf(error);
   const code = codeOf(error);
   const isOurs = /^(?:MESH|CONSOLE)_/.test(code);
-  return isOurs || sentence.includes(code) ? sentence : `${sentence} (${tame(code)})`;
+  return isOurs || sentence.includes(code) ? sentence : `${sentence} (${escapeControls(code)})`;
 }
 
-function usageHint(face: Face, error: UsageError): string {
+function usageHint(face: FrontEnd, error: UsageError): string {
   const command = face.commands.find(({ name }) => name === error.command);
   if (command === undefined) return `\n${overview(face.commands)}`;
   return `Usage: ${usageOf(command)}\n\`mesh-30k ${command.name} --help\` tells more.`;
 }
 
-function printData(face: Face, command: Command, data: unknown, form: Form): void {
+function printData(face: FrontEnd, command: Command, data: unknown, form: Form): void {
   if (data === undefined) return;
   if (form === "json") printJson(face, data);
   else if (form === "flat-json" && isRecord(data)) {

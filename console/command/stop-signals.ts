@@ -1,17 +1,17 @@
 /** SIGINT and SIGTERM: the first signal requests a graceful stop, the second exits immediately. */
 import { EXIT } from "../terminal/exit.ts";
-import { type Face, say } from "./front-end.ts";
+import { type FrontEnd, say } from "./front-end.ts";
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
 /** Listens for stop signals from construction until disposal. */
 export class StopSignals implements Disposable {
-  readonly #face: Face;
+  readonly #face: FrontEnd;
   readonly #abort = new AbortController();
   readonly #onSignal = (signal: (typeof SIGNALS)[number]): void => this.#take(signal);
   #code: number = EXIT.ok;
 
-  constructor(face: Face) {
+  constructor(face: FrontEnd) {
     this.#face = face;
     for (const signal of SIGNALS) face.signals.on(signal, this.#onSignal);
   }

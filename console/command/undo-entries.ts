@@ -5,7 +5,7 @@ import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { MeshCommand, Step } from "./command.ts";
 
 /** One change, and its inverse where it has one. */
-export interface Deed extends Step {
+export interface UndoEntry extends Step {
   readonly inverse?: Step | undefined;
   /** Changes confirmed together share this id and are undone together. */
   readonly order?: string | undefined;
@@ -13,21 +13,23 @@ export interface Deed extends Step {
 
 /** Changes remembered for each mesh. */
 const MOST = 100;
-const deedsOfMesh = new WeakMap<Mesh, readonly Deed[]>();
+const undoEntriesOfMesh = new WeakMap<Mesh, readonly UndoEntry[]>();
 /** Changes that were started in this process and have not finished. */
 const underWay = new WeakMap<Mesh, Set<Step>>();
 
 /** In a multi-node mesh the history is shared, so a change can be undone from any node. */
-function deedsOf(mesh: Mesh): readonly Deed[] {
-  return (mesh.nodes?.changes as readonly Deed[] | undefined) ?? deedsOfMesh.get(mesh) ?? [];
+function undoEntriesOf(mesh: Mesh): readonly UndoEntry[] {
+  return (
+    (mesh.nodes?.changes as readonly UndoEntry[] | undefined) ?? undoEntriesOfMesh.get(mesh) ?? []
+  );
 }
 
 async function rewrite(
   mesh: Mesh,
-  change: (deeds: readonly Deed[]) => readonly Deed[],
+  change: (deeds: readonly UndoEntry[]) => readonly UndoEntry[],
 ): Promise<void> {
-  if (mesh.nodes === undefined) deedsOfMesh.set(mesh, change(deedsOf(mesh)));
-  else await mesh.nodes.rewriteChanges((deeds) => change(deeds as readonly Deed[]));
+  if (mesh.nodes === undefined) undoEntriesOfMesh.set(mesh, change(undoEntriesOf(mesh)));
+  else await mesh.nodes.rewriteChanges((deeds) => change(deeds as readonly UndoEntry[]));
 }
 
 /**
@@ -38,12 +40,12 @@ async function rewrite(
 export async function followed<T>(
   mesh: Mesh,
   command: MeshCommand,
-  { args, order }: Pick<Deed, "args" | "order">,
+  { args, order }: Pick<UndoEntry, "args" | "order">,
   run: () => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
   // `undo` itself is not recorded, so the next `undo` reverts the change before.
-  if (command.name === "undo" || !command.leavesDeed({ ...args })) return run();
+  if (command.name === "undo" || !command.isUndoable({ ...args })) return run();
   const running = underWayOf(mesh);
   const step = { command: command.name, args: withoutSecrets(args) };
   running.add(step);
@@ -76,7 +78,7 @@ async function rememberIrreversible(
   { command }: Step,
   order: string | undefined,
 ): Promise<void> {
-  const last = lastOf(deedsOf(mesh));
+  const last = lastOf(undoEntriesOf(mesh));
   if (last[0]?.command === command && last.every(({ inverse }) => inverse == null)) return;
   await remember(mesh, [{ command, args: {}, order }]);
 }
@@ -90,7 +92,7 @@ function underWayOf(mesh: Mesh): Set<Step> {
 }
 
 /** Appends changes to the history. */
-export async function remember(mesh: Mesh, more: readonly Deed[]): Promise<void> {
+export async function remember(mesh: Mesh, more: readonly UndoEntry[]): Promise<void> {
   // If the other nodes are unreachable, the change still stands but cannot be undone.
   await rewrite(mesh, (deeds) => [...deeds, ...more].slice(-MOST)).catch(() => {});
 }
@@ -100,11 +102,11 @@ export async function remember(mesh: Mesh, more: readonly Deed[]): Promise<void>
  * running, or the last change cannot be undone. Such a change stays in the history, so that the one before it is not
  * undone by mistake.
  */
-export function lastDeeds(mesh: Mesh): readonly Deed[] {
+export function lastUndoEntries(mesh: Mesh): readonly UndoEntry[] {
   const [running] = underWayOf(mesh);
   if (running !== undefined)
     throw new MeshError("CONSOLE_UNDER_WAY", `undo: ${running.command} is still under way`);
-  const last = lastOf(deedsOf(mesh));
+  const last = lastOf(undoEntriesOf(mesh));
   if (last.length === 0)
     throw new MeshError(
       "CONSOLE_NOTHING_DONE",
@@ -115,9 +117,9 @@ export function lastDeeds(mesh: Mesh): readonly Deed[] {
   return last;
 }
 
-/** Like {@link lastDeeds}, but removes the changes from the history. The caller runs their inverses. */
-export async function takeLastDeeds(mesh: Mesh): Promise<readonly Deed[]> {
-  const last = lastDeeds(mesh);
+/** Like {@link lastUndoEntries}, but removes the changes from the history. The caller runs their inverses. */
+export async function takeLastUndoEntries(mesh: Mesh): Promise<readonly UndoEntry[]> {
+  const last = lastUndoEntries(mesh);
   await rewrite(mesh, (deeds) => {
     const taken = new Set(lastOf(deeds));
     return deeds.filter((deed) => !taken.has(deed));
@@ -125,7 +127,7 @@ export async function takeLastDeeds(mesh: Mesh): Promise<readonly Deed[]> {
   return last;
 }
 
-function lastOf(deeds: readonly Deed[]): readonly Deed[] {
+function lastOf(deeds: readonly UndoEntry[]): readonly UndoEntry[] {
   const last = deeds.slice(-1);
   const order = last[0]?.order;
   return order == null ? last : deeds.filter((deed) => deed.order === order).reverse();

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { reviveError } from "../../api/actor/error-details.ts";
-import type { MeshLine, Size } from "../command/line.ts";
+import type { MeshConnection, Size } from "../command/line.ts";
 import { pidPath, socketPath } from "../command/socket-path.ts";
 import type { Role } from "../operator/role.ts";
 import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
@@ -26,7 +26,7 @@ interface Pending {
 }
 
 /** A mesh connection over a Unix socket. */
-export class ControlClient implements MeshLine {
+export class ControlClient implements MeshConnection {
   readonly #socket: Socket;
   readonly #gone = new AbortController();
   readonly #pending = new Map<number, Pending>();

@@ -5,8 +5,8 @@ import type { ErrorDetails } from "../../api/actor/error-details.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command } from "../command/command.ts";
 import { repeat, runOnMesh } from "../command/line.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
-import type { Gate } from "../operator/authorizer.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
 import { codeOf, sentenceOf } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
@@ -32,12 +32,17 @@ export class ControlConnection {
   readonly #socket: Socket;
   readonly #commands: readonly Command[];
   readonly #mesh: Promise<Mesh>;
-  readonly #gate: Gate | undefined;
+  readonly #gate: Authorizer | undefined;
   #caller: Caller;
   /** Cancel functions of running requests, by request id. */
   readonly #underWay = new Map<number, () => void>();
 
-  constructor(socket: Socket, commands: readonly Command[], mesh: Promise<Mesh>, gate?: Gate) {
+  constructor(
+    socket: Socket,
+    commands: readonly Command[],
+    mesh: Promise<Mesh>,
+    gate?: Authorizer,
+  ) {
     this.#socket = socket;
     this.#commands = commands;
     this.#mesh = mesh;

@@ -9,7 +9,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command } from "../command/command.ts";
 import type { Size } from "../command/line.ts";
 import { makeFolders, pidPath, socketPath } from "../command/socket-path.ts";
-import type { Gate } from "../operator/authorizer.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import { ConsoleError, NoMeshError, sentenceOf } from "../terminal/exit.ts";
 import { packageVersion } from "../terminal/version.ts";
 import { ControlClient } from "./control-client.ts";
@@ -29,7 +29,7 @@ export interface ControlOptions {
   /** Resolves when the mesh has started. The socket is bound before the boot, so that two boots cannot overlap. */
   readonly mesh: Promise<Mesh>;
   /** Authorizes and audits every command. Without a gate, neither happens. */
-  readonly gate?: Gate;
+  readonly gate?: Authorizer;
 }
 
 /** An open control socket. */

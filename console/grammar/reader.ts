@@ -5,12 +5,12 @@ import type { Command } from "../command/command.ts";
 import { Classifier, type Guess, type WrittenClassifier } from "./classifier.ts";
 import { familiesOf } from "./families.ts";
 import { gistOf, moodOf } from "./features.ts";
-import { type Lesson, lessonOf } from "./training-examples.ts";
 import { type Mood, parametersOf } from "./lines.ts";
 import { Repertoire } from "./repertoire.ts";
 import { type Filled, Slots, type WrittenSlots } from "./slots.ts";
 import { Spelling } from "./spelling.ts";
 import { NAME, RARE, type Token, tidied, tokensOf } from "./tokens.ts";
+import { type TrainingExample, trainingExampleOf } from "./training-examples.ts";
 import { type Likelihood, Wording } from "./wording.ts";
 
 /** A sentence and its equivalent command lines. An empty line means that it requests nothing. */
@@ -68,16 +68,16 @@ export class Reader {
     const said = (least: number): readonly string[] =>
       [...times].filter(([, count]) => count >= least).map(([word]) => word);
     const spelling = new Spelling(said(RIGHT), said(COMMON));
-    const lessons = phrases.map(([sentence, ...lines]): Lesson => {
+    const trainingExamples = phrases.map(([sentence, ...lines]): TrainingExample => {
       const tidy = tidied(sentence);
       const tokens = read(tidy, spelling);
-      return lessonOf(tidy, tokens, lines, commands);
+      return trainingExampleOf(tidy, tokens, lines, commands);
     });
-    const meant = lessons.filter(({ mood }) => mood !== "nothing");
+    const meant = trainingExamples.filter(({ mood }) => mood !== "nothing");
     const kinds = new Repertoire();
     for (const { meaning, mood } of meant) kinds.add(meaning, mood);
     const moods = Classifier.learn(
-      lessons.map(({ tokens, mood }) => ({
+      trainingExamples.map(({ tokens, mood }) => ({
         features: [...moodOf(tokens), ...gistOf(tokens)],
         label: mood,
       })),

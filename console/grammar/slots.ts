@@ -5,9 +5,9 @@
 import type { Parameters } from "../command/command.ts";
 import { Classifier, type Example, type WrittenClassifier } from "./classifier.ts";
 import { chosenBy, contextOf, endOf, isNamed, kindOf, signsOf, startOf } from "./features.ts";
-import { type Lesson, LISTS, OPERATORS, takenBy } from "./training-examples.ts";
 import { Repertoire } from "./repertoire.ts";
 import type { Token } from "./tokens.ts";
+import { LISTS, OPERATORS, type TrainingExample, takenBy } from "./training-examples.ts";
 
 const NONE = "-";
 /** Meanings that require a free-text argument. */
@@ -64,19 +64,19 @@ export class Slots {
     this.#texts = new Repertoire(written.texts);
   }
 
-  static learn(lessons: readonly Lesson[]): WrittenSlots {
+  static learn(trainingExamples: readonly TrainingExample[]): WrittenSlots {
     const takers = new Repertoire();
     const texts = new Repertoire();
-    for (const { tokens, meaning, roles, texts: own } of lessons) {
+    for (const { tokens, meaning, roles, texts: own } of trainingExamples) {
       for (const [at, name] of roles) takers.add(`${meaning} ${kindOf(tokens[at])}`, name);
       for (const { name } of own) texts.add(meaning, name);
     }
-    const values = valuesIn(lessons);
+    const values = valuesIn(trainingExamples);
     return {
-      roles: rolesIn(lessons, takers).written(),
-      choices: choicesIn(lessons, values).written(),
-      starts: startsIn(lessons, texts).written(),
-      ends: endsIn(lessons).written(),
+      roles: rolesIn(trainingExamples, takers).written(),
+      choices: choicesIn(trainingExamples, values).written(),
+      starts: startsIn(trainingExamples, texts).written(),
+      ends: endsIn(trainingExamples).written(),
       takers: takers.written(),
       values: values.written(),
       texts: texts.written(),
@@ -285,9 +285,9 @@ const REQUEST = /^(?:please )?(?:can|could|would|will) (?:you|some\w+|any\w+|an?
 
 const nameIn = (value: string): string => value.slice(0, value.indexOf("="));
 
-function valuesIn(lessons: readonly Lesson[]): Repertoire {
+function valuesIn(trainingExamples: readonly TrainingExample[]): Repertoire {
   const told = new Map<string, number>();
-  const each = lessons.flatMap(({ meaning, choices }) =>
+  const each = trainingExamples.flatMap(({ meaning, choices }) =>
     [...choices].map(([name, value]) => ({ meaning, value: `${name}=${value}` })),
   );
   for (const { value } of each) told.set(value, (told.get(value) ?? 0) + 1);
@@ -298,8 +298,8 @@ function valuesIn(lessons: readonly Lesson[]): Repertoire {
   return values;
 }
 
-function rolesIn(lessons: readonly Lesson[], takers: Repertoire): Classifier {
-  const examples = lessons.flatMap(({ tokens, meaning, roles }) =>
+function rolesIn(trainingExamples: readonly TrainingExample[], takers: Repertoire): Classifier {
+  const examples = trainingExamples.flatMap(({ tokens, meaning, roles }) =>
     tokens.flatMap((token, at): readonly Example[] => {
       const among = takers.of(`${meaning} ${kindOf(token)}`);
       if (among.length === 0) return [];
@@ -315,8 +315,8 @@ function rolesIn(lessons: readonly Lesson[], takers: Repertoire): Classifier {
   return Classifier.learn(examples, { rounds: 6 });
 }
 
-function choicesIn(lessons: readonly Lesson[], values: Repertoire): Classifier {
-  const examples = lessons.flatMap(({ tokens, meaning, choices }) => {
+function choicesIn(trainingExamples: readonly TrainingExample[], values: Repertoire): Classifier {
+  const examples = trainingExamples.flatMap(({ tokens, meaning, choices }) => {
     const signs = signsOf(tokens);
     const all = values.of(meaning);
     return [...new Set(all.map(nameIn))].flatMap((name): readonly Example[] => {
@@ -330,8 +330,8 @@ function choicesIn(lessons: readonly Lesson[], values: Repertoire): Classifier {
   return Classifier.learn(examples, { rounds: 8 });
 }
 
-function startsIn(lessons: readonly Lesson[], names: Repertoire): Classifier {
-  const examples = lessons.flatMap(({ tokens, meaning, texts, roles }) => {
+function startsIn(trainingExamples: readonly TrainingExample[], names: Repertoire): Classifier {
+  const examples = trainingExamples.flatMap(({ tokens, meaning, texts, roles }) => {
     const own = names.of(meaning);
     // Skip examples whose text was already found as a quotation.
     if (own.length === 0 || [...roles.values()].some((name) => own.includes(name))) return [];
@@ -344,8 +344,8 @@ function startsIn(lessons: readonly Lesson[], names: Repertoire): Classifier {
   return Classifier.learn(examples, { rounds: 6 });
 }
 
-function endsIn(lessons: readonly Lesson[]): Classifier {
-  const examples = lessons.flatMap(({ tokens, meaning, texts }) =>
+function endsIn(trainingExamples: readonly TrainingExample[]): Classifier {
+  const examples = trainingExamples.flatMap(({ tokens, meaning, texts }) =>
     texts.slice(0, 1).flatMap(({ name, first, last }) =>
       tokens.slice(first).map((_, step) => ({
         features: endOf(tokens, first + step, meaning),

@@ -11,7 +11,7 @@ import { type Meant, type Mood, meaningOf, parametersOf, type Values } from "./l
 import type { Token } from "./tokens.ts";
 
 /** A training sentence aligned with its command. */
-export interface Lesson {
+export interface TrainingExample {
   readonly sentence: string;
   readonly tokens: readonly Token[];
   readonly mood: Mood;
@@ -52,12 +52,12 @@ export function takenBy(
   const { word, value } = token;
   if (!/^[A-Z]$/.test(word)) {
     if (!OPEN.test(name) || !isOpen(parameter)) return undefined;
-    const own = ownWord(token, sentence);
+    const own = selfReported(token, sentence);
     return OPERATORS.test(name) ? own.toLowerCase() : own;
   }
   if (value === undefined) return undefined;
   // Two numbers with a dash are tokenized as a place, but may be a range of hours.
-  if (name === "hours" && word === "S") return /^\d+-\d+$/.exec(ownWord(token, sentence))?.[0];
+  if (name === "hours" && word === "S") return /^\d+-\d+$/.exec(selfReported(token, sentence))?.[0];
   if (name === "hours" && word === "R") return String(value).replace("..", "-");
   if (name === "at" && word === "D") return `in ${value}`;
   if (name === "hours" && word === "D") return /^(\d+)h$/.exec(String(value))?.[1];
@@ -66,7 +66,7 @@ export function takenBy(
 }
 
 /** The whole compound word that starts at a token: `speech-to-text`. */
-function ownWord({ from, to }: Token, sentence: string): string {
+function selfReported({ from, to }: Token, sentence: string): string {
   const pattern = /[\w.@-]*\w/y;
   pattern.lastIndex = from;
   return (pattern.exec(sentence)?.[0] ?? sentence.slice(from, to)).replace(/'s$/, "");
@@ -88,16 +88,16 @@ const canonical = (name: string, value: unknown): unknown =>
     : value;
 
 /** The training example for a sentence, using the command line that its words explain best. */
-export function lessonOf(
+export function trainingExampleOf(
   sentence: string,
   tokens: readonly Token[],
   typed: readonly string[],
   commands: readonly Command[],
-): Lesson {
-  const lessons = typed.map((line) =>
+): TrainingExample {
+  const trainingExamples = typed.map((line) =>
     explained(sentence, tokens, meaningOf(line, commands), commands),
   );
-  return lessons.reduce((best, one) => (one.unexplained < best.unexplained ? one : best));
+  return trainingExamples.reduce((best, one) => (one.unexplained < best.unexplained ? one : best));
 }
 
 function explained(
@@ -105,11 +105,11 @@ function explained(
   tokens: readonly Token[],
   { mood, meaning, args }: Meant,
   commands: readonly Command[],
-): Lesson {
+): TrainingExample {
   const parameters = parametersOf(meaning, mood, commands);
   const roles = new Map<number, string>();
   const choices = new Map<string, string>();
-  const texts: Lesson["texts"][number][] = [];
+  const texts: TrainingExample["texts"][number][] = [];
   let unexplained = 0;
   for (const [name, value] of Object.entries(args as Values)) {
     const wanted = canonical(name, value);

@@ -13,8 +13,8 @@ import { wordsOf } from "../command/words.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Guess } from "./classifier.ts";
-import { hintsAtScope, isCalledOff, isNoneOf, mayForbid } from "./negation-guard.ts";
 import { COMPARING, callOf } from "./lines.ts";
+import { hintsAtScope, isCalledOff, isNoneOf, mayForbid } from "./negation-guard.ts";
 import { Reader } from "./reader.ts";
 import { LONGEST, type Token, tidied } from "./tokens.ts";
 

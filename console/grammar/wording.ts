@@ -4,10 +4,10 @@
  * everything on node-2 for the night", the first clause is a remark and the whole second clause has to be understood.
  */
 import { familiesOf, stemOf } from "./families.ts";
-import type { Lesson } from "./training-examples.ts";
 import { Repertoire } from "./repertoire.ts";
 import type { Said } from "./slots.ts";
 import type { Token } from "./tokens.ts";
+import type { TrainingExample } from "./training-examples.ts";
 
 /** Minimum occurrences with a command for a word, or a family, to count as part of its wording. */
 const OFTEN = 2;
@@ -50,11 +50,11 @@ export class Wording {
   }
 
   static learn(
-    lessons: readonly Lesson[],
+    trainingExamples: readonly TrainingExample[],
     likelihood: Likelihood,
   ): Readonly<Record<string, readonly string[]>> {
     const times = new Map<string, Map<string, number>>();
-    for (const { tokens, mood, meaning, roles, texts } of lessons) {
+    for (const { tokens, mood, meaning, roles, texts } of trainingExamples) {
       if (mood !== "order") continue;
       const isText = (at: number): boolean =>
         texts.some(({ first, last }) => at >= first && at <= last);

@@ -2,22 +2,23 @@
  * Samples a mesh once for all dashboard viewers: the cells of each viewed column, the status, operations and load.
  * Without viewers no timer runs and nothing is sampled; only events are recorded.
  */
+
+import type { Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
 import {
   CELL_COLUMNS,
   type CellColumnName,
   encodeFrame,
   type FeedMessage,
 } from "../../dashboard/wire.ts";
-import type { Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { statusDocument } from "../reports/status.ts";
 import { toPlain } from "../terminal/plain.ts";
 import { EventLog } from "./event-log.ts";
 import { type LoadReading, LoadSamples, processUsage } from "./load-samples.ts";
 
-/** Interval between cell frames, ms. It grows in proportion for meshes above {@link CELLS_A_FRAME} agents. */
+/** Interval between cell frames, ms. It grows in proportion for meshes above {@link CELLS_PER_FRAME} agents. */
 const FRAME_MS = 80;
-const CELLS_A_FRAME = 200_000;
+const CELLS_PER_FRAME = 200_000;
 const STATUS_MS = 1_000;
 
 /** A consumer of the feed. */
@@ -81,7 +82,7 @@ export class FeedSource {
     this.#load.begin(this.#reading(status));
     this.#endedSeen = this.#mesh.live.endedCount;
     this.#wereOut = false;
-    const slower = Math.max(1, this.#mesh.topology.agents / CELLS_A_FRAME);
+    const slower = Math.max(1, this.#mesh.topology.agents / CELLS_PER_FRAME);
     this.#frames = setInterval(() => this.#onFrame(), FRAME_MS * slower).unref();
     this.#statuses = setInterval(() => this.#onSecond(), STATUS_MS).unref();
   }

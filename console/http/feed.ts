@@ -2,6 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocket, WebSocketServer } from "ws";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import {
   CELL_COLUMNS,
   type CellColumnName,
@@ -9,7 +10,6 @@ import {
   type FeedMessage,
   type FeedRequest,
 } from "../../dashboard/wire.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { packageVersion } from "../terminal/version.ts";
 import { FeedSource, type FeedViewer } from "./feed-source.ts";
 

@@ -6,8 +6,8 @@
  */
 import type { IncomingMessage } from "node:http";
 import { TOKEN_PROTOCOL_PREFIX } from "../../dashboard/wire.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import { clientAddress } from "../operator/client-address.ts";
-import type { Gate } from "../operator/authorizer.ts";
 import type { OpenSession } from "../operator/login-sessions.ts";
 import { type Caller, type FaceName, RefusedError } from "../operator/role.ts";
 import type { RelyingParty } from "../operator/webauthn.ts";
@@ -22,7 +22,7 @@ export const STEP_UP_HEADER = "mesh-step-up";
 const MAX_STEP_UP = 12_288;
 
 /** An authenticated HTTP caller. */
-export interface Visitor {
+export interface Principal {
   readonly caller: Caller;
   readonly session: OpenSession | undefined;
 }
@@ -30,19 +30,19 @@ export interface Visitor {
 /** The server's identity and credentials, needed to authenticate a request. */
 export interface VisitPlace extends CookiePlace {
   readonly token: string;
-  readonly gate: Gate;
+  readonly gate: Authorizer;
   readonly party: RelyingParty;
   /** Whether the peer address is the browser's own, not a proxy's. */
   readonly seesBrowser: boolean;
 }
 
 /** Authenticates a request. Throws RefusedError, or HttpError without a valid credential. `face` is audited. */
-export function visitorOf(
+export function principalOf(
   request: IncomingMessage,
   query: URLSearchParams,
   place: VisitPlace,
   face: FaceName,
-): Visitor {
+): Principal {
   const { gate, party } = place;
   const { headers } = request;
   const given = tokenGiven(request, query);

@@ -1,10 +1,10 @@
 import { assert, test } from "vitest";
-import { RequestBudget } from "./rate-limiter.ts";
+import { RateLimiter } from "./rate-limiter.ts";
 
 const OPTIONS = { burst: 3, perSecond: 2, callers: 2 };
 
 test("a caller has the burst at once, and then the rate", () => {
-  const budget = new RequestBudget(OPTIONS);
+  const budget = new RateLimiter(OPTIONS);
   assert.deepEqual(
     [0, 0, 0, 0].map((nowMs) => budget.take("a", nowMs)),
     [0, 0, 0, 500],
@@ -16,7 +16,7 @@ test("a caller has the burst at once, and then the rate", () => {
 });
 
 test("callers do not share, and who has not asked for longest is forgotten", () => {
-  const budget = new RequestBudget(OPTIONS);
+  const budget = new RateLimiter(OPTIONS);
   for (let i = 0; i < 3; i++) budget.take("a", 0);
   assert.equal(budget.take("b", 0), 0);
   assert.notEqual(budget.take("a", 0), 0);

@@ -1,6 +1,6 @@
 /** Per-caller rate limiting with token buckets, for a bounded number of callers. */
 
-/** What {@link RequestBudget} allows. */
+/** What {@link RateLimiter} allows. */
 export interface BudgetOptions {
   /** Bucket capacity. */
   readonly burst: number;
@@ -15,7 +15,7 @@ interface Bucket {
 }
 
 /** Token buckets by caller. Time is passed in, as ms of any monotonic clock. */
-export class RequestBudget {
+export class RateLimiter {
   readonly #options: BudgetOptions;
   readonly #buckets = new Map<string, Bucket>();
 

@@ -9,21 +9,21 @@
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { isLoopback } from "../command/listen-address.ts";
-import type { Gate } from "../operator/authorizer.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import { type Caller, type FaceName, RefusedError } from "../operator/role.ts";
 import { codeOf } from "../terminal/exit.ts";
 import { HttpError } from "./http-answer.ts";
 import { MAX_TARGET_LENGTH } from "./http-arguments.ts";
 import { refusalOf } from "./http-guard.ts";
-import { RequestBudget } from "./rate-limiter.ts";
 import {
   addressOf,
   isKnown,
+  type Principal,
+  principalOf,
   tokenGiven,
-  type Visitor,
   type VisitPlace,
-  visitorOf,
 } from "./principal.ts";
+import { RateLimiter } from "./rate-limiter.ts";
 
 const CALLERS = 1_024;
 /** Per-address rate limits for requests and for wrong tokens. */
@@ -32,9 +32,9 @@ const WRONG_TOKENS = { burst: 20, perSecond: 1, callers: CALLERS };
 /** Dummy base URL for parsing request paths. */
 const BASE = "http://localhost";
 
-/** What {@link Admission} needs. */
+/** What {@link RequestAuth} needs. */
 export interface AdmissionOptions {
-  readonly gate: Gate;
+  readonly gate: Authorizer;
   readonly token: string;
   /** Host name that browsers use, in addition to this machine's addresses. */
   readonly name: string | undefined;
@@ -47,10 +47,10 @@ export interface AdmissionOptions {
 }
 
 /** Admits requests, or throws the reason for rejecting them. */
-export class Admission {
+export class RequestAuth {
   readonly #options: AdmissionOptions;
-  readonly #requests = new RequestBudget(REQUESTS);
-  readonly #wrong = new RequestBudget(WRONG_TOKENS);
+  readonly #requests = new RateLimiter(REQUESTS);
+  readonly #wrong = new RateLimiter(WRONG_TOKENS);
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
@@ -82,9 +82,9 @@ export class Admission {
   }
 
   /** Authenticates a request. Repeated wrong tokens are rate-limited. */
-  visitor(request: IncomingMessage, query: URLSearchParams, face: FaceName = "http"): Visitor {
+  principal(request: IncomingMessage, query: URLSearchParams, face: FaceName = "http"): Principal {
     try {
-      return visitorOf(request, query, this.place(request), face);
+      return principalOf(request, query, this.place(request), face);
     } catch (error) {
       // Do not rate-limit an expired session or a missing credential: those clients need the real error.
       if (codeOf(error) === "CONSOLE_UNAUTHORIZED" && tokenGiven(request, query) !== undefined)
@@ -95,7 +95,7 @@ export class Admission {
 
   /** Authenticates an MCP or A2A client by token. A session cookie is refused, since no page uses these protocols. */
   program(request: IncomingMessage, query: URLSearchParams, face: "mcp" | "a2a"): Caller {
-    const { caller, session } = this.visitor(request, query, face);
+    const { caller, session } = this.principal(request, query, face);
     if (session === undefined) return caller;
     const sentence = `${face}: expected the token as a bearer, got a login`;
     throw new HttpError(401, "CONSOLE_UNAUTHORIZED", sentence, "authorization");
@@ -119,7 +119,7 @@ export class Admission {
     return { gate, token, party: { id, origins }, port, isTls: wasTls, seesBrowser };
   }
 
-  #spend(budget: RequestBudget, caller: string, why: string): void {
+  #spend(budget: RateLimiter, caller: string, why: string): void {
     const waitMs = budget.take(caller, this.#options.nowMs());
     if (waitMs === 0) return;
     const seconds = Math.ceil(waitMs / 1_000);

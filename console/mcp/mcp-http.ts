@@ -8,7 +8,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command, CommandWatch } from "../command/command.ts";
-import { localLine, type MeshLine } from "../command/line.ts";
+import { localLine, type MeshConnection } from "../command/line.ts";
 import { HttpError, SAFE_HEADERS } from "../http/http-answer.ts";
 import type { HttpCommands } from "../http/http-commands.ts";
 import { addressOf } from "../http/principal.ts";
@@ -148,10 +148,10 @@ export class McpHttp {
     void open.end.close();
   }
 
-  #lineTo(mesh: Mesh, from: () => string): MeshLine {
+  #lineTo(mesh: Mesh, from: () => string): MeshConnection {
     const { commands, runner, watch } = this.#options;
     const line = localLine(mesh, commands);
-    const call: MeshLine["call"] = async (command, args, signal, onProgress) =>
+    const call: MeshConnection["call"] = async (command, args, signal, onProgress) =>
       runner.run(mesh, command, args, signal, onProgress, watch?.(from()));
     return { ...line, call };
   }

@@ -8,13 +8,13 @@
  *   the same change with the token     ──▶ dry run ──▶ command
  */
 import { type Command, checkArguments, type MeshCommand } from "../command/command.ts";
+import { elsewhere, type MeshConnection, meshCommandNamed } from "../command/line.ts";
 import { undoTargetOf } from "../command/undo-entries.ts";
-import { elsewhere, type MeshLine, meshCommandNamed } from "../command/line.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { ConsoleError, codeOf, problemOf, sentenceOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { paint } from "../terminal/style.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 import { CONFIRM_WITHIN_MS, Confirmations } from "./mcp-confirmations.ts";
 import { boundedData, boundedText } from "./mcp-output.ts";
 import { completions, listResources, type McpResource, readingOf } from "./mcp-resources.ts";
@@ -27,7 +27,7 @@ const MAX_WRITTEN = 1_000;
 
 /** What a session needs. */
 export interface McpSessionOptions {
-  readonly line: MeshLine;
+  readonly line: MeshConnection;
   readonly commands: readonly Command[];
   /** Milliseconds, monotonic. */
   readonly nowMs: () => number;
@@ -57,7 +57,7 @@ export interface McpResult {
  * quorum is an error result with its data.
  */
 export class McpSession {
-  readonly #line: MeshLine;
+  readonly #line: MeshConnection;
   readonly #commands: readonly Command[];
   readonly #confirmations: Confirmations;
   #underWay = 0;
@@ -220,7 +220,7 @@ function stepOf(command: MeshCommand, args: Record<string, unknown>, plan: unkno
 }
 
 function questionOf(command: MeshCommand, args: Record<string, unknown>, plan: unknown): string {
-  const written = tame(writtenCommand(command, args));
+  const written = escapeControls(writtenCommand(command, args));
   const rest = written.length - MAX_WRITTEN;
   const shown =
     rest > 0
@@ -239,7 +239,7 @@ function changedMeanwhile({ name }: MeshCommand): ConsoleError {
 }
 
 function noResource(uri: string, why?: string): ConsoleError {
-  const shown = tame(uri.slice(0, 200));
+  const shown = escapeControls(uri.slice(0, 200));
   const sentence = `no resource ${shown}${why === undefined ? "" : `: ${why}`}`;
   return new ConsoleError("CONSOLE_NO_RESOURCE", sentence);
 }

@@ -1,9 +1,9 @@
 import { assert, describe, test } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
-import { followed, takeLastDeeds } from "../command/undo-entries.ts";
 import { meshCommandNamed } from "../command/line.ts";
 import { actOf } from "../command/operator-acts.ts";
+import { followed, takeLastUndoEntries } from "../command/undo-entries.ts";
 import { COMMANDS } from "../commands.ts";
 import { withoutSecrets } from "./audit-entry.ts";
 import { operatorOf } from "./role.ts";
@@ -81,6 +81,6 @@ test("changes that nodes share have no secrets, and can be taken back", async ()
   await followed(mesh, meshCommandNamed(COMMANDS, "route"), { args, order: undefined }, avoided);
   assert.lengthOf(changes, 1);
   assert.notInclude(JSON.stringify(changes), SECRET);
-  const [{ inverse }] = await takeLastDeeds(mesh);
+  const [{ inverse }] = await takeLastUndoEntries(mesh);
   assert.deepEqual(inverse, { command: "route", args: { action: "allow", target: AGENT } });
 });

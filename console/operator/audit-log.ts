@@ -21,19 +21,15 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { ChainAnchor, readAnchor, readUnsignedAnchor } from "../../conflicts/store/chain-anchor.ts";
 import { type ChainHead, EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
-import {
-  ChainAnchor,
-  readAnchor,
-  readUnsignedAnchor,
-} from "../../conflicts/store/chain-anchor.ts";
-import { isDiskFull } from "../../platform/disk-full.ts";
 import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
-import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
-import { logSigner } from "../../trust/keys/log-signer.ts";
+import { isDiskFull } from "../../platform/disk-full.ts";
 import { fingerprintOf } from "../../trust/crypto/identity.ts";
 import type { Signer } from "../../trust/crypto/signatures.ts";
 import { signHead } from "../../trust/crypto/signed-head.ts";
+import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
+import { logSigner } from "../../trust/keys/log-signer.ts";
 import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
 import type { AuditEntry, NumberedEntry } from "./audit-entry.ts";
 import {

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { ConfigError, sentenceOf } from "../terminal/exit.ts";
 
 /** Requirements for an authenticator. An undefined or empty field imposes none. */
-export interface AllowedMakes {
+export interface AuthenticatorAllowlist {
   /** Allowed models by AAGUID, in lower case. */
   readonly aaguids: readonly string[] | undefined;
   /** Manufacturer root certificates (PEM). If given, an authenticator needs an attestation that chains to one. */
@@ -18,7 +18,7 @@ const AAGUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 export function allowedMakes(
   aaguids: readonly string[] | undefined,
   rootsPath: string | undefined,
-): AllowedMakes | undefined {
+): AuthenticatorAllowlist | undefined {
   if (aaguids === undefined && rootsPath === undefined) return undefined;
   const named = aaguids?.map((aaguid) => aaguid.toLowerCase());
   const wrong = named?.find((aaguid) => !AAGUID.test(aaguid));

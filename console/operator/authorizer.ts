@@ -11,12 +11,12 @@ import type { OperatorSign, Threats } from "../../api/mesh/threat-api.ts";
 import { onwardClock, wallClock } from "../../platform/clock.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
 import { codeOf, sentenceOf } from "../terminal/exit.ts";
-import type { AllowedMakes } from "./authenticator-allowlist.ts";
 import { AuditBacklog } from "./audit-backlog.ts";
 import { readAudit } from "./audit-check.ts";
 import { AuditCopy, type CopiedEntry } from "./audit-copy.ts";
 import { type AuditEntry, type AuditOutcome, withoutSecrets } from "./audit-entry.ts";
 import { AuditLog, type AuditLogOptions, type AuditSink, MemoryAudit } from "./audit-log.ts";
+import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
 import { clientAddress } from "./client-address.ts";
 import { LiftProofs } from "./lift-proof.ts";
 import { Logins } from "./logins.ts";
@@ -42,7 +42,7 @@ const MAX_WHY = 500;
 /** The one command that counts as a change and still runs when the audit log cannot be written: it saves the data. */
 const BACKUP = "backup";
 
-/** Options of a {@link Gate}. */
+/** Options of a {@link Authorizer}. */
 export interface GateOptions {
   /** Where operators and the audit log are stored. Without it, everything is kept in memory. */
   readonly dataDir?: string | undefined;
@@ -50,8 +50,8 @@ export interface GateOptions {
   /** Requires a login for HTTP access. */
   readonly requireLogin?: boolean;
   /** Which authenticators may be enrolled; default: all that verify their user. */
-  readonly makes?: AllowedMakes | undefined;
-  /** Role of the HTTP token; default: {@link Gate.tokenRole}. */
+  readonly makes?: AuthenticatorAllowlist | undefined;
+  /** Role of the HTTP token; default: {@link Authorizer.tokenRole}. */
   readonly tokenRole?: Role | "none" | undefined;
   /** Role of the control socket's owner; default: admin. */
   readonly socketRole?: Role | undefined;
@@ -62,7 +62,7 @@ export interface GateOptions {
 }
 
 /** A command about to be run. */
-export interface Deed extends Step {
+export interface UndoEntry extends Step {
   readonly need: Need;
   /** Whether it changes the mesh with these arguments. */
   readonly changes: boolean;
@@ -82,7 +82,7 @@ interface Repetition {
 }
 
 /** Authorizes, audits and counts commands and logins. */
-export class Gate {
+export class Authorizer {
   readonly options: GateOptions;
   readonly logins: Logins;
   readonly lifts: LiftProofs;
@@ -234,7 +234,7 @@ export class Gate {
   }
 
   /** Checks the caller's role for a command. A refusal is logged, counted and thrown. */
-  admit(caller: Caller, { command, args, need }: Deed): void {
+  admit(caller: Caller, { command, args, need }: UndoEntry): void {
     try {
       checkRole(caller, { command, args }, need);
     } catch (error) {
@@ -245,7 +245,7 @@ export class Gate {
   /** Authorizes, runs and audits a command. `isFailed` tells whether it ran without achieving its goal. */
   async run<T>(
     caller: Caller,
-    deed: Deed,
+    deed: UndoEntry,
     act: () => Promise<T>,
     isFailed: (data: T) => boolean = () => false,
   ): Promise<T> {

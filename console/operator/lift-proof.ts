@@ -9,7 +9,7 @@
 import { opensRoot } from "../../trust/keys/root-proof.ts";
 import { readOwnFile } from "../../trust/keys/sealed-file.ts";
 import { ConsoleError } from "../terminal/exit.ts";
-import type { Gate } from "./authorizer.ts";
+import type { Authorizer } from "./authorizer.ts";
 import { type Caller, includes, RefusedError } from "./role.ts";
 import type { Step } from "./step-digest.ts";
 
@@ -37,10 +37,10 @@ export interface LiftCase {
  * Break-glass does not count. A sole operator who is suspended has to restart the mesh.
  */
 export class LiftProofs {
-  readonly #gate: Gate;
+  readonly #gate: Authorizer;
   readonly #signed = new Map<string, { readonly who: string; readonly untilMs: number }>();
 
-  constructor(gate: Gate) {
+  constructor(gate: Authorizer) {
     this.#gate = gate;
   }
 

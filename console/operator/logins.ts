@@ -7,10 +7,10 @@
  *   session, command, arguments ──▶ challenge bound to these      ──▶ assertion ──▶ the command, once
  */
 import { ConsoleError } from "../terminal/exit.ts";
-import type { AllowedMakes } from "./authenticator-allowlist.ts";
+import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
+import type { Authorizer, GateOptions } from "./authorizer.ts";
 import { BreakGlass, type BreakGlassFault, type BreakGlassSecrets } from "./break-glass.ts";
 import { Challenges } from "./challenges.ts";
-import type { Gate, GateOptions } from "./authorizer.ts";
 import { LockOut } from "./lock-out.ts";
 import { type LoginSession, LoginSessions, type OpenSession } from "./login-sessions.ts";
 import { Operators } from "./operators.ts";
@@ -73,14 +73,14 @@ export class Logins {
   readonly operators: Operators;
   readonly breakGlass: BreakGlass;
   readonly sessions: LoginSessions;
-  readonly #gate: Gate;
-  readonly #makes: AllowedMakes | undefined;
+  readonly #gate: Authorizer;
+  readonly #makes: AuthenticatorAllowlist | undefined;
   readonly #asked = new Challenges<Asked>(CEREMONY_MS);
   readonly #invited = new Challenges<Enrolment>(INVITED_MS);
   readonly #lockOut = new LockOut();
   readonly #codeLock = new LockOut(BREAK_GLASS_LOCK_MS);
 
-  constructor(gate: Gate, { dataDir, makes }: GateOptions) {
+  constructor(gate: Authorizer, { dataDir, makes }: GateOptions) {
     this.#gate = gate;
     this.#makes = makes;
     this.operators = new Operators(dataDir);

@@ -11,8 +11,8 @@ import { checkArguments } from "../command/command.ts";
 import { COMMANDS } from "../commands.ts";
 import { addressOf } from "../http/principal.ts";
 import { withoutSecrets } from "./audit-entry.ts";
+import { Authorizer } from "./authorizer.ts";
 import { Challenges } from "./challenges.ts";
-import { Gate } from "./authorizer.ts";
 import { LONGEST_LOCK_MS, LockOut, MAX_LOCKED_NAMES } from "./lock-out.ts";
 import { LoginSessions, MAX_SESSIONS } from "./login-sessions.ts";
 import { ownerOf, RefusedError, type Role } from "./role.ts";
@@ -62,9 +62,9 @@ describe("what a command needs", () => {
 
 test("what is usual for an operator is told to those who watch, at once and by each later process", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mesh-operators-"));
-  const begin = (): { gate: Gate; told: unknown[] } => {
+  const begin = (): { gate: Authorizer; told: unknown[] } => {
     const told: unknown[] = [];
-    const gate = new Gate({ dataDir });
+    const gate = new Authorizer({ dataDir });
     const { threats, mesh } = new FakeMesh();
     const enrol: Threats["enrol"] = (name, usual) => void told.push([name, usual]);
     gate.watchedBy({ on: mesh.on.bind(mesh), threats: { ...threats, enrol } });
@@ -116,7 +116,7 @@ describe("the copy of an audit log in a store", () => {
 
   test("has what was written before the mesh ran, and while the store was away, once and in order", async () => {
     let nowMs = 0;
-    const gate = new Gate({ nowMs: () => nowMs });
+    const gate = new Authorizer({ nowMs: () => nowMs });
     const log = (): void => gate.access("login", "alice", {});
     const shared = store();
     shared.isAway = true;
@@ -205,7 +205,7 @@ test("what is written down has no secrets, and an end", () => {
 
 test("looks that are repeated, and refusals in ever new ways, do not write the log full", async () => {
   let nowMs = 0;
-  const gate = new Gate({ nowMs: () => nowMs, wallMs: () => nowMs });
+  const gate = new Authorizer({ nowMs: () => nowMs, wallMs: () => nowMs });
   const look = {
     command: "status",
     args: {},

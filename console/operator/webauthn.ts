@@ -3,7 +3,7 @@
  * (biometrics or the authenticator's PIN) are always required. The library is loaded on first use.
  */
 import { sentenceOf } from "../terminal/exit.ts";
-import type { AllowedMakes } from "./authenticator-allowlist.ts";
+import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
 import type { Authenticator } from "./operators.ts";
 import { RefusedError } from "./role.ts";
 
@@ -39,7 +39,7 @@ export async function creationOptions(
   name: string,
   known: readonly Authenticator[],
   challenge: string,
-  makes?: AllowedMakes,
+  makes?: AuthenticatorAllowlist,
 ): Promise<unknown> {
   const { generateRegistrationOptions } = await load();
   return generateRegistrationOptions({
@@ -95,7 +95,7 @@ export async function verifyCreation(
   answer: unknown,
   challenge: string,
   nowMs: number,
-  makes?: AllowedMakes,
+  makes?: AuthenticatorAllowlist,
 ): Promise<Authenticator> {
   const { verifyRegistrationResponse, SettingsService } = await load();
   const certificates = [...(makes?.roots ?? [])];
@@ -132,7 +132,7 @@ export async function verifyCreation(
 
 /** Rejects an authenticator whose model is not allowed or, if roots are configured, not attested. */
 async function expectMake(
-  { aaguids, roots }: AllowedMakes,
+  { aaguids, roots }: AuthenticatorAllowlist,
   { aaguid, attestationObject }: { aaguid: string; attestationObject: Uint8Array<ArrayBuffer> },
 ): Promise<void> {
   if (aaguids?.includes(aaguid) === false)

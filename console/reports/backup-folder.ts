@@ -22,11 +22,11 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { VACANT_SEAT } from "../../coordination/agent-state.ts";
-import { createTopology } from "../../coordination/topology.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import { copyLog } from "../../conflicts/store/log-copier.ts";
 import { adoptLog } from "../../conflicts/store/sqlite-log.ts";
+import { VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { createTopology } from "../../coordination/topology.ts";
 import { frozenFile, readCut, writeCut } from "../../persistence/freeze/cut-file.ts";
 import { makeFolder } from "../../platform/make-directory.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";

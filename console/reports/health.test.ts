@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { KpiBook } from "../../coordination/kpis.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
+import { KpiStats } from "../../coordination/kpis.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { Host } from "../../test/support/host.ts";
 import { type HealthGrade, type HealthReport, healthOf } from "./health.ts";
@@ -43,7 +43,7 @@ function wellMesh(): FakeMesh & Record<string, unknown> {
     open: [] as unknown[],
     review: [] as unknown[],
     threats: { ...made.threats, list: () => [] as unknown[] },
-    book: new KpiBook(),
+    book: new KpiStats(),
     incidents: () => [] as unknown[],
     sectors: () => sectors.map((sector) => ({ ...sector, activeAgents: sector.totalAgents })),
     agents: ({ within }: { within?: string }) =>
@@ -52,7 +52,7 @@ function wellMesh(): FakeMesh & Record<string, unknown> {
       list: async ({ state }: { state: string }) =>
         (made as unknown as Record<string, unknown[]>)[state],
     },
-    kpis: () => (made as unknown as { book: KpiBook }).book.kpis(NOW_MS),
+    kpis: () => (made as unknown as { book: KpiStats }).book.kpis(NOW_MS),
   }) as unknown as FakeMesh & Record<string, unknown>;
 }
 
@@ -70,7 +70,7 @@ function answers(
 ): void {
   const counts = { addressed: total, ready: total - conflict, conflict, transit: 0 };
   const none = { timed: 0, hits: 0, within50: 0, elapsedMs: 1, quorumMs: 1, achieved };
-  (book as KpiBook).addOperation({
+  (book as KpiStats).addOperation({
     endedMs: NOW_MS - hoursAgo * HOUR_MS,
     kind: "cascade",
     ...counts,

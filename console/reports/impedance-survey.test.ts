@@ -1,5 +1,11 @@
 import { assert, test } from "vitest";
+import traceAgent, {
+  configure,
+  type TraceSample,
+  type TraceState,
+} from "../../adapters/trace/trace-agent.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { readRow } from "../../coordination/agent-impedance.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import { createCapabilityTable } from "../../coordination/capability.ts";
@@ -9,12 +15,6 @@ import { LastingScores } from "../../coordination/lasting-scores.ts";
 import { observeProcessing, reportLatency, seedProfile } from "../../coordination/profile.ts";
 import { createRegistry, registryBytes } from "../../coordination/registry.ts";
 import { createTopology } from "../../coordination/topology.ts";
-import traceAgent, {
-  configure,
-  type TraceSample,
-  type TraceState,
-} from "../../adapters/trace/trace-agent.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 
 const probeOf = traceAgent.probe as (state: TraceState, ctx: ActorContext) => TraceSample;

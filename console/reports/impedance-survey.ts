@@ -3,8 +3,9 @@
  * with the mean expected from its agents' classes, so a human is not flagged for being slower than a cache. Brief
  * spikes are ignored by using each agent's minimum score over the last minutes.
  */
-import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
 
 /** A cluster whose mean is far above the mean expected from its agents' classes. */
 export interface HighCluster {

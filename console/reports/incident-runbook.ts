@@ -7,9 +7,10 @@
  *
  * A deliberately frozen sector is not a failure, so the runbook reports the freeze and ends.
  */
-import { clusterFails, isWidespread, SILENT_MS } from "../../coordination/failing-parts.ts";
+
 import type { Frozen } from "../../api/mesh/freeze-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { clusterFails, isWidespread, SILENT_MS } from "../../coordination/failing-parts.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 

@@ -14,7 +14,7 @@ import {
 } from "../terminal/format.ts";
 import { type Paint, paintState } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
-import { tame, tameLines } from "../terminal/text-width.ts";
+import { escapeControls, tameLines } from "../terminal/text-width.ts";
 
 /** An inspection as a page of facts. */
 export function renderInspection(found: Inspection, paint: Paint): string {
@@ -132,9 +132,9 @@ function leadOf({ heldBy, term, adoptedBy, caresFor }: LeadReport): string {
 
 function ownState({ state }: Inspection, paint: Paint): string {
   if ("value" in state) return tameLines(state.value, "");
-  return paint.red(`not to be had: ${tame(state.unavailable)}`);
+  return paint.red(`not to be had: ${escapeControls(state.unavailable)}`);
 }
 
 function oneLine(error: string): string {
-  return tame(error.split("\n")[0]);
+  return escapeControls(error.split("\n")[0]);
 }

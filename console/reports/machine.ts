@@ -16,7 +16,7 @@ import { availableParallelism, freemem, totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { systemClock } from "../../platform/clock.ts";
-import type { Face } from "../command/front-end.ts";
+import type { FrontEnd } from "../command/front-end.ts";
 import { socketPath } from "../command/socket-path.ts";
 import { sentenceOf } from "../terminal/exit.ts";
 
@@ -58,7 +58,7 @@ export interface DataFolder {
 export const STANDARD_PORT = 7_300;
 
 /** Probes the machine. Changes nothing, except for briefly creating a file in the data directory. */
-export async function lookAtMachine(face: Face, data: string, port: number): Promise<Machine> {
+export async function lookAtMachine(face: FrontEnd, data: string, port: number): Promise<Machine> {
   return {
     cores: availableParallelism(),
     memoryBytes: memoryBytes(),
@@ -177,7 +177,7 @@ async function portTrouble(port: number): Promise<string | undefined> {
   });
 }
 
-function socketOf(data: string, env: Face["env"]): Machine["socket"] {
+function socketOf(data: string, env: FrontEnd["env"]): Machine["socket"] {
   try {
     return { path: socketPath(data, env) };
   } catch (error) {

@@ -1,7 +1,8 @@
 /** Prometheus metrics of a mesh. The finest label is the sector, so cardinality does not grow with the agents. */
-import type { Kpi } from "../../coordination/kpi.ts";
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Gate } from "../operator/authorizer.ts";
+import type { Kpi } from "../../coordination/kpi.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import { MetricsText } from "./metrics-text.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 
@@ -31,7 +32,7 @@ export function metricsOf(mesh: Mesh): string {
 }
 
 /** Access control metrics: refusals, sessions and audit log entries. */
-export function gateMetrics(gate: Gate): string {
+export function gateMetrics(gate: Authorizer): string {
   const text = new MetricsText();
   text.family(
     "mesh_operator_refusals_total",

@@ -10,7 +10,7 @@ import {
 } from "../terminal/format.ts";
 import type { Paint } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 import type { ErrorQuantiles, OperationDocument, PhaseDocument } from "./operation-report.ts";
 
 const SKIP_COLUMNS: readonly Column[] = [
@@ -54,11 +54,11 @@ export function renderOperation(document: OperationDocument, paint: Paint): stri
   }
   for (const phase of document.phases ?? []) pairs.push([phase.class, phaseLine(phase, paint)]);
   const conflicts = document.conflicts.map(({ address, detail }) =>
-    tame(`${address}: ${detail.type}`),
+    escapeControls(`${address}: ${detail.type}`),
   );
   if (conflicts.length > 0) pairs.push(["in conflict", conflicts.join("\n")]);
   const refusals = document.refusals.map(({ address, code, message }) =>
-    tame(`${address}: ${code}: ${message}`),
+    escapeControls(`${address}: ${code}: ${message}`),
   );
   if (refusals.length > 0) pairs.push(["refused", refusals.join("\n")]);
   pairs.push(["operation", document.operationId]);

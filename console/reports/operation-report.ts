@@ -4,8 +4,6 @@
  * values.
  */
 import type { Verb } from "../../api/actor/message.ts";
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
-import type { QuorumDecision } from "../../coordination/quorum.ts";
 import type {
   CascadeResult,
   CascadeStrategy,
@@ -16,6 +14,8 @@ import type {
   SkipCounts,
   TierReceipt,
 } from "../../api/mesh/operation-api.ts";
+import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { QuorumDecision } from "../../coordination/quorum.ts";
 import { addSkipCounts } from "../../operations/orchestrator/skips.ts";
 
 /** Maximum conflicts, and refusals, listed in a document. All of them are counted. */

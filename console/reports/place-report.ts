@@ -1,11 +1,11 @@
 /** Status report of one sector or cluster: figures, anomalies and a recommendation. */
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
 import type { ClusterSummary } from "../../coordination/summary.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Paint, paintState } from "../terminal/style.ts";
-import { tame } from "../terminal/text-width.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 import { statusDocument } from "./status.ts";
 
@@ -248,7 +248,7 @@ export function renderPlace(report: PlaceReport, paint: Paint): string {
     );
   }
   for (const { what, command } of barriers.slice(0, MOST_BARRIERS))
-    lines.push(`- ${paint.yellow(tame(what))} (${paint.cyan(command)})`);
+    lines.push(`- ${paint.yellow(escapeControls(what))} (${paint.cyan(command)})`);
   if (barriers.length > MOST_BARRIERS)
     lines.push(`- and ${formatNumber(barriers.length - MOST_BARRIERS)} more, which --json lists`);
   if (report.recommendation !== null) lines.push(`Recommendation: ${report.recommendation}`);

@@ -1,8 +1,8 @@
 import { assert, describe, test } from "vitest";
-import { modeOf } from "../../coordination/operating-mode.ts";
 import type { TrustStatus } from "../../api/mesh/trust-api.ts";
-import { REFUSALS } from "../../trust/lanes/trust-plan.ts";
+import { modeOf } from "../../coordination/operating-mode.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
+import { REFUSALS } from "../../trust/lanes/trust-plan.ts";
 import { paint } from "../terminal/style.ts";
 import { renderStatus, statusDocument } from "./status.ts";
 

@@ -1,11 +1,11 @@
 /** One frame of `top`: mesh and worker activity, and the top rows by a column. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { SHORTEST_RATE_MS } from "../../coordination/count-rates.ts";
 import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import { SHORTEST_RATE_MS } from "../../coordination/count-rates.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
 import { AGENT_COLUMNS, type AgentRow, agentCells, delayOf } from "../terminal/row.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 import { table } from "../terminal/table.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 import { GROUP_SORTS, type GroupRow, groupCells, groupColumns, groupRows } from "./top-groups.ts";

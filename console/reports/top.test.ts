@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { Person } from "../../test/support/person.ts";
-import { localLine, type MeshLine } from "../command/line.ts";
+import { localLine, type MeshConnection } from "../command/line.ts";
 import { showTop, sortOfKey } from "./top.ts";
 import { sortsOf, TOP_LISTS, type TopFrame, type TopSort, topFrame } from "./top-frame.ts";
 
@@ -19,7 +19,7 @@ beforeEach(() => {
   Object.assign(person.stdin, { setRawMode: (raw: boolean) => modes.push(raw) });
 });
 
-function line(more: Partial<MeshLine> = {}): MeshLine {
+function line(more: Partial<MeshConnection> = {}): MeshConnection {
   return { ...localLine(fake.mesh, person.face.commands), ...more };
 }
 

@@ -3,8 +3,8 @@
  * flicker. The terminal is restored on every exit path.
  */
 import { emitKeypressEvents } from "node:readline";
-import { type Face, paintOf, print, printJson } from "../command/front-end.ts";
-import type { MeshLine } from "../command/line.ts";
+import { type FrontEnd, paintOf, print, printJson } from "../command/front-end.ts";
+import type { MeshConnection } from "../command/line.ts";
 import { EXIT } from "../terminal/exit.ts";
 import { ENTER_SCREEN, LEAVE_SCREEN, screenFrame } from "../terminal/screen.ts";
 import { cutTo } from "../terminal/text-width.ts";
@@ -23,7 +23,11 @@ const REFRESH_MS = 1_000;
 const OTHER_LINES = 8;
 
 /** Shows `top` until q or Ctrl-C. Prints a single frame with `--json` or without a terminal. */
-export async function showTop(face: Face, line: MeshLine, args: TopArguments): Promise<number> {
+export async function showTop(
+  face: FrontEnd,
+  line: MeshConnection,
+  args: TopArguments,
+): Promise<number> {
   if (face.json || !face.stdout.isTTY || !face.stdin.isTTY) {
     const frame = (await line.call("top", { ...args })) as TopFrame;
     if (face.json) printJson(face, frame);
@@ -55,8 +59,8 @@ function keyLine(per: TopList): string {
 }
 
 class TopScreen {
-  readonly #face: Face;
-  readonly #line: MeshLine;
+  readonly #face: FrontEnd;
+  readonly #line: MeshConnection;
   readonly #args: TopArguments;
   #per: TopList;
   #sort: TopSort;
@@ -66,7 +70,7 @@ class TopScreen {
   #end: (code: number) => void = () => {};
   #failure: unknown;
 
-  constructor(face: Face, line: MeshLine, args: TopArguments) {
+  constructor(face: FrontEnd, line: MeshConnection, args: TopArguments) {
     this.#face = face;
     this.#line = line;
     this.#args = args;

@@ -3,8 +3,8 @@ import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
 import { type AgentRow, className } from "../terminal/row.ts";
+import { type Paint, paintState } from "../terminal/style.ts";
 
 /** A node of the tree, with the health of its subtree. */
 export interface TreeNode {

@@ -1,6 +1,6 @@
 /** Renders the result lines of `health` and `doctor`. */
 import { type Paint, paintState } from "./style.ts";
-import { tame } from "./text-width.ts";
+import { escapeControls } from "./text-width.ts";
 
 /** The result of one check. Each command has its own set of grades. */
 export interface CheckLine<Grade extends string> {
@@ -24,9 +24,9 @@ export function renderLines<Grade extends string>(
     .map(({ name, grade, found, cure }) => {
       // Compute the padding from the plain text, because colour codes have no width.
       const margin = " ".repeat(gradeWidth - grade.length);
-      const line = `${paintState(grade, paint)}${margin}  ${name.padEnd(nameWidth)}  ${tame(found)}`;
+      const line = `${paintState(grade, paint)}${margin}  ${name.padEnd(nameWidth)}  ${escapeControls(found)}`;
       if (cure === undefined) return line;
-      return `${line}\n${" ".repeat(gradeWidth + nameWidth + 4)}${paint.cyan("→")} ${tame(cure)}`;
+      return `${line}\n${" ".repeat(gradeWidth + nameWidth + 4)}${paint.cyan("→")} ${escapeControls(cure)}`;
     })
     .join("\n");
 }

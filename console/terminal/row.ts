@@ -1,6 +1,7 @@
 /** Renders rows of the agent registry. */
-import { totalDelayMs } from "../../coordination/agent-impedance.ts";
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { totalDelayMs } from "../../coordination/agent-impedance.ts";
 import { formatMs, formatNumber, formatRatio } from "./format.ts";
 import { type Paint, paintState } from "./style.ts";
 import { type Column, table } from "./table.ts";

@@ -29,16 +29,16 @@ const COLOUR_OR_STEERING = new RegExp(`\\u001b\\[[0-9;]*m|${STEERING.source}`, "
  * Escapes untrusted text (a message, an error) for one terminal line. An agent must not be able to move the cursor,
  * reverse the text direction or forge lines of output.
  */
-export function tame(written: string): string {
+export function escapeControls(written: string): string {
   return written.replaceAll(STEERING, escaped).replaceAll("\n", "\\n");
 }
 
 /**
- * Like {@link tame}, for multi-line text. Lines after the first are indented by `margin`, so that untrusted text cannot
+ * Like {@link escapeControls}, for multi-line text. Lines after the first are indented by `margin`, so that untrusted text cannot
  * pass for the console's own output.
  */
 export function tameLines(written: string, margin = "  "): string {
-  const [first, ...more] = written.split("\n").map(tame);
+  const [first, ...more] = written.split("\n").map(escapeControls);
   return [first, ...more.map((line) => (line.startsWith(margin) ? line : margin + line))].join(
     "\n",
   );

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { assert, test } from "vitest";
+import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { journalBytes, journalRing } from "../../thread/journal-memory.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import { UnwrittenSends } from "./awaiting-journal.ts";
+import { AwaitingJournal } from "./awaiting-journal.ts";
 
 const WORKERS = 2;
 const RING_BYTES = 65_536;
@@ -18,7 +18,7 @@ function gateway() {
   const dispatcher = { plan: { threads: WORKERS + 1, journal: plan }, wheel, nowMs: 0 };
   const journal: { fault?: string } = {};
   const gone: number[] = [];
-  const sends = new UnwrittenSends(
+  const sends = new AwaitingJournal(
     dispatcher as unknown as Dispatcher,
     journal as unknown as ThreadJournal,
     () => true,

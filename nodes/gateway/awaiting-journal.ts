@@ -1,7 +1,7 @@
 import type { Ring } from "../../mailbox/ring.ts";
+import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { journalRing } from "../../thread/journal-memory.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
 import type { JournalPlan } from "../../thread/memory.ts";
 
 /** Polling interval for journal progress, ms. */
@@ -14,7 +14,7 @@ const UNCOPIED_LOOK_MS = 10;
  * lost the sector, the turn would be repeated elsewhere and send the message again under another name. Later sends of
  * the same agent queue behind. Acknowledgements of other nodes' durable messages also wait for the copy.
  */
-export class UnwrittenSends {
+export class AwaitingJournal {
   readonly #dispatcher: Dispatcher;
   readonly #journal: ThreadJournal;
   readonly #rings: readonly Ring[];

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
+import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { clusterOf, leadOf } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
-import { REQUEST_MS, type ShardRequests } from "../../actors/messaging/control-sender.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 
 /**
@@ -12,10 +12,10 @@ import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
  */
 export class Divergences {
   readonly #dispatcher: Dispatcher;
-  readonly #requests: ShardRequests;
+  readonly #requests: ControlSender;
   readonly #codec = PayloadCodec.forwarding();
 
-  constructor(dispatcher: Dispatcher, requests: ShardRequests) {
+  constructor(dispatcher: Dispatcher, requests: ControlSender) {
     this.#dispatcher = dispatcher;
     this.#requests = requests;
   }

@@ -1,40 +1,40 @@
 import { beforeEach, expect, test } from "vitest";
-import { KpiBook } from "../../coordination/kpis.ts";
-import { createTopology } from "../../coordination/topology.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { NodeCounts } from "../../api/mesh/node-api.ts";
-import { DeadLetterOffice } from "../../inspection/dead-letters.ts";
+import { KpiStats } from "../../coordination/kpis.ts";
+import { createTopology } from "../../coordination/topology.ts";
+import { DeadLetterStore } from "../../inspection/dead-letters.ts";
 import { Incidents } from "../../inspection/incidents.ts";
-import { EventTape } from "./recent-events.ts";
-import { NewsDesk } from "./gossip.ts";
+import { Gossip } from "./gossip.ts";
+import { RecentEvents } from "./recent-events.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 const COUNTS = { circuits: [], threatList: [] } as unknown as NodeCounts;
 
 interface Node {
   readonly incidents: Incidents;
-  readonly desk: NewsDesk;
+  readonly desk: Gossip;
   /** Events of other nodes. */
   readonly heard: readonly string[];
 }
 
 function open(name: string): Node {
   const incidents = new Incidents(silent, () => {});
-  const letters = new DeadLetterOffice({
+  const letters = new DeadLetterStore({
     topology: createTopology({ sectors: 1 }),
     nowMs: () => 0,
     resend: async () => true,
     onLetter: () => {},
     onWindow: () => {},
   });
-  const book = new KpiBook();
+  const book = new KpiStats();
   const kpis = (since: number, most?: number) => book.changes(since, 0, most);
   const sources = { name: () => name, origin: name, counts: () => COUNTS, incidents, letters };
   const heard: string[] = [];
-  const desk = new NewsDesk({
+  const desk = new Gossip({
     ...sources,
     kpis,
-    events: new EventTape(),
+    events: new RecentEvents(),
     heard: (node, events) => heard.push(...events.map(([event]) => `${node} ${event}`)),
   });
   return { incidents, desk, heard };

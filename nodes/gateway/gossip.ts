@@ -1,16 +1,16 @@
-import { type KpiChanges, KpiShares } from "../../coordination/kpi-shares.ts";
-import type { Kpis } from "../../coordination/kpis.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { CircuitStatus } from "../../api/mesh/circuit-api.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { DeadLetter, DeadLetters, MeshStatus } from "../../api/mesh/mesh-api.ts";
 import type { NodeCounts } from "../../api/mesh/node-api.ts";
 import type { ToldTasks } from "../../api/mesh/task-api.ts";
 import type { Threat, ThreatStatus } from "../../api/mesh/threat-api.ts";
-import type { DeadLetterOffice } from "../../inspection/dead-letters.ts";
+import { type KpiChanges, KpiShares } from "../../coordination/kpi-shares.ts";
+import type { Kpis } from "../../coordination/kpis.ts";
+import type { DeadLetterStore } from "../../inspection/dead-letters.ts";
 import type { Incidents } from "../../inspection/incidents.ts";
-import type { EventTape, ToldEvent } from "./recent-events.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
 import { nameOf } from "../transport/node-message.ts";
+import type { RecentEvents, ToldEvent } from "./recent-events.ts";
 
 /** One gossip message: a node's status, and what has happened there since the previous message. */
 interface NodeNews {
@@ -37,9 +37,9 @@ export interface NewsSources {
   readonly origin: string;
   readonly counts: () => NodeCounts;
   readonly incidents: Incidents;
-  readonly letters: DeadLetterOffice;
+  readonly letters: DeadLetterStore;
   readonly kpis: (since: number, most?: number) => KpiChanges;
-  readonly events: EventTape;
+  readonly events: RecentEvents;
   /** Receives the events that happened on another node since first contact. */
   readonly heard: (node: string, events: readonly ToldEvent[]) => void;
 }
@@ -78,7 +78,7 @@ const PROCESSES = 64;
  * Status gossip, sent about once a second: each node's counters and recent events. Any node can therefore report on the
  * whole mesh from its own memory, without querying the others.
  */
-export class NewsDesk {
+export class Gossip {
   readonly #sources: NewsSources;
   readonly #codec = PayloadCodec.forwarding();
   /** By node. */

@@ -1,5 +1,6 @@
+import { FrameRouter } from "../../actors/messaging/frame-router.ts";
+import type { CutMessage } from "../../api/mesh/cut.ts";
 import { sectorOf } from "../../coordination/topology.ts";
-import { broughtSendsAt, MOST_SENDS } from "../../mailbox/sent-digests.ts";
 import {
   FRAME_LENGTH,
   FRAME_OPERATION_F64,
@@ -10,19 +11,18 @@ import {
   FrameKind,
   frameFlags,
 } from "../../mailbox/frame.ts";
+import { emptyHeader, type Header } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { CutMessage } from "../../api/mesh/cut.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { FramePlacer } from "../../actors/messaging/frame-router.ts";
-import { emptyHeader, type Header } from "../../mailbox/header.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import { broughtSendsAt, MOST_SENDS } from "../../mailbox/sent-digests.ts";
 import { AcceptedMessages } from "../../persistence/journal/accepted-messages.ts";
 import { FINISHED_KEPT, type MessageNames } from "../../persistence/journal/finished-messages.ts";
-import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
 import { NameMap } from "../../persistence/journal/name-map.ts";
-import type { LaneQueue } from "./lane-queue.ts";
+import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
+import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
+import type { LaneQueue } from "./lane-queue.ts";
 
 export type DurableName = readonly [origin: number, sequence: number];
 
@@ -45,7 +45,7 @@ export const NO_PAST: DurablePast = { finished: [], open: [], offsetMs: 0 };
  * After a node is lost there may be several copies of a message. Except for those that a successor has taken over, all
  * go to the sector's host, which deduplicates by name and keeps the first.
  */
-export class DurableArrivals {
+export class InboundDurable {
   /** Messages given to the local sectors, and messages that they had finished before moving here. */
   readonly #accepted = new AcceptedMessages();
   readonly #brought = new AcceptedMessages(FINISHED_KEPT);
@@ -55,7 +55,7 @@ export class DurableArrivals {
   readonly #dispatcher: Dispatcher;
   readonly #journal: ThreadJournal;
   readonly #lanes: LaneQueue;
-  readonly #frames: FramePlacer;
+  readonly #frames: FrameRouter;
   readonly #header: Header = emptyHeader();
 
   /** `superseded` is called when a copy arrives that replaces any copy main holds for another node. */
@@ -69,7 +69,7 @@ export class DurableArrivals {
     this.#dispatcher = dispatcher;
     this.#journal = journal;
     this.#lanes = lanes;
-    this.#frames = new FramePlacer(dispatcher);
+    this.#frames = new FrameRouter(dispatcher);
   }
 
   /** Whether the journal has failed, so that no durable message can be accepted. */

@@ -1,3 +1,5 @@
+import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import { FrameRouter } from "../../actors/messaging/frame-router.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import {
   FRAME_BYTES,
@@ -10,15 +12,13 @@ import {
   FrameFlag,
   FrameKind,
 } from "../../mailbox/frame.ts";
-import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { FramePlacer } from "../../actors/messaging/frame-router.ts";
 import { emptyHeader, type Header } from "../../mailbox/header.ts";
-import { type DurableArrivals, durableNameAt } from "./inbound-durable.ts";
-import type { LaneQueue } from "./lane-queue.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { MessageBlock } from "../transport/message-block.ts";
 import { nameOf } from "../transport/node-message.ts";
-import type { OwedEnds } from "./pending-acks.ts";
+import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
+import type { LaneQueue } from "./lane-queue.ts";
+import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 interface ArrivalPorts {
@@ -26,8 +26,8 @@ interface ArrivalPorts {
   readonly map: SectorMap;
   readonly lanes: LaneQueue;
   /** Undefined without a journal. */
-  readonly durable: DurableArrivals | undefined;
-  readonly owed: OwedEnds;
+  readonly durable: InboundDurable | undefined;
+  readonly owed: PendingAcks;
   /** Calls back once the server has what is on this node's disk now. */
   readonly whenCopied: (then: () => void) => void;
   /** Returns a message that is not for this node to its sender. */
@@ -45,9 +45,9 @@ interface WaitingRun {
 }
 
 /** Delivers messages from other nodes to their agents' threads. */
-export class MessageArrivals {
+export class InboundMessages {
   readonly #ports: ArrivalPorts;
-  readonly #frames: FramePlacer;
+  readonly #frames: FrameRouter;
   readonly #header: Header = emptyHeader();
   /** By source node: the number that identifies it in traces. */
   readonly #places = new Map<string, number>();
@@ -59,7 +59,7 @@ export class MessageArrivals {
 
   constructor(ports: ArrivalPorts) {
     this.#ports = ports;
-    this.#frames = new FramePlacer(ports.dispatcher);
+    this.#frames = new FrameRouter(ports.dispatcher);
   }
 
   /** The name of the source node with this number in a trace. */
@@ -119,7 +119,7 @@ export class MessageArrivals {
   }
 
   #promise(
-    durable: DurableArrivals,
+    durable: InboundDurable,
     number: number,
     block: MessageBlock,
     word: number,
@@ -158,14 +158,14 @@ export class MessageArrivals {
    */
   #takeLong(node: string, block: MessageBlock, word: number, offsetMs: number): void {
     const { dispatcher, owed } = this.#ports;
-    const { codec, plan, burials } = dispatcher;
+    const { codec, plan, deadLetterRouter } = dispatcher;
     const body = block.bodyAt(word);
     const keyed = block.words[word + FRAME_PAYLOAD];
     const length = codec.encode(codec.decodeBytes(body.subarray(0, keyed)));
     if (length > plan.maxPayloadBytes) {
       this.#read(block, word, offsetMs);
       this.#header.payload = length;
-      burials.buryUnsent(this.#header, length, DeadLetterCode.UNDECODABLE);
+      deadLetterRouter.deadLetterUnsent(this.#header, length, DeadLetterCode.UNDECODABLE);
       owed.finish(owed.add(node, block.idAt(word), false));
       return;
     }

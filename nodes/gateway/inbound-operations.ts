@@ -1,13 +1,13 @@
+import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
 import { FRAME_LENGTH } from "../../mailbox/frame.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { GateState } from "../../thread/wave-gate.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
 import { type Gather, type GatherPlan, SectorShare } from "../../operations/orchestrator/gather.ts";
-import type { Gathers } from "../../operations/orchestrator/scatter-gather.ts";
 import { laterClasses } from "../../operations/orchestrator/priority-cascade.ts";
+import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { GateState } from "../../thread/wave-gate.ts";
 import {
   MOST_BYTES,
   NodeKind,
@@ -26,13 +26,13 @@ const MAX_ROOTS = 256;
 
 interface TakenPorts {
   readonly dispatcher: Dispatcher;
-  readonly gathers: Gathers;
+  readonly gathers: ScatterGather;
   readonly map: SectorMap;
   readonly say: (node: string, message: NodeMessage) => void;
 }
 
 /** Runs the local parts of operations started by other nodes. */
-export class TakenOperations {
+export class InboundOperations {
   readonly records: OperationRecords = new OperationRecords();
   readonly #ports: TakenPorts;
   readonly #wire = PayloadCodec.forwarding();
@@ -59,8 +59,8 @@ export class TakenOperations {
           this.#ports.gathers.end(gather, "aborted");
         this.records.over(node, message[1]);
         return true;
-      case NodeKind.HEIR:
-        this.#onHeir(node, message[1], message[2], message[3]);
+      case NodeKind.SUCCESSOR:
+        this.#onSuccessor(node, message[1], message[2], message[3]);
         return true;
       default:
         return false;
@@ -175,7 +175,7 @@ export class TakenOperations {
   }
 
   /** Another node has taken over a lost node's operation, and receives the local parts' reports from now on. */
-  #onHeir(node: string, from: string, operation: number, number: number): void {
+  #onSuccessor(node: string, from: string, operation: number, number: number): void {
     const record = this.records.pass(from, operation, node, number);
     for (const { shares } of record?.gathers ?? [])
       for (const { sector, maps, final } of shares.values())

@@ -1,5 +1,4 @@
-import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
-import { firstNameAt } from "../../mailbox/origin-id.ts";
+import { FrameRouter } from "../../actors/messaging/frame-router.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DEADLINE_F64,
@@ -14,12 +13,13 @@ import {
   frameKind,
   framePriority,
 } from "../../mailbox/frame.ts";
-import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { FramePlacer } from "../../actors/messaging/frame-router.ts";
 import { emptyHeader, type Header } from "../../mailbox/header.ts";
-import { type DurableArrivals, durableNameAt } from "./inbound-durable.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { firstNameAt } from "../../mailbox/origin-id.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
 
 /** Flags of a message whose completion must be reported. */
 export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
@@ -33,14 +33,14 @@ export type Returned = "home" | "known" | "full" | "unreadable";
 export class MessageReturns {
   readonly #dispatcher: Dispatcher;
   /** Undefined without a journal. */
-  readonly #durable: DurableArrivals | undefined;
-  readonly #frames: FramePlacer;
+  readonly #durable: InboundDurable | undefined;
+  readonly #frames: FrameRouter;
   readonly #header: Header = emptyHeader();
 
-  constructor(dispatcher: Dispatcher, durable: DurableArrivals | undefined) {
+  constructor(dispatcher: Dispatcher, durable: InboundDurable | undefined) {
     this.#dispatcher = dispatcher;
     this.#durable = durable;
-    this.#frames = new FramePlacer(dispatcher);
+    this.#frames = new FrameRouter(dispatcher);
   }
 
   /** Sends the message in a slot to its agent's thread, as if from main. */

@@ -1,4 +1,4 @@
-import { bytesOfOwnName } from "../../mailbox/origin-id.ts";
+import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DATA,
@@ -18,9 +18,9 @@ import {
   frameType,
 } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { bytesOfOwnName } from "../../mailbox/origin-id.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
 import { CARRIED, MOST_BYTES } from "../transport/node-message.ts";

@@ -1,31 +1,31 @@
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
 import { sectorOf, type Topology } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
-import type { ShardRequests } from "../../actors/messaging/control-sender.ts";
-import type { RunningJournal } from "../../persistence/journal/journal.ts";
-import type { JournalEstate, LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { Gathers } from "../../operations/orchestrator/scatter-gather.ts";
 import type { JournaledOperation } from "../../operations/orchestrator/operation-journal.ts";
-import { AwayRows, readRows, type SectorRows } from "./remote-rows.ts";
-import { Divergences } from "./divergences.ts";
-import type { NewsDesk } from "./gossip.ts";
-import { NodeGateway } from "./node-gateway.ts";
+import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
+import type { RunningJournal } from "../../persistence/journal/journal.ts";
+import type { LeftMessage, OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
-import { NodeQuestions } from "../transport/node-rpc.ts";
+import { NodeRpc } from "../transport/node-rpc.ts";
+import { Divergences } from "./divergences.ts";
+import type { Gossip } from "./gossip.ts";
+import { NodeGateway } from "./node-gateway.ts";
 import { RelayedOperations } from "./relayed-operations.ts";
+import { RemoteRows, readRows, type SectorRows } from "./remote-rows.ts";
 import { type SectorHost, SectorMap } from "./sector-map.ts";
-import { type SectorListener, SectorMoves, type StateChunk } from "./sector-migration.ts";
+import { type SectorListener, SectorMigration, type StateChunk } from "./sector-migration.ts";
 
-/** Dependencies of {@link NodeSide}. */
+/** Dependencies of {@link NodeEndpoint}. */
 export interface NodeSidePorts {
   readonly dispatcher: Dispatcher;
-  readonly gathers: Gathers;
-  readonly requests: ShardRequests;
-  readonly later: Later;
+  readonly gathers: ScatterGather;
+  readonly requests: ControlSender;
+  readonly later: Scheduler;
   /** Called when agents on other nodes join or leave the mesh. */
   readonly onPopulation: () => void;
   /** Undefined without a data directory. */
@@ -38,7 +38,7 @@ export interface NodeSidePorts {
  * The runtime's endpoint for other nodes. The lease layer tells it where sectors are, and the link layer takes its
  * outbound messages and delivers inbound ones. It depends on neither layer.
  */
-export class NodeSide {
+export class NodeEndpoint {
   /** Called when there is something to send to a node. */
   wanted: (node: string) => void = () => {};
   /** Like `wanted`, for messages that can wait briefly to be batched. */
@@ -46,16 +46,16 @@ export class NodeSide {
   /** Whether the server's copy of the journal has all that is on disk. */
   isCopied: () => boolean = () => true;
   /** The status gossip. Set when the mesh is created. */
-  news: NewsDesk | undefined;
+  news: Gossip | undefined;
   listener: SectorListener | undefined;
-  readonly questions: NodeQuestions;
+  readonly questions: NodeRpc;
   readonly topology: Topology;
   readonly operations: RelayedOperations;
   readonly #dispatcher: Dispatcher;
   readonly #map: SectorMap;
-  readonly #rows: AwayRows;
+  readonly #rows: RemoteRows;
   readonly gateway: NodeGateway;
-  readonly #moves: SectorMoves;
+  readonly #moves: SectorMigration;
   readonly #divergences: Divergences;
   readonly #journal: RunningJournal | undefined;
   /** Sectors that were between nodes at the last check. */
@@ -69,7 +69,7 @@ export class NodeSide {
     this.topology = view.topology;
     this.#dispatcher = dispatcher;
     const map = new SectorMap(view, plan.threads);
-    const rows = new AwayRows(plan, view, map, ports.onPopulation);
+    const rows = new RemoteRows(plan, view, map, ports.onPopulation);
     this.#map = map;
     this.#rows = rows;
     const passes = (target: number): boolean =>
@@ -88,10 +88,16 @@ export class NodeSide {
     });
     this.gateway = gateway;
     const say = (node: string, message: NodeMessage): void => gateway.say(node, message);
-    this.questions = new NodeQuestions({ later: ports.later, say });
+    this.questions = new NodeRpc({ later: ports.later, say });
     this.operations = new RelayedOperations(dispatcher, gathers, gateway, map);
     this.#divergences = new Divergences(dispatcher, ports.requests);
-    this.#moves = new SectorMoves({ ...ports, map, rows, gateway, listener: () => this.listener });
+    this.#moves = new SectorMigration({
+      ...ports,
+      map,
+      rows,
+      gateway,
+      listener: () => this.listener,
+    });
     dispatcher.gateway = gateway;
     gathers.relay = this.operations;
   }
@@ -145,8 +151,8 @@ export class NodeSide {
     return index < 0 ? -1 : sectorOf(this.topology, index);
   }
 
-  /** See {@link SectorMoves.takeOver}. */
-  async takeOver(...words: Parameters<SectorMoves["takeOver"]>): Promise<void> {
+  /** See {@link SectorMigration.takeOver}. */
+  async takeOver(...words: Parameters<SectorMigration["takeOver"]>): Promise<void> {
     const [sector] = words;
     this.#now();
     await this.#moves.takeOver(...words);
@@ -159,7 +165,7 @@ export class NodeSide {
   }
 
   /** Loads the progress of a lost node's operations from its journal. */
-  learnOperations(estate: JournalEstate): void {
+  learnOperations(estate: OrphanedJournal): void {
     for (const { opened, outcomes } of estate.operations) {
       const { messageId } = new PayloadCodec().decodeBytes(opened) as JournaledOperation;
       this.operations.taken.records.learn(messageId, outcomes);
@@ -214,19 +220,19 @@ export class NodeSide {
     this.#dispatcher.nudge();
   }
 
-  /** See {@link SectorMoves.giveUp}. */
-  giveUp(...words: Parameters<SectorMoves["giveUp"]>): Promise<readonly StateChunk[]> {
+  /** See {@link SectorMigration.giveUp}. */
+  giveUp(...words: Parameters<SectorMigration["giveUp"]>): Promise<readonly StateChunk[]> {
     this.#now();
     return this.#moves.giveUp(...words);
   }
 
-  /** See {@link SectorMoves.currentStates}. */
+  /** See {@link SectorMigration.currentStates}. */
   currentStates(sector: number): Promise<readonly StateChunk[]> {
     this.#now();
     return this.#moves.currentStates(sector);
   }
 
-  /** See {@link SectorMoves.lastStates}. */
+  /** See {@link SectorMigration.lastStates}. */
   lastStates(sector: number): Promise<readonly StateChunk[]> {
     this.#now();
     return this.#moves.lastStates(sector);
@@ -322,7 +328,7 @@ export class NodeSide {
     return readRows(this.#dispatcher.view, sector);
   }
 
-  /** Applies the gossiped rows of a sector whose host is `latencyMs` away. See {@link AwayRows.adopt}. */
+  /** Applies the gossiped rows of a sector whose host is `latencyMs` away. See {@link RemoteRows.adopt}. */
   adoptRows(sector: number, rows: SectorRows, latencyMs: number): boolean {
     return this.#rows.adopt(sector, rows, latencyMs, this.#now());
   }

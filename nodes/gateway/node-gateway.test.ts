@@ -3,12 +3,12 @@ import type { Behavior } from "../../api/actor/behavior.ts";
 import { ACCEPTED } from "../../api/actor/receipt.ts";
 import { FRAME_TYPE, framePriority } from "../../mailbox/frame.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
-import { twoThreads } from "../../test/support/two-threads.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import { AwayRows } from "./remote-rows.ts";
+import { twoThreads } from "../../test/support/two-threads.ts";
 import { MessageBlock } from "../transport/message-block.ts";
-import { NodeGateway } from "./node-gateway.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
+import { NodeGateway } from "./node-gateway.ts";
+import { RemoteRows } from "./remote-rows.ts";
 import { SectorMap } from "./sector-map.ts";
 
 const SECTOR = 1;
@@ -20,7 +20,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
   const threads = await twoThreads(behavior);
   const { main } = threads;
   const map = new SectorMap(main.view, main.plan.threads);
-  const rows = new AwayRows(main.plan, main.view, map, () => {});
+  const rows = new RemoteRows(main.plan, main.view, map, () => {});
   const said: string[] = [];
   const gateway = new NodeGateway(main, map, rows, {
     wanted: () => said.push("at once"),

@@ -1,5 +1,7 @@
+import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import type { Gateway } from "../../actors/messaging/gateway.ts";
+import type { CutMessage } from "../../api/mesh/cut.ts";
 import { sectorOf } from "../../coordination/topology.ts";
-import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import {
   FRAME_DEADLINE_F64,
   FRAME_LENGTH,
@@ -15,27 +17,25 @@ import {
 import { isOfMain } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { CutMessage } from "../../api/mesh/cut.ts";
-import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Gateway } from "../../actors/messaging/gateway.ts";
-import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
+import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import { NameMap } from "../../persistence/journal/name-map.ts";
-import type { AwayRows } from "./remote-rows.ts";
-import { Departures } from "./outbound-overflow.ts";
-import { DurableArrivals, type DurableName, durableNameAt } from "./inbound-durable.ts";
-import { IdQueue } from "./id-queue.ts";
-import { LaneQueue } from "./lane-queue.ts";
-import { MessageArrivals } from "./inbound-messages.ts";
+import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { MessageBlock } from "../transport/message-block.ts";
+import { NodeKind, type NodeMessage, sizeOf } from "../transport/node-message.ts";
+import { AwaitingJournal } from "./awaiting-journal.ts";
+import { IdQueue } from "./id-queue.ts";
+import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
+import { InboundMessages } from "./inbound-messages.ts";
+import { LaneQueue } from "./lane-queue.ts";
 import { MessageReturns, PROMISED } from "./message-returns.ts";
 import { MessageWriter } from "./message-writer.ts";
-import { NodeAnswers } from "./remote-replies.ts";
-import { NodeKind, type NodeMessage, sizeOf } from "../transport/node-message.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
-import { OwedEnds } from "./pending-acks.ts";
+import { OutboundOverflow } from "./outbound-overflow.ts";
+import { PendingAcks } from "./pending-acks.ts";
+import { RemoteReplies } from "./remote-replies.ts";
+import type { RemoteRows } from "./remote-rows.ts";
 import type { SectorMap } from "./sector-map.ts";
-import { UnwrittenSends } from "./awaiting-journal.ts";
 
 /** Maximum id ranges in one DONE message. */
 const MAX_RUNS = 2_048;
@@ -55,7 +55,7 @@ interface Held {
   name: DurableName | null;
   /** It is durable and was given to its agent here, so another node may have released its own copy. */
   isTaken: boolean;
-  /** It waits for the journal: see {@link UnwrittenSends}. */
+  /** It waits for the journal: see {@link AwaitingJournal}. */
   isUnwritten: boolean;
 }
 
@@ -91,13 +91,13 @@ export interface GatewayPorts {
 export class NodeGateway implements Gateway {
   readonly #dispatcher: Dispatcher;
   readonly #map: SectorMap;
-  readonly #rows: AwayRows;
+  readonly #rows: RemoteRows;
   readonly #ports: GatewayPorts;
   readonly #returns: MessageReturns;
   readonly #writer: MessageWriter;
   readonly #block = new MessageBlock();
-  readonly #answers: NodeAnswers;
-  readonly #unwritten: UnwrittenSends | undefined;
+  readonly #answers: RemoteReplies;
+  readonly #unwritten: AwaitingJournal | undefined;
   /** By id, in arrival order. */
   readonly #held = new NumberedEntries(nothingHeld);
   /** The durable held messages. Names are unique here, or finishing one copy would close the other in the journal. */
@@ -106,14 +106,14 @@ export class NodeGateway implements Gateway {
   readonly #unsent = new Map<string, IdQueue>();
   /** By node: the other protocol messages to send, in order. */
   readonly #said = new Map<string, NodeMessage[]>();
-  readonly #owed: OwedEnds;
+  readonly #owed: PendingAcks;
   readonly #lanes: LaneQueue;
-  readonly arrivals: MessageArrivals;
-  readonly departures: Departures;
+  readonly arrivals: InboundMessages;
+  readonly departures: OutboundOverflow;
   /** Undefined without a journal. */
-  readonly durable: DurableArrivals | undefined;
+  readonly durable: InboundDurable | undefined;
 
-  constructor(dispatcher: Dispatcher, map: SectorMap, rows: AwayRows, ports: GatewayPorts) {
+  constructor(dispatcher: Dispatcher, map: SectorMap, rows: RemoteRows, ports: GatewayPorts) {
     this.#dispatcher = dispatcher;
     this.#map = map;
     this.#rows = rows;
@@ -121,23 +121,26 @@ export class NodeGateway implements Gateway {
     this.#writer = new MessageWriter(dispatcher);
     // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
     // messages to the next holder.
-    this.#owed = new OwedEnds((node) => (rows.areLeaving ? ports.wanted : ports.owes)(node));
+    this.#owed = new PendingAcks((node) => (rows.areLeaving ? ports.wanted : ports.owes)(node));
     this.#lanes = new LaneQueue(dispatcher);
-    this.departures = new Departures(dispatcher, rows);
+    this.departures = new OutboundOverflow(dispatcher, rows);
     const { journal } = dispatcher;
     const lanes = this.#lanes;
     const superseded = (name: DurableName): void => {
       const held = this.#named.get(...name);
       if (held !== undefined) this.#drop(held.id, held.slot);
     };
-    this.#answers = new NodeAnswers(dispatcher, map, this.#owed, (...words) => this.say(...words));
-    this.durable = journal && new DurableArrivals(dispatcher, journal, lanes, superseded);
+    this.#answers = new RemoteReplies(dispatcher, map, this.#owed, (...words) =>
+      this.say(...words),
+    );
+    this.durable = journal && new InboundDurable(dispatcher, journal, lanes, superseded);
     this.#unwritten =
-      journal && new UnwrittenSends(dispatcher, journal, ports.isCopied, (id) => this.#written(id));
+      journal &&
+      new AwaitingJournal(dispatcher, journal, ports.isCopied, (id) => this.#written(id));
     const { durable } = this;
     this.#returns = new MessageReturns(dispatcher, durable);
     const back = (node: string, id: number): void => this.say(node, [NodeKind.BACK, [id]]);
-    this.arrivals = new MessageArrivals({
+    this.arrivals = new InboundMessages({
       dispatcher,
       map,
       lanes,
@@ -316,7 +319,7 @@ export class NodeGateway implements Gateway {
     }
     const placed = this.#returns.place(slot);
     if (placed === "full") return false;
-    if (placed === "unreadable") this.#bury(id, slot, DeadLetterCode.UNDECODABLE);
+    if (placed === "unreadable") this.#deadLetter(id, slot, DeadLetterCode.UNDECODABLE);
     else this.#end(id, slot);
     return true;
   }
@@ -379,7 +382,7 @@ export class NodeGateway implements Gateway {
   #write({ id, slot, sector }: Held): boolean {
     const fault = this.#writer.write(this.#block, id, slot, this.#map.hostOf(sector).epoch);
     if (fault !== undefined) {
-      this.#bury(id, slot, fault);
+      this.#deadLetter(id, slot, fault);
       return false;
     }
     const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
@@ -389,7 +392,7 @@ export class NodeGateway implements Gateway {
     return true;
   }
 
-  /** See {@link DurableArrivals.disown}. */
+  /** See {@link InboundDurable.disown}. */
   disown(messages: readonly LeftMessage[]): void {
     this.durable?.disown(messages);
     for (const [id, { slot, name, isTaken }] of [...this.#held]) {
@@ -490,13 +493,13 @@ export class NodeGateway implements Gateway {
       const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
       const isAsk = frameKind(words[at + FRAME_TYPE]) === FrameKind.ASK;
       if (isAsk && deadlineMs !== 0 && deadlineMs <= nowMs)
-        this.#bury(id, slot, DeadLetterCode.EXPIRED);
+        this.#deadLetter(id, slot, DeadLetterCode.EXPIRED);
     }
   }
 
-  #bury(id: number, slot: number, code: number): void {
+  #deadLetter(id: number, slot: number, code: number): void {
     this.#forget(id, slot);
-    this.#dispatcher.burials.bury(slot, code);
+    this.#dispatcher.deadLetterRouter.deadLetter(slot, code);
   }
 
   /** Finishes a held message that was handed on or completed remotely. */

@@ -1,7 +1,7 @@
-import { HELD } from "../../mailbox/journal-entry.ts";
-import { ProgressMap } from "../../operations/sector/sector-progress.ts";
 import type { CutGather } from "../../api/mesh/cut.ts";
+import { HELD } from "../../mailbox/journal-entry.ts";
 import type { Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
+import { ProgressMap } from "../../operations/sector/sector-progress.ts";
 import type { SentAbout, SentPlan, WhomTuple } from "../transport/node-message.ts";
 
 /** Maximum remembered ids of remote operations, and maximum outcome sets from lost nodes. */

@@ -1,11 +1,11 @@
+import type { DepartureQueue } from "../../actors/messaging/gateway.ts";
+import { MAX_WAITING_BYTES } from "../../actors/messaging/send-backlog.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import { FRAME_LENGTH, FRAME_TARGET } from "../../mailbox/frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { DepartureQueue } from "../../actors/messaging/gateway.ts";
-import { MAX_WAITING_BYTES } from "../../actors/messaging/send-backlog.ts";
-import type { AwayRows } from "./remote-rows.ts";
 import { LaneQueue } from "./lane-queue.ts";
+import type { RemoteRows } from "./remote-rows.ts";
 
 /** Maximum messages held for other nodes. Beyond it, remote agents count as full. */
 const MAX_HELD = 32_768;
@@ -24,8 +24,8 @@ const PATIENCE_MS = 100;
  * lanes did. If no message finishes, however, those senders may be the receivers that would free main's custody. Their
  * messages are then admitted until one finishes, or the queue reaches the threads' combined backlog limit.
  */
-export class Departures implements DepartureQueue {
-  readonly #rows: AwayRows;
+export class OutboundOverflow implements DepartureQueue {
+  readonly #rows: RemoteRows;
   readonly #dispatcher: Dispatcher;
   readonly #bulk: LaneQueue;
   readonly #urgent: LaneQueue;
@@ -42,7 +42,7 @@ export class Departures implements DepartureQueue {
   #isStuck = false;
   #looks = false;
 
-  constructor(dispatcher: Dispatcher, rows: AwayRows) {
+  constructor(dispatcher: Dispatcher, rows: RemoteRows) {
     this.#dispatcher = dispatcher;
     this.#rows = rows;
     this.#bulk = new LaneQueue(dispatcher);

@@ -15,7 +15,7 @@ interface Entry extends Owed {
 }
 
 /** Tracks unfinished inbound messages by a local number, and the completions still to be sent. */
-export class OwedEnds {
+export class PendingAcks {
   readonly #wanted: (node: string) => void;
   /** By number minus {@link GATEWAY_IDS}. */
   readonly #owed = new NumberedEntries<Entry>(() => ({ node: "", id: 0, isAsk: false }));

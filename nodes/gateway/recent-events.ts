@@ -9,7 +9,7 @@ export type ToldEvent = {
 }[keyof MeshEvents];
 
 /** This node's recent events, for gossip to other nodes. */
-export class EventTape {
+export class RecentEvents {
   #events: ToldEvent[] = [];
   /** Total number of events ever added. */
   #count = 0;

@@ -6,11 +6,14 @@ import {
 } from "../../mailbox/operation-frame.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { GateState } from "../../thread/wave-gate.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Gather, GatherEnd, SectorShare } from "../../operations/orchestrator/gather.ts";
-import type { GatherAbout, GatherRelay, Gathers } from "../../operations/orchestrator/scatter-gather.ts";
-import type { NodeGateway } from "./node-gateway.ts";
+import type {
+  GatherAbout,
+  GatherRelay,
+  ScatterGather,
+} from "../../operations/orchestrator/scatter-gather.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { GateState } from "../../thread/wave-gate.ts";
 import {
   MOST_BYTES,
   NodeKind,
@@ -20,9 +23,10 @@ import {
   type ShareTuple,
   type WhomTuple,
 } from "../transport/node-message.ts";
+import { InboundOperations } from "./inbound-operations.ts";
+import type { NodeGateway } from "./node-gateway.ts";
 import { bytesOf, wordsOf } from "./operation-records.ts";
 import type { SectorMap } from "./sector-map.ts";
-import { TakenOperations } from "./inbound-operations.ts";
 
 /** Polling interval for a wave's gate, ms. */
 const LOOK_MS = 2;
@@ -79,7 +83,7 @@ export interface AdoptedOperation {
  */
 export class RelayedOperations implements GatherRelay {
   readonly #dispatcher: Dispatcher;
-  readonly #gathers: Gathers;
+  readonly #gathers: ScatterGather;
   readonly #gateway: NodeGateway;
   readonly #map: SectorMap;
   readonly #wire = new PayloadCodec();
@@ -88,19 +92,24 @@ export class RelayedOperations implements GatherRelay {
   readonly #due = new Set<Sent>();
   readonly #adopted = new Map<number, AdoptedOperation>();
   /** The operations started by other nodes. */
-  readonly taken: TakenOperations;
+  readonly taken: InboundOperations;
   /** Lost nodes whose operations have not been taken over yet. */
   readonly lost: Set<string> = new Set();
   /** Messages from this node to itself. */
   #own: NodeMessage[] = [];
 
-  constructor(dispatcher: Dispatcher, gathers: Gathers, gateway: NodeGateway, map: SectorMap) {
+  constructor(
+    dispatcher: Dispatcher,
+    gathers: ScatterGather,
+    gateway: NodeGateway,
+    map: SectorMap,
+  ) {
     this.#dispatcher = dispatcher;
     this.#gathers = gathers;
     this.#gateway = gateway;
     this.#map = map;
     const say = (node: string, message: NodeMessage): void => this.#say(node, message);
-    this.taken = new TakenOperations({ dispatcher, gathers, map, say });
+    this.taken = new InboundOperations({ dispatcher, gathers, map, say });
   }
 
   began(gather: Gather, about: GatherAbout | undefined): void {
@@ -165,7 +174,7 @@ export class RelayedOperations implements GatherRelay {
     const due = [...this.#due];
     this.#due.clear();
     for (const sent of due) {
-      this.#sayHeir(sent);
+      this.#announceSuccessor(sent);
       for (const [node, shares] of sent.waiting) this.#sayParts(sent, node, shares);
       sent.waiting.clear();
       if (sent.about === undefined || sent.keepers.size > 0) continue;
@@ -174,12 +183,12 @@ export class RelayedOperations implements GatherRelay {
     }
   }
 
-  #sayHeir(sent: Sent): void {
+  #announceSuccessor(sent: Sent): void {
     if (sent.adopted === undefined) return;
     const { from, operation, keepers } = sent.adopted;
     sent.adopted = undefined;
     for (const node of [HERE, ...keepers])
-      this.#say(node, [NodeKind.HEIR, from, operation, sent.gather.operation]);
+      this.#say(node, [NodeKind.SUCCESSOR, from, operation, sent.gather.operation]);
   }
 
   /** A message to this node itself arrives in the next cycle, as if from another node. */

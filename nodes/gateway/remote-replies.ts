@@ -1,3 +1,4 @@
+import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import {
   FRAME_LENGTH,
@@ -15,23 +16,22 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
 import { MOST_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
-import type { OwedEnds } from "./pending-acks.ts";
+import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /** Routes replies between local and remote agents, in both directions. */
-export class NodeAnswers {
+export class RemoteReplies {
   readonly #dispatcher: Dispatcher;
   readonly #map: SectorMap;
-  readonly #owed: OwedEnds;
+  readonly #owed: PendingAcks;
   readonly #say: (node: string, message: NodeMessage) => void;
   readonly #wire = PayloadCodec.forwarding();
 
   constructor(
     dispatcher: Dispatcher,
     map: SectorMap,
-    owed: OwedEnds,
+    owed: PendingAcks,
     say: (node: string, message: NodeMessage) => void,
   ) {
     this.#dispatcher = dispatcher;

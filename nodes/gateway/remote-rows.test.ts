@@ -1,8 +1,8 @@
 import { assert, test } from "vitest";
-import { planThreads } from "../../test/support/two-threads.ts";
 import { Forecasts } from "../../operations/orchestrator/forecasts.ts";
+import { planThreads } from "../../test/support/two-threads.ts";
 import { type ThreadView, viewMemory } from "../../thread/memory.ts";
-import { AwayRows, readRows } from "./remote-rows.ts";
+import { RemoteRows, readRows } from "./remote-rows.ts";
 import { SectorMap } from "./sector-map.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
@@ -12,14 +12,14 @@ const AGENT = 3;
 /** A node that runs the sector, or knows of it by another one. */
 function openNode(runsSector: boolean): {
   view: ThreadView;
-  rows: AwayRows;
+  rows: RemoteRows;
   leadMs: () => number;
 } {
   const plan = planThreads(TOPOLOGY, 1, 1_048_576);
   const view = viewMemory(plan, 0, 1);
   const map = new SectorMap(view, plan.threads);
   map.place(SECTOR, runsSector);
-  const rows = new AwayRows(plan, view, map, () => {});
+  const rows = new RemoteRows(plan, view, map, () => {});
   const forecasts = new Forecasts(plan, view, []);
   return { view, rows, leadMs: () => forecasts.leadMs(AGENT, 0.5, 1, 0) };
 }

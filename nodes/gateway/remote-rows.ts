@@ -81,7 +81,7 @@ export function changedRows(before: SectorRows, now: SectorRows): SectorRows {
  * The registry rows of agents on other nodes. Main writes them from their hosts' gossip and from the count of messages
  * that it holds for them.
  */
-export class AwayRows {
+export class RemoteRows {
   readonly #view: ThreadView;
   readonly #maxMessages: number;
   readonly #map: SectorMap;

@@ -1,13 +1,13 @@
 import { assert, test } from "vitest";
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import { RouteMark } from "../../coordination/routes.ts";
-import { twoThreads } from "../../test/support/two-threads.ts";
 import type { Request } from "../../runtime/dispatch/control-handler.ts";
-import type { ShardRequests } from "../../actors/messaging/control-sender.ts";
-import { AwayRows } from "./remote-rows.ts";
+import { twoThreads } from "../../test/support/two-threads.ts";
 import { NodeGateway } from "./node-gateway.ts";
+import { RemoteRows } from "./remote-rows.ts";
 import { SectorMap } from "./sector-map.ts";
-import { SectorMoves } from "./sector-migration.ts";
+import { SectorMigration } from "./sector-migration.ts";
 
 const SECTOR = 1;
 const STATES = [{ from: 4, to: 6, states: [[4, "of the lost node"]] as const }];
@@ -20,16 +20,16 @@ async function takeOver(
   const { main } = await twoThreads({});
   const map = new SectorMap(main.view, main.plan.threads);
   map.place(SECTOR, false);
-  const rows = new AwayRows(main.plan, main.view, map, () => {});
+  const rows = new RemoteRows(main.plan, main.view, map, () => {});
   const gateway = new NodeGateway(main, map, rows, { wanted() {}, owes() {} });
   const orders: string[] = [];
   const ask = async (_lead: number, { verb }: Request): Promise<unknown> => {
     orders.push(verb);
     return answer(orders.length);
   };
-  const requests = { ask } as unknown as ShardRequests;
+  const requests = { ask } as unknown as ControlSender;
   const later = (): never => assert.fail("nothing is to be waited for");
-  const moves = new SectorMoves({ dispatcher: main, requests, later, map, rows, gateway });
+  const moves = new SectorMigration({ dispatcher: main, requests, later, map, rows, gateway });
   const tenure = { holds: () => holds(orders.length), settle: async () => true };
   await moves.takeOver(SECTOR, 1, STATES, tenure);
   return { orders, isHere: map.isHere(SECTOR) };
@@ -59,16 +59,16 @@ test("nor does one whose mesh stops meanwhile", async () => {
 test("what waits at who is frozen by itself does not hold up the others of their sector", async () => {
   const { main } = await twoThreads({});
   const map = new SectorMap(main.view, main.plan.threads);
-  const rows = new AwayRows(main.plan, main.view, map, () => {});
+  const rows = new RemoteRows(main.plan, main.view, map, () => {});
   const gateway = new NodeGateway(main, map, rows, { wanted() {}, owes() {} });
-  const requests = { ask: async () => ({}) } as unknown as ShardRequests;
+  const requests = { ask: async () => ({}) } as unknown as ControlSender;
   let looks = 0;
   const later = (_ms: number, act: () => void): (() => void) => {
     looks++;
     act();
     return () => {};
   };
-  const moves = new SectorMoves({ dispatcher: main, requests, later, map, rows, gateway });
+  const moves = new SectorMigration({ dispatcher: main, requests, later, map, rows, gateway });
   map.place(SECTOR, true);
   main.view.registry.queueDepth[4] = 1;
   main.view.routes.marks[4] = RouteMark.FROZEN;

@@ -1,15 +1,15 @@
+import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { leadOf } from "../../coordination/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
-import { REQUEST_MS, type ShardRequests } from "../../actors/messaging/control-sender.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { AwayRows } from "./remote-rows.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { type DurablePast, NO_PAST } from "./inbound-durable.ts";
 import type { NodeGateway } from "./node-gateway.ts";
+import type { RemoteRows } from "./remote-rows.ts";
 import type { SectorHost, SectorMap } from "./sector-map.ts";
 
 /** Polling interval while agents drain, ms. */
@@ -53,13 +53,13 @@ export interface SectorListener {
   went(sector: number): void;
 }
 
-/** Dependencies of {@link SectorMoves}. */
+/** Dependencies of {@link SectorMigration}. */
 export interface MovePorts {
   readonly dispatcher: Dispatcher;
-  readonly requests: ShardRequests;
-  readonly later: Later;
+  readonly requests: ControlSender;
+  readonly later: Scheduler;
   readonly map: SectorMap;
-  readonly rows: AwayRows;
+  readonly rows: RemoteRows;
   readonly gateway: NodeGateway;
   readonly listener?: () => SectorListener | undefined;
 }
@@ -69,7 +69,7 @@ export interface MovePorts {
  *
  * A turn that outlasts the drain is cut off, and its message is handled again on the new node.
  */
-export class SectorMoves {
+export class SectorMigration {
   readonly #ports: MovePorts;
 
   constructor(ports: MovePorts) {

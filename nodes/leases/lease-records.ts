@@ -7,7 +7,7 @@
  * - `orchestrator`: `{ node, incarnation, epoch }`. The holder of the orchestrator role.
  * - `orders`: `{ number, mode, … }`. The shared configuration (`shared-config-store.ts`).
  */
-import type { MeshOrders } from "../../api/mesh/node-api.ts";
+import type { SharedConfig } from "../../api/mesh/node-api.ts";
 
 /** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
 export interface NodeRecord {
@@ -40,7 +40,7 @@ export interface PostRecord {
 }
 
 /** Any record in the bucket. */
-export type BucketRecord = NodeRecord | PostRecord | MeshOrders;
+export type BucketRecord = NodeRecord | PostRecord | SharedConfig;
 
 /** Default lease duration, ms: how long a node may be silent before it can be declared dead. */
 export const DEFAULT_LEASE_MS = 2_000;

@@ -3,7 +3,7 @@ import { RENEWALS } from "./lease-records.ts";
 /**
  * Tracks the validity of this node's lease. It is renewed several times per lease, each time with a new beat number.
  */
-export class OwnLease {
+export class LocalLease {
   readonly #leaseMs: number;
   #beat = 0;
   /** By beat: the start time of each recent renewal. */

@@ -25,7 +25,7 @@ import {
   postOf,
   recordOf,
 } from "./lease-records.ts";
-import { OwnLease } from "./local-lease.ts";
+import { LocalLease } from "./local-lease.ts";
 
 /** A node's identity and lease settings. */
 export interface LeaseOptions {
@@ -87,7 +87,7 @@ export class SectorLeases {
   /** The bucket's creation time by the server's clock, which is a lower bound on its epochs. */
   #bucketMs = 0;
   #generation = 0;
-  readonly #lease: OwnLease;
+  readonly #lease: LocalLease;
   #joinedMs = Number.NaN;
   /**
    * The server has lost its data, and this node belonged to the earlier mesh. For a sector without a record, the node
@@ -102,7 +102,7 @@ export class SectorLeases {
   constructor(options: LeaseOptions) {
     this.#options = options;
     this.#incarnation = options.incarnation;
-    this.#lease = new OwnLease(options.leaseMs);
+    this.#lease = new LocalLease(options.leaseMs);
     this.#posts = Array.from({ length: options.sectors + 1 }, () => ({
       record: undefined,
       revision: 0,
@@ -356,9 +356,9 @@ export class SectorLeases {
     const rank = up.findIndex(({ name }) => name === this.name);
     if (this.#draining) this.#giveUp(sectors + 1);
     if (rank < 0 || this.#draining) return [];
-    const isPatient = nowMs - this.#joinedMs < patienceMs;
+    const ttlPausesWhenFrozen = nowMs - this.#joinedMs < patienceMs;
     const share = Math.ceil(sectors / up.length);
-    const first = isPatient ? Math.ceil(sectors / Math.max(up.length, expected)) : share;
+    const first = ttlPausesWhenFrozen ? Math.ceil(sectors / Math.max(up.length, expected)) : share;
     const writes: LeaseWrite[] = [];
     let held = this.held;
     // Each node starts at its own offset, so that concurrent claims rarely collide.
@@ -370,7 +370,7 @@ export class SectorLeases {
         continue;
       }
       if (this.#isTaken(post, nowMs) || held >= (isFresh(record) ? first : share)) continue;
-      if (record === undefined && this.isReturning && isPatient) continue;
+      if (record === undefined && this.isReturning && ttlPausesWhenFrozen) continue;
       held++;
       writes.push(this.#claim(post));
     }
@@ -468,11 +468,11 @@ export class SectorLeases {
       this.#lease.hurry();
       return;
     }
-    this.#beginAnew();
+    this.#beginAgain();
   }
 
   /** Starts a new incarnation, because this node was declared dead or another node uses its name. */
-  #beginAnew(): void {
+  #beginAgain(): void {
     const held: number[] = [];
     for (let post = 0; post < this.#posts.length; post++) if (this.holds(post)) held.push(post);
     this.#incarnation = `${this.#options.incarnation}-${++this.#generation}`;

@@ -5,10 +5,16 @@
  */
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
-import type { MeshOrders, MeshShape } from "../../api/mesh/node-api.ts";
-import { cutWord, isCutWord, type LeaseWrite, MARGIN, type PostRecord } from "../leases/lease-records.ts";
-import type { OrderBook } from "./shared-config-store.ts";
+import type { MeshShape, SharedConfig } from "../../api/mesh/node-api.ts";
+import {
+  cutWord,
+  isCutWord,
+  type LeaseWrite,
+  MARGIN,
+  type PostRecord,
+} from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { SharedConfigStore } from "./shared-config-store.ts";
 
 /** Polling interval, ms. */
 const LOOK_MS = 25;
@@ -20,13 +26,13 @@ export interface CutStart {
   /** Identifies the cut; the same on all nodes. */
   readonly name: string;
   /** The shared configuration stored in the cut. */
-  readonly orders: Partial<MeshOrders>;
+  readonly orders: Partial<SharedConfig>;
 }
 
 /** Dependencies for writing the sectors' initial records. */
 export interface StartPorts {
   readonly leases: SectorLeases;
-  readonly orders: OrderBook;
+  readonly orders: SharedConfigStore;
   /** The size of this node's mesh. */
   readonly size: MeshShape;
   readonly clock: Clock;

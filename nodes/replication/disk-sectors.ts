@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { TopologySize } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { JournalFolder } from "../../persistence/journal/journal-files.ts";
-import type { Later } from "../../platform/scheduler.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Parcel } from "./handoff-state.ts";
 
 /** A sector's entry on this node's disk. */
@@ -25,13 +25,13 @@ const TOGETHER_MS = 10;
 export class DiskSectors {
   readonly #folder: JournalFolder;
   readonly #size: TopologySize;
-  readonly #later: Later;
+  readonly #later: Scheduler;
   readonly #codec = PayloadCodec.forwarding();
   readonly #sectors: Map<number, DiskSector>;
   #saving: Promise<void> | undefined;
 
   /** Ignores a file written by a mesh of another size. Throws if the file cannot be read. */
-  constructor(folder: JournalFolder, size: TopologySize, later: Later) {
+  constructor(folder: JournalFolder, size: TopologySize, later: Scheduler) {
     this.#folder = folder;
     this.#size = size;
     this.#later = later;

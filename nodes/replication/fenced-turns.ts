@@ -1,13 +1,13 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import { sectorOf } from "../../coordination/topology.ts";
+import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type {
-  JournalEstate,
   LaterMessage,
   LeftMessage,
+  OrphanedJournal,
 } from "../../persistence/journal/orphaned-journal.ts";
-import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
 
 /** Between two checks that the discarded messages have ended in the journal, ms. */
@@ -18,7 +18,7 @@ const CHECKS = 5;
 /** The point in this node's journal from which other nodes may have continued. */
 export interface Fence {
   /** The journal up to that point. */
-  readonly before: JournalEstate;
+  readonly before: OrphanedJournal;
   /** Whether the senders of later messages from other nodes still have them: none was acknowledged. */
   readonly arrivalsAreResent: boolean;
   /** The messages of `before` that another node has taken over. */
@@ -27,11 +27,11 @@ export interface Fence {
 
 /** What {@link FencedTurns} needs. */
 export interface FencedTurnsPorts {
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly leases: SectorLeases;
   readonly tail: JournalTail;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly log: Log;
   /** The rollback is over, and the journal may be copied again. */
   readonly onDone: () => void;
@@ -119,7 +119,7 @@ export class FencedTurns {
       const discarded = before.openSince(tail.files).filter(
         (message) =>
           isSentAgain(message, isLost, arrivalsAreResent) ||
-          // Its next turn would skip the sends that are discarded here. `TimeApart` delivers it again.
+          // Its next turn would skip the sends that are discarded here. `SplitBrainRepair` delivers it again.
           (message.hasSent && isLost(message.target)),
       );
       if (discarded.length === 0) return;
@@ -133,7 +133,7 @@ export class FencedTurns {
 
 /** Whether an agent was in one of these sectors. Spawned children count as lost: they end with their parents. */
 export function lostAgents(
-  { topology }: NodeSide,
+  { topology }: NodeEndpoint,
   posts: ReadonlySet<number>,
 ): (agent: number) => boolean {
   return (agent) => agent >= topology.agents || posts.has(sectorOf(topology, agent));

@@ -4,7 +4,7 @@ import type { StateChunk } from "../gateway/sector-migration.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
 
 /** Numbers of the `finished` list per stored part; well below the server's message size limit. */
-const NAMES_A_PART = 16_384;
+const NAMES_PER_PART = 16_384;
 
 /** The data that moves with a sector. */
 export interface Parcel {
@@ -27,7 +27,7 @@ type Part = StateChunk | MessageNames;
  * Stores the states of a sector's agents between two holders. They are tagged with the epoch of the lease that ended,
  * which is how the sector's record refers to them.
  */
-export class StateParcel {
+export class HandoffState {
   readonly #bus: NodeBus;
   readonly #codec: PayloadCodec;
 
@@ -39,8 +39,8 @@ export class StateParcel {
   /** Stores a parcel for the sector's next holder after `epoch`. Resolves with false on failure. */
   async leave(sector: number, epoch: number, { chunks, finished }: Parcel): Promise<boolean> {
     const parts: Part[] = [...chunks];
-    for (let at = 0; at < finished.length; at += NAMES_A_PART)
-      parts.push(finished.slice(at, at + NAMES_A_PART));
+    for (let at = 0; at < finished.length; at += NAMES_PER_PART)
+      parts.push(finished.slice(at, at + NAMES_PER_PART));
     const kept = await Promise.all(
       parts.map((part, i) => this.#bus.keep(nameOf(sector, i), this.#encode([epoch, part]))),
     );

@@ -1,11 +1,11 @@
 import { beforeEach, expect, test } from "vitest";
-import type { MeshOrders } from "../../api/mesh/node-api.ts";
-import { JournalRegister } from "./journal-register.ts";
-import type { NodeBus } from "../transport/node-bus.ts";
-import { OrderBook } from "./shared-config-store.ts";
+import type { SharedConfig } from "../../api/mesh/node-api.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
+import { JournalRegister } from "./journal-register.ts";
+import { SharedConfigStore } from "./shared-config-store.ts";
 
-let orders: OrderBook;
+let orders: SharedConfigStore;
 let writes: number;
 /** Nodes that live, each in the incarnation of its name. */
 let alive: Set<string>;
@@ -16,7 +16,7 @@ beforeEach(() => {
   writes = 0;
   const bus = { connected: true, write: async () => ({ ok: true, revision: ++writes }) };
   const nothing = async (): Promise<void> => {};
-  orders = new OrderBook(bus as unknown as NodeBus, nothing, nothing);
+  orders = new SharedConfigStore(bus as unknown as NodeBus, nothing, nothing);
   alive = new Set(["a", "b", "c"]);
   inherited = [];
 });
@@ -39,7 +39,7 @@ function registerOf(name: string, takes = async (): Promise<boolean> => true): J
   });
 }
 
-async function look(...registers: JournalRegister[]): Promise<MeshOrders["journals"]> {
+async function look(...registers: JournalRegister[]): Promise<SharedConfig["journals"]> {
   for (const register of registers) {
     register.look();
     await new Promise((resolve) => setImmediate(resolve));

@@ -1,8 +1,8 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { JournalKeeper, MeshOrders } from "../../api/mesh/node-api.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { OrderBook } from "./shared-config-store.ts";
+import type { JournalKeeper, SharedConfig } from "../../api/mesh/node-api.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { SharedConfigStore } from "./shared-config-store.ts";
 
 /** First and maximum retry delay, ms. */
 const AGAIN_MS = 500;
@@ -10,13 +10,13 @@ const LONGEST_MS = 60_000;
 /** Polling interval while waiting for the lease, ms. */
 const LOOK_MS = 10;
 
-type Journals = NonNullable<MeshOrders["journals"]>;
+type Journals = NonNullable<SharedConfig["journals"]>;
 
 export interface JournalRegisterPorts {
-  readonly orders: OrderBook;
+  readonly orders: SharedConfigStore;
   readonly leases: SectorLeases;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly log: Log;
   /** Whether a log belongs to this node's journal. */
   readonly owns: (log: string) => boolean;

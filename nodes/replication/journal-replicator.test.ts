@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import type { JournalPart, JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
-import { JournalCopy } from "./journal-replicator.ts";
 import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
+import { JournalReplicator } from "./journal-replicator.ts";
 
 const log = { debug() {}, info() {}, warn() {}, error() {} };
 
@@ -26,7 +26,7 @@ class Tail {
 }
 
 let tail: Tail;
-let copy: JournalCopy;
+let copy: JournalReplicator;
 let nowMs: number;
 /** What the server says when it is asked for the end of the log. */
 let last: (entry: LogEntry | undefined) => void;
@@ -37,7 +37,7 @@ beforeEach(() => {
     last = resolve;
   });
   const bus = { connected: true, maxBytes: 1_024, last: () => asked };
-  copy = new JournalCopy({
+  copy = new JournalReplicator({
     bus: bus as unknown as NodeBus,
     tail: tail as unknown as JournalTail,
     clock: { nowMs: () => nowMs },

@@ -2,9 +2,9 @@ import type { Clock, Log } from "../../api/actor/ports.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { JournalPart, JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { JournalRegister } from "./journal-register.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
+import type { JournalRegister } from "./journal-register.ts";
 
 /** An entry in a journal's server-side log. `madeMs` is its creation time by the writer's clock. */
 export type LogWord =
@@ -38,7 +38,7 @@ export interface JournalCopyPorts {
   readonly bus: NodeBus;
   readonly tail: JournalTail;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly log: Log;
   /** Called when the named log has been sealed. */
   readonly sealed: (log: string) => Promise<void>;
@@ -61,7 +61,7 @@ export interface JournalCopyPorts {
  * Fencing: each append names the entry that it follows. A node that takes over appends a seal, after which this node
  * can append nothing. Its acknowledgements must then wait until it knows which sectors it still holds.
  */
-export class JournalCopy {
+export class JournalReplicator {
   readonly #ports: JournalCopyPorts;
   readonly #codec = new PayloadCodec();
   /** Incremented whenever a seal ends a log and a new one starts. */
@@ -128,7 +128,7 @@ export class JournalCopy {
   }
 
   /** Moves on from a sealed log to the next unsealed one. */
-  async #beginAnew(): Promise<void> {
+  async #beginAgain(): Promise<void> {
     // Reset first, so that the next step starts over if this fails midway.
     this.#at = undefined;
     this.#reached = undefined;
@@ -198,7 +198,7 @@ export class JournalCopy {
     if (this.#isDoubted) this.#at = undefined;
     this.#isDoubted = false;
     if (this.#isSealed || (this.#at === undefined && !(await this.#resume())))
-      await this.#beginAnew();
+      await this.#beginAgain();
     if (this.#isClosed || !this.#ports.mayCopy()) return false;
     const at = this.#at as JournalPlace;
     const part = tail.read(at, bus.maxBytes / 4);

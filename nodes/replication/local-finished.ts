@@ -1,8 +1,11 @@
 import type { Log } from "../../api/actor/ports.ts";
-import { FinishedMessages, type MessageNames } from "../../persistence/journal/finished-messages.ts";
+import {
+  FinishedMessages,
+  type MessageNames,
+} from "../../persistence/journal/finished-messages.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 
 /** Requests within this time share one read of the journal, ms. Sectors usually move many at a time. */
 const TOGETHER_MS = 10;
@@ -10,14 +13,14 @@ const TOGETHER_MS = 10;
 const TRIES = 3;
 
 /** Finds in this node's journal the durable messages that its sectors have finished. */
-export class OwnFinished {
+export class LocalFinished {
   readonly #tail: JournalTail;
-  readonly #side: NodeSide;
-  readonly #later: Later;
+  readonly #side: NodeEndpoint;
+  readonly #later: Scheduler;
   readonly #log: Log;
   #reading: Promise<FinishedMessages> | undefined;
 
-  constructor(tail: JournalTail, side: NodeSide, later: Later, log: Log) {
+  constructor(tail: JournalTail, side: NodeEndpoint, later: Scheduler, log: Log) {
     this.#tail = tail;
     this.#side = side;
     this.#later = later;

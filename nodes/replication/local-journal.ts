@@ -1,22 +1,22 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import { topologySize } from "../../coordination/topology.ts";
 import type { MessageNames } from "../../persistence/journal/finished-messages.ts";
-import { JournalEstate, type LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
+import { type LeftMessage, OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
 import { DiskSectors } from "./disk-sectors.ts";
 import { type Fence, FencedTurns, isSentAgain, lostAgents } from "./fenced-turns.ts";
-import { isBefore, JournalCopy } from "./journal-replicator.ts";
-import type { JournalEstates } from "./orphaned-journals.ts";
 import { JournalRegister } from "./journal-register.ts";
-import type { NodeBus } from "../transport/node-bus.ts";
-import type { OrderBook } from "./shared-config-store.ts";
-import { OwnFinished } from "./local-finished.ts";
-import type { SectorLeases } from "../leases/sector-leases.ts";
-import { TimeApart } from "./split-brain-repair.ts";
+import { isBefore, JournalReplicator } from "./journal-replicator.ts";
+import { LocalFinished } from "./local-finished.ts";
+import type { OrphanedJournals } from "./orphaned-journals.ts";
+import type { SharedConfigStore } from "./shared-config-store.ts";
+import { SplitBrainRepair } from "./split-brain-repair.ts";
 
 /** Polling interval and timeout for a sector that waits for replication, ms. */
 const LOOK_MS = 10;
@@ -24,13 +24,13 @@ const PATIENCE_MS = 10_000;
 
 export interface OwnJournalPorts {
   readonly bus: NodeBus;
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly leases: SectorLeases;
-  readonly orders: OrderBook;
+  readonly orders: SharedConfigStore;
   readonly tail: JournalTail;
-  readonly estates: JournalEstates;
+  readonly estates: OrphanedJournals;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly log: Log;
   /** Called when a new log starts. Resolves when this node's remaining sectors refer to it. */
   readonly renamed: () => Promise<void>;
@@ -42,13 +42,13 @@ export interface OwnJournalPorts {
  * A node's journal in a multi-node mesh. Replicates and registers the journal, inherits the open messages of lost
  * nodes, and works out what still belongs to this node after others have continued from its log.
  */
-export class OwnJournal {
-  readonly copy: JournalCopy;
+export class LocalJournal {
+  readonly copy: JournalReplicator;
   readonly disk: DiskSectors;
-  readonly apart: TimeApart;
+  readonly apart: SplitBrainRepair;
   readonly #ports: OwnJournalPorts;
   readonly #register: JournalRegister;
-  readonly #finished: OwnFinished;
+  readonly #finished: LocalFinished;
   readonly #fenced: FencedTurns;
   /** Where the journal ended when this node started. */
   readonly #startedAt: JournalPlace;
@@ -73,17 +73,17 @@ export class OwnJournal {
     this.#hadAlone = tail.wasAlone ? this.#onDisk : [];
     this.#startedAt = tail.end;
     tail.retain(true);
-    this.apart = new TimeApart(ports);
+    this.apart = new SplitBrainRepair(ports);
     this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.go() });
     this.#fenced.lost(this.apart.posts);
     side.isCopied = () => tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending;
-    this.#finished = new OwnFinished(tail, side, later, log);
+    this.#finished = new LocalFinished(tail, side, later, log);
     this.#register = new JournalRegister({
       ...ports,
       owns: (name) => this.copy.owns(name),
       inherit: (name) => this.#inherit(name),
     });
-    this.copy = new JournalCopy({
+    this.copy = new JournalReplicator({
       ...ports,
       register: this.#register,
       sealed: (name) => this.#onSealed(name),
@@ -110,7 +110,7 @@ export class OwnJournal {
     return this.copy.isInStep && !this.apart.isOpen;
   }
 
-  /** See {@link OwnFinished.of}. */
+  /** See {@link LocalFinished.of}. */
   finishedOf(post: number): Promise<MessageNames> {
     return this.#finished.of(post);
   }
@@ -193,7 +193,7 @@ export class OwnJournal {
     const { at = tail.begin, isGone, estate: copied } = await estates.open(log);
     this.#replaced = [];
     // The local journal still has what the server has deleted.
-    const estate = isGone ? new JournalEstate(tail.filesUpTo(at)) : copied;
+    const estate = isGone ? new OrphanedJournal(tail.filesUpTo(at)) : copied;
     // No record has named this log, so others continue from the one before it.
     if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
     const { wasEntered } = this.copy;
@@ -204,7 +204,7 @@ export class OwnJournal {
     const isCutShort =
       !mayHavePromised &&
       !isGone &&
-      new JournalEstate(tail.filesUpTo(this.#startedAt)).nextBatch > estate.nextBatch + 1;
+      new OrphanedJournal(tail.filesUpTo(this.#startedAt)).nextBatch > estate.nextBatch + 1;
     if (isCutShort) this.#hadAlone = this.#onDisk;
     if (mayHavePromised || isCutShort) {
       const arrivalsAreResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
@@ -214,7 +214,7 @@ export class OwnJournal {
       return;
     }
     // The last writes were never acknowledged, and the turns that sent them are repeated.
-    const unpromised = new JournalEstate(tail.files).messages.filter(
+    const unpromised = new OrphanedJournal(tail.files).messages.filter(
       ({ origin, sequence }) => !estate.isOpen(origin as number, sequence),
     );
     side.disown([...inherited(), ...unpromised]);
@@ -228,7 +228,7 @@ export class OwnJournal {
     if (at === undefined && this.#hadAlone.length === 0) return;
     // If in doubt, redeliver the whole journal. The sectors know which messages they have finished.
     const place = at ?? tail.copiedUpTo ?? tail.begin;
-    const before = new JournalEstate(tail.filesUpTo(place));
+    const before = new OrphanedJournal(tail.filesUpTo(place));
     // The senders may not consider this node dead, and may be waiting for its acknowledgements.
     this.#part({ before, arrivalsAreResent: false, inherited: () => [] }, place);
   }
@@ -243,7 +243,7 @@ export class OwnJournal {
     const isLost = lostAgents(side, new Set(this.#replaced));
     const { segment, offset } = this.#startedAt;
     // Without its last byte the last batch is torn, and left out.
-    const confirmed = new JournalEstate(tail.filesUpTo({ segment, offset: offset - 1 }));
+    const confirmed = new OrphanedJournal(tail.filesUpTo({ segment, offset: offset - 1 }));
     const open = confirmed.openSince(tail.files);
     side.discard(open.filter((message) => isSentAgain(message, isLost, false)));
     this.#replaced = [];

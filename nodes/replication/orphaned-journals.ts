@@ -1,13 +1,13 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import { JournalEstate } from "../../persistence/journal/orphaned-journal.ts";
 import type { JournalReader } from "../../persistence/journal/journal-files.ts";
 import { segmentName } from "../../persistence/journal/journal-segments.ts";
 import type { JournalPart } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import { behind, encodeWord, type LogWord, wordOf } from "./journal-replicator.ts";
+import { OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
+import { behind, encodeWord, type LogWord, wordOf } from "./journal-replicator.ts";
 
 /** How long a log that was read stays cached for other sectors of the same node, ms. */
 const KEPT_MS = 10_000;
@@ -16,8 +16,8 @@ const KEPT_MS = 10_000;
 const LEFT_MS = 600_000;
 
 /** An orphaned journal, which is no longer written. */
-export interface OpenedEstate {
-  readonly estate: JournalEstate;
+export interface OpenedOrphan {
+  readonly estate: OrphanedJournal;
   /** The writer's clock minus the clock of the node that sealed the log, ms. */
   readonly offsetMs: number;
   /** The journal's end position; undefined if it was always empty. */
@@ -30,33 +30,33 @@ export interface OpenedEstate {
 interface Foreseen {
   readonly entries: readonly LogEntry[];
   /** The parsed journal. Valid if no entries follow, as is the case when the node is dead. */
-  readonly estate?: JournalEstate;
+  readonly estate?: OrphanedJournal;
 }
 
-interface EstatesPorts {
+interface OrphanedJournalsPorts {
   readonly bus: NodeBus;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   /** Whether the log's open messages still need a successor node. */
   readonly isOwed: (log: string) => boolean;
 }
 
 /** Reads the replicated journals of lost nodes. */
-export class JournalEstates {
-  readonly #ports: EstatesPorts;
+export class OrphanedJournals {
+  readonly #ports: OrphanedJournalsPorts;
   readonly #codec = new PayloadCodec();
   readonly #callOff = new Set<() => void>();
   #isClosed = false;
-  readonly #opened = new Map<string, Promise<OpenedEstate>>();
+  readonly #opened = new Map<string, Promise<OpenedOrphan>>();
   /** Prefetched logs, by name. */
   readonly #foreseen = new Map<string, Promise<Foreseen>>();
 
-  constructor(ports: EstatesPorts) {
+  constructor(ports: OrphanedJournalsPorts) {
     this.#ports = ports;
   }
 
   /** Seals a log and reads it. Rejects if it is currently unavailable. */
-  open(log: string): Promise<OpenedEstate> {
+  open(log: string): Promise<OpenedOrphan> {
     const opened = this.#opened.get(log);
     if (opened !== undefined) return opened;
     const estate = this.#read(log);
@@ -84,7 +84,7 @@ export class JournalEstates {
       if (word.kind === "seal") break;
       parts.push(word.part);
     }
-    const estate = new JournalEstate(filesOf(parts));
+    const estate = new OrphanedJournal(filesOf(parts));
     return { entries: entries.slice(0, parts.length), estate };
   }
 
@@ -116,7 +116,7 @@ export class JournalEstates {
     });
   }
 
-  async #read(log: string): Promise<OpenedEstate> {
+  async #read(log: string): Promise<OpenedOrphan> {
     const { bus, clock } = this.#ports;
     // Seal unconditionally: checking for an existing seal would take as long as reading the log.
     const seal = { kind: "seal", madeMs: clock.nowMs() } as const;
@@ -135,7 +135,7 @@ export class JournalEstates {
         const at = last === undefined ? word.at : behind(last);
         this.#forgetLater(log, { ...word, at });
         const isForeseen = lastNumber === foreseen?.entries.at(-1)?.number;
-        const estate = (isForeseen && foreseen?.estate) || new JournalEstate(filesOf(parts));
+        const estate = (isForeseen && foreseen?.estate) || new OrphanedJournal(filesOf(parts));
         if (last === undefined) return { estate, offsetMs: 0, at, isGone: true };
         return { estate, offsetMs: aheadMs - sinceMs, at, isGone: false };
       }

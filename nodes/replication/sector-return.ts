@@ -1,13 +1,13 @@
 import type { Log } from "../../api/actor/ports.ts";
 import type { Topology } from "../../coordination/topology.ts";
-import { JournalEstate } from "../../persistence/journal/orphaned-journal.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
+import { OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
-import type { StartPorts } from "./cut-start.ts";
-import type { DiskSectors } from "./disk-sectors.ts";
 import { MARGIN } from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
-import { isEmpty, type Parcel, type StateParcel } from "./handoff-state.ts";
+import type { StartPorts } from "./cut-start.ts";
+import type { DiskSectors } from "./disk-sectors.ts";
+import { type HandoffState, isEmpty, type Parcel } from "./handoff-state.ts";
 
 /** Polling interval for a record, ms. */
 const LOOK_MS = 10;
@@ -17,7 +17,7 @@ const PATIENCE_MS = 10_000;
 interface SectorReturnPorts extends Pick<StartPorts, "leases" | "clock" | "wait" | "write"> {
   readonly disk: DiskSectors;
   readonly tail: JournalTail;
-  readonly parcel: StateParcel;
+  readonly parcel: HandoffState;
   readonly topology: Topology;
   readonly log: Log;
 }
@@ -35,10 +35,10 @@ export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlyS
   const endMs = clock.nowMs() + leases.longestMs * MARGIN;
   // A node that runs a sector rewrites its record at once.
   while (!isComplete() && clock.nowMs() < endMs) await wait(LOOK_MS);
-  let estate: JournalEstate | undefined;
+  let estate: OrphanedJournal | undefined;
   for (const [post, { epoch, left }] of disk.all) {
     if (!(await isLost(post, epoch, ports))) continue;
-    estate ??= new JournalEstate(ports.tail.files);
+    estate ??= new OrphanedJournal(ports.tail.files);
     const goods = left ?? parcelOf(estate, topology, post);
     log.warn(
       { sector: post + 1 },
@@ -84,7 +84,7 @@ async function layOut(
 }
 
 /** Builds a sector's handoff parcel from a journal. */
-export function parcelOf(estate: JournalEstate, topology: Topology, post: number): Parcel {
+export function parcelOf(estate: OrphanedJournal, topology: Topology, post: number): Parcel {
   const from = post * topology.agentsPerSector;
   const finished = estate.finishedOf(from, from + topology.agentsPerSector);
   return { chunks: statesOf(estate, topology, post), finished };
@@ -92,7 +92,7 @@ export function parcelOf(estate: JournalEstate, topology: Topology, post: number
 
 /** The states of a sector's agents in a journal, in chunks that each fit into one message. */
 export function statesOf(
-  estate: JournalEstate,
+  estate: OrphanedJournal,
   { clustersPerSector, agentsPerCluster }: Topology,
   post: number,
 ): StateChunk[] {

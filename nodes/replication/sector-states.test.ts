@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import { systemLater } from "../../platform/scheduler.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
-import type { NodeBus } from "../transport/node-bus.ts";
-import type { OrderBook } from "./shared-config-store.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
 import { SectorStates } from "./sector-states.ts";
+import type { SharedConfigStore } from "./shared-config-store.ts";
 
 test("a node that stops without a server goes on with no sector that it was about to begin", async () => {
   const leases = { incarnation: "a1", held: 1, holds: () => true, statesOf: () => 7 };
   const states = new SectorStates({
     bus: {} as NodeBus,
-    side: { flushed: async () => {} } as NodeSide,
+    side: { flushed: async () => {} } as NodeEndpoint,
     // Where the states are cannot be written.
     leases: { ...leases, moveStates: () => undefined } as unknown as SectorLeases,
-    orders: {} as OrderBook,
+    orders: {} as SharedConfigStore,
     patienceMs: 1_000,
     cut: undefined,
     tail: undefined,
@@ -38,9 +38,9 @@ test("the log of a silent node is read ahead, but not by one that does not hear 
     const leases = { name: "a", nodes, statesOf: () => "of-b", hostOf: () => ({ node: "b" }) };
     new SectorStates({
       bus: { entries } as unknown as NodeBus,
-      side: { topology: { sectors: 2 } } as NodeSide,
+      side: { topology: { sectors: 2 } } as NodeEndpoint,
       leases: leases as unknown as SectorLeases,
-      orders: {} as OrderBook,
+      orders: {} as SharedConfigStore,
       patienceMs: 1_000,
       cut: undefined,
       tail: undefined,

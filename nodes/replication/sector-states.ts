@@ -3,21 +3,21 @@ import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { MessageNames } from "../../persistence/journal/finished-messages.ts";
 import { JournalCorruptError } from "../../persistence/journal/journal-segments.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
-import type { Later } from "../../platform/scheduler.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import { type DurablePast, NO_PAST } from "../gateway/inbound-durable.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorStart, StateChunk } from "../gateway/sector-migration.ts";
+import { cutWord, isCutWord, type LeaseWrite, type PostRecord } from "../leases/lease-records.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
 import type { CutStart } from "./cut-start.ts";
 import type { DiskSector, DiskSectors } from "./disk-sectors.ts";
-import type { JournalCopy } from "./journal-replicator.ts";
-import { JournalEstates } from "./orphaned-journals.ts";
-import { cutWord, isCutWord, type LeaseWrite, type PostRecord } from "../leases/lease-records.ts";
-import type { NodeBus } from "../transport/node-bus.ts";
-import type { OrderBook } from "./shared-config-store.ts";
-import { OwnJournal } from "./local-journal.ts";
-import type { SectorLeases } from "../leases/sector-leases.ts";
+import { HandoffState, isEmpty, StatesMissingError } from "./handoff-state.ts";
+import type { JournalReplicator } from "./journal-replicator.ts";
+import { LocalJournal } from "./local-journal.ts";
+import { OrphanedJournals } from "./orphaned-journals.ts";
 import { parcelOf, returnSectors } from "./sector-return.ts";
-import { isEmpty, StateParcel, StatesMissingError } from "./handoff-state.ts";
+import type { SharedConfigStore } from "./shared-config-store.ts";
 
 /** Polling interval for a record change, and retry delay for reading or storing states, ms. */
 const LOOK_MS = 10;
@@ -34,16 +34,16 @@ const ANEW = "the agents of a sector begin anew";
 
 export interface SectorStatesPorts {
   readonly bus: NodeBus;
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly leases: SectorLeases;
-  readonly orders: OrderBook;
+  readonly orders: SharedConfigStore;
   /** How long a node that starts waits for the others, ms. */
   readonly patienceMs: number;
   /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
   readonly write: (write: LeaseWrite) => void;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly log: Log;
   /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
@@ -62,10 +62,10 @@ interface Found {
  */
 export class SectorStates {
   readonly #ports: SectorStatesPorts;
-  readonly #parcel: StateParcel;
-  readonly #estates: JournalEstates;
+  readonly #parcel: HandoffState;
+  readonly #estates: OrphanedJournals;
   /** Undefined without a data directory. */
-  readonly journal: OwnJournal | undefined;
+  readonly journal: LocalJournal | undefined;
   /** By sector: states that this node has released and no node has started from yet. */
   readonly #left = new Map<number, DiskSector>();
   /** Sectors whose records the server has lost. */
@@ -82,11 +82,11 @@ export class SectorStates {
     this.#ports = ports;
     const { bus, tail, orders } = ports;
     const isOwed = (log: string): boolean => orders.orders.journals?.[log] !== undefined;
-    this.#parcel = new StateParcel(bus, PayloadCodec.forwarding());
-    this.#estates = new JournalEstates({ ...ports, isOwed });
+    this.#parcel = new HandoffState(bus, PayloadCodec.forwarding());
+    this.#estates = new OrphanedJournals({ ...ports, isOwed });
     this.journal =
       tail &&
-      new OwnJournal({
+      new LocalJournal({
         ...ports,
         tail,
         estates: this.#estates,
@@ -95,7 +95,7 @@ export class SectorStates {
       });
   }
 
-  get #copy(): JournalCopy | undefined {
+  get #copy(): JournalReplicator | undefined {
     return this.journal?.copy;
   }
 

@@ -1,15 +1,15 @@
 import { beforeEach, expect, test } from "vitest";
+import type { SharedConfig } from "../../api/mesh/node-api.ts";
 import { createTopology } from "../../coordination/topology.ts";
-import type { MeshOrders } from "../../api/mesh/node-api.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import { shapeOf } from "../mesh-start.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
-import { OrderBook } from "./shared-config-store.ts";
+import { SharedConfigStore } from "./shared-config-store.ts";
 
 /** The one record of a server, and the books that watch it; what they are told waits for {@link tell}. */
 class Bucket {
-  readonly books: OrderBook[] = [];
-  #orders: MeshOrders | undefined;
+  readonly books: SharedConfigStore[] = [];
+  #orders: SharedConfig | undefined;
   #revision = 0;
   connected = true;
   /** So many writes get no answer, and only the last of them is kept. */
@@ -22,7 +22,7 @@ class Bucket {
         return { ok: false, why: "unknown" };
       }
       if (revision !== this.#revision) return { ok: false, why: "conflict" };
-      this.#orders = value as MeshOrders;
+      this.#orders = value as SharedConfig;
       this.#revision++;
       if (this.electing === 1) {
         this.electing = 0;
@@ -49,13 +49,13 @@ let bucket: Bucket;
 /** Numbers of the orders that each book has obeyed. */
 let obeyed: number[][];
 
-function open(): OrderBook {
+function open(): SharedConfigStore {
   const place = obeyed.push([]) - 1;
   const bus = Object.defineProperty({ ...bucket.bus }, "connected", {
     get: () => bucket.connected,
   }) as unknown as NodeBus;
   const wait = async (): Promise<void> => bucket.tell();
-  const book = new OrderBook(bus, wait, ({ number }) => obeyed[place].push(number));
+  const book = new SharedConfigStore(bus, wait, ({ number }) => obeyed[place].push(number));
   bucket.books.push(book);
   return book;
 }

@@ -1,5 +1,5 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { type MeshOrders, NO_ORDERS } from "../../api/mesh/node-api.ts";
+import { NO_ORDERS, type SharedConfig } from "../../api/mesh/node-api.ts";
 import { type LeaseWritten, ORDERS } from "../leases/lease-records.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
 
@@ -11,17 +11,17 @@ const AGAIN_MS = 25;
 const START_TRIES = 30;
 const START_AGAIN_MS = 1_000;
 
-type Change = (orders: MeshOrders) => Partial<MeshOrders> | undefined;
+type Change = (orders: SharedConfig) => Partial<SharedConfig> | undefined;
 
 /**
  * The shared configuration: one record in the lease bucket that every node applies. Changes use compare-and-set, and
  * the loser of a race rereads and retries, so all changes are totally ordered.
  */
-export class OrderBook {
+export class SharedConfigStore {
   readonly #bus: NodeBus;
   readonly #wait: (ms: number) => Promise<void>;
-  readonly #obey: (orders: MeshOrders) => void;
-  #orders: MeshOrders = NO_ORDERS;
+  readonly #obey: (orders: SharedConfig) => void;
+  #orders: SharedConfig = NO_ORDERS;
   #revision = 0;
   #isLost = false;
   /** Number of buckets seen so far. */
@@ -30,14 +30,14 @@ export class OrderBook {
   constructor(
     bus: NodeBus,
     wait: (ms: number) => Promise<void>,
-    obey: (orders: MeshOrders) => void,
+    obey: (orders: SharedConfig) => void,
   ) {
     this.#bus = bus;
     this.#wait = wait;
     this.#obey = obey;
   }
 
-  get orders(): MeshOrders {
+  get orders(): SharedConfig {
     return this.#orders;
   }
 
@@ -47,7 +47,7 @@ export class OrderBook {
   }
 
   /** Handles the record as read from the bucket. */
-  onEntry(orders: MeshOrders, revision: number): void {
+  onEntry(orders: SharedConfig, revision: number): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
     // The bucket has lost data, and this node's copy is newer.
@@ -79,7 +79,7 @@ export class OrderBook {
    * Changes the configuration for all nodes. `change` returns undefined to leave it as it is. Rejects with
    * MESH_NODES_APART if the write fails.
    */
-  async change(change: Change): Promise<MeshOrders> {
+  async change(change: Change): Promise<SharedConfig> {
     for (let tries = 0; tries < TRIES && this.#bus.connected; tries++) {
       const before = this.#orders;
       const changed = change(before);
@@ -100,7 +100,7 @@ export class OrderBook {
    * Like `change`, but retries, for mesh startup: a new NATS cluster stores nothing until it has elected a leader.
    * `change` must be idempotent.
    */
-  async begin(change: Change): Promise<MeshOrders> {
+  async begin(change: Change): Promise<SharedConfig> {
     for (let tries = 1; ; tries++) {
       try {
         return await this.change(change);
@@ -111,7 +111,7 @@ export class OrderBook {
     }
   }
 
-  async #write(orders: MeshOrders): Promise<LeaseWritten> {
+  async #write(orders: SharedConfig): Promise<LeaseWritten> {
     const write = { key: ORDERS, value: orders, revision: this.#revision };
     const bucket = this.#buckets;
     const written = await this.#bus.write(write);

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
-import { JournalEstate } from "../../persistence/journal/orphaned-journal.ts";
 import type { JournalFolder } from "../../persistence/journal/journal-files.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
+import { OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
 import { isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { statesOf } from "./sector-return.ts";
@@ -31,10 +31,10 @@ interface Parting {
 type LostSector = readonly [post: number, chunks: readonly StateChunk[], lostMs: number];
 
 export interface TimeApartPorts {
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly tail: JournalTail;
   readonly clock: Clock;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly log: Log;
   /** Called after each repair attempt for a sector, which may now be complete. */
   readonly madeGood: (post: number) => void;
@@ -45,10 +45,10 @@ export interface TimeApartPorts {
  * messages that it handled are redelivered to the current holder, which is also told which agents changed. Messages
  * that a repeated turn or another node sends again are left out.
  */
-export class TimeApart {
+export class SplitBrainRepair {
   readonly #ports: TimeApartPorts;
   /** The journal at the point from which others may have continued; undefined if there is nothing to repair. */
-  #before: JournalEstate | undefined;
+  #before: OrphanedJournal | undefined;
   readonly #lost: LostSector[] = [];
   /** Every sector lost since then, including those already repaired. */
   readonly #everLost = new Set<number>();
@@ -64,7 +64,7 @@ export class TimeApart {
     const { tail } = ports;
     if (!tail.files.list().includes(NAME)) return;
     const { at, posts }: Parting = JSON.parse(new TextDecoder().decode(tail.files.read(NAME)));
-    this.#before = new JournalEstate(tail.filesUpTo(at));
+    this.#before = new OrphanedJournal(tail.filesUpTo(at));
     this.had(posts);
   }
 
@@ -86,7 +86,7 @@ export class TimeApart {
   /**
    * A log has ended at the end of `before`. Of several in a row the first counts, as no node continued from the rest.
    */
-  begin(before: JournalEstate, parting: Parting, arrivalsAreResent: boolean): void {
+  begin(before: OrphanedJournal, parting: Parting, arrivalsAreResent: boolean): void {
     this.#arrivalsAreResent = arrivalsAreResent && (this.#arrivalsAreResent || !this.isOpen);
     if (this.isOpen) return;
     this.#before = before;
@@ -107,7 +107,7 @@ export class TimeApart {
   had(posts: readonly number[]): void {
     const { side, tail } = this.#ports;
     if (posts.length === 0) return;
-    const estate = new JournalEstate(tail.files);
+    const estate = new OrphanedJournal(tail.files);
     for (const post of posts) this.lost(post, statesOf(estate, side.topology, post));
   }
 

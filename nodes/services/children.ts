@@ -4,8 +4,8 @@ import { isRefusal, RefusalError, type RefusalReason, reasonOf } from "../../api
 import type { Answer } from "../../api/actor/result.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/mesh/restart-api.ts";
-import type { Headquarters } from "../../runtime/main-services.ts";
-import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
+import type { MainServices } from "../../runtime/main-services.ts";
+import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Default ask timeout, and the extra time allowed for the request to the child's node, ms. */
 const ASK_MS = 5_000;
@@ -25,27 +25,27 @@ const ELSEWHERE = /^([^/]+)\/(spawned-\d+)$/;
  * A ref to a child is not valid on another node. A child's messages to other nodes are sent in the name, and with the
  * rights, of the agent that it descends from.
  */
-export class NodesChildren {
-  readonly #headquarters: Headquarters;
+export class DistributedChildren {
+  readonly #mainServices: MainServices;
   readonly #nodes: OtherNodes;
 
-  constructor(headquarters: Headquarters, nodes: OtherNodes) {
-    this.#headquarters = headquarters;
+  constructor(mainServices: MainServices, nodes: OtherNodes) {
+    this.#mainServices = mainServices;
     this.#nodes = nodes;
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
-    const { entrance, interventions, incidents } = this.#headquarters;
+  get answers(): RpcHandlers {
+    const { ingress, interventions, incidents } = this.#mainServices;
     return {
       "child.ask": async (address: string, message: unknown, options: AskOptions) =>
-        entrance.ask(address, message, options).catch((error: unknown): Refused => {
+        ingress.ask(address, message, options).catch((error: unknown): Refused => {
           // As a value, because an error loses its class between nodes.
           if (isRefusal(error)) return { refusal: reasonOf(error) };
           throw error;
         }),
       "child.tell": async (address: string, message: unknown, options: TellOptions) =>
-        this.#headquarters.tell(address, message, options),
+        this.#mainServices.tell(address, message, options),
       "child.inspect": (address: string) => interventions.inspect(address, incidents.of(address)),
       "child.restart": (address: string, options?: RestartOptions) =>
         interventions.restart(address, options),

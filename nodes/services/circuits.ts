@@ -1,20 +1,20 @@
-import { sectorAddress } from "../../coordination/address.ts";
 import type { CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
 import type { Nodes } from "../../api/mesh/node-api.ts";
-import type { NewsDesk } from "../gateway/gossip.ts";
-import { type NodeAnswers, type OtherNodes, otherHostOf } from "../transport/node-rpc.ts";
+import { sectorAddress } from "../../coordination/address.ts";
 import type { CircuitFailure, MeshCircuits } from "../../supervisors/safeguards/circuits.ts";
+import type { Gossip } from "../gateway/gossip.ts";
+import { type OtherNodes, otherHostOf, type RpcHandlers } from "../transport/node-rpc.ts";
 
 /**
  * The circuit breakers of all nodes. A sector's breaker is on the node that runs it, and the global breaker is on the
  * orchestrator's node. Their states are gossiped, so that every node blocks traffic to open ones.
  */
-export class NodesCircuits implements Circuits {
+export class DistributedCircuits implements Circuits {
   readonly #own: MeshCircuits;
-  readonly #news: NewsDesk;
+  readonly #news: Gossip;
   readonly #nodes: OtherNodes;
 
-  constructor(own: MeshCircuits, news: NewsDesk, nodes: OtherNodes & Pick<Nodes, "status">) {
+  constructor(own: MeshCircuits, news: Gossip, nodes: OtherNodes & Pick<Nodes, "status">) {
     this.#own = own;
     this.#news = news;
     this.#nodes = nodes;
@@ -27,7 +27,7 @@ export class NodesCircuits implements Circuits {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     return {
       "circuits.trip": (address: string, reason?: string) => this.#own.trip(address, reason),
       "circuits.fail": async (failure: CircuitFailure) => this.#own.take(failure),

@@ -9,7 +9,7 @@ import type {
   ResolveOptions,
   Verification,
 } from "../../api/mesh/conflict-api.ts";
-import { askOthers, type NodeAnswers, type OtherNodes } from "../transport/node-rpc.ts";
+import { askOthers, type OtherNodes, type RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Default list limit. */
 const LISTED = 100;
@@ -18,7 +18,7 @@ const LISTED = 100;
  * The conflicts of all nodes. Queries the other nodes' logs unless they share a store. Each conflict is resolved on the
  * node that recorded it, which has its review, runs its strategies and holds its source.
  */
-export class WholeConflicts implements Conflicts {
+export class DistributedConflicts implements Conflicts {
   readonly #own: Conflicts;
   readonly #nodes: OtherNodes;
   readonly #isShared: boolean;
@@ -31,7 +31,7 @@ export class WholeConflicts implements Conflicts {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     const own = this.#own;
     return {
       "conflicts.list": (filter) => own.list(filter),

@@ -1,15 +1,15 @@
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
-import type { DeadLetterOffice } from "../../inspection/dead-letters.ts";
-import type { NewsDesk } from "../gateway/gossip.ts";
+import type { DeadLetterStore } from "../../inspection/dead-letters.ts";
+import type { Gossip } from "../gateway/gossip.ts";
 import type { OtherNodes } from "../transport/node-rpc.ts";
 
 /** The dead letters of all nodes, each labelled with its node. */
-export class WholeLetters implements DeadLetters {
+export class DistributedDeadLetters implements DeadLetters {
   readonly #nodes: OtherNodes;
-  readonly #own: DeadLetterOffice;
-  readonly #news: NewsDesk;
+  readonly #own: DeadLetterStore;
+  readonly #news: Gossip;
 
-  constructor(nodes: OtherNodes, own: DeadLetterOffice, news: NewsDesk) {
+  constructor(nodes: OtherNodes, own: DeadLetterStore, news: Gossip) {
     this.#nodes = nodes;
     this.#own = own;
     this.#news = news;

@@ -1,13 +1,13 @@
 import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
 import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import { EventTape, type ToldEvent } from "../gateway/recent-events.ts";
+import { RecentEvents, type ToldEvent } from "../gateway/recent-events.ts";
 
 /** The events forwarded to other nodes. Each node emits its own state, mode and reload events. */
 const TOLD = ["workerLost", "workerBack", "circuit", "threat", "restart", "quorumMissed"] as const;
 
 /** Delivers the events of all nodes to local listeners. Remote events arrive about a second late. */
-export class NodesEvents {
-  readonly tape: EventTape = new EventTape();
+export class DistributedEvents {
+  readonly tape: RecentEvents = new RecentEvents();
   readonly #own: MeshListeners;
   readonly #others = new MeshListeners();
 

@@ -8,15 +8,15 @@ import type {
   LateWorker,
   ThawResult,
 } from "../../api/mesh/freeze-api.ts";
-import type { JoinedNode, MeshOrders } from "../../api/mesh/node-api.ts";
+import type { JoinedNode, SharedConfig } from "../../api/mesh/node-api.ts";
 import { decodeCut, encodeCut } from "../../persistence/freeze/cut-codec.ts";
 import { frozenFile, mustBeFree, writeCut } from "../../persistence/freeze/cut-file.ts";
 import { type CutPart, joinCuts } from "../../persistence/freeze/cut-join.ts";
 import { type Freezer, mustBeWhole, sentenceOf } from "../../persistence/freeze/freezer.ts";
 import { thawedTogether } from "../../persistence/freeze/paused-parts.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
 
 const ALL = "all";
 /** How long a freeze or thaw waits for the workers of all nodes, ms. */
@@ -29,13 +29,13 @@ const LOOK_MS = 5;
 /** Chunk size for sending a node's cut to the node that writes the file, bytes. */
 const PIECE_BYTES = 256 * 1024;
 
-/** Dependencies of {@link NodesFreezer}. */
+/** Dependencies of {@link DistributedFreezer}. */
 export interface NodesFreezerPorts {
   readonly freezer: Freezer;
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly nodes: OtherNodes & { readonly joined: JoinedNode };
   readonly dataDir: string | undefined;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly log: Log;
 }
 
@@ -43,7 +43,7 @@ export interface NodesFreezerPorts {
  * Freezes and thaws all nodes together. Each node pauses and resumes according to the shared configuration, whichever
  * node changed it. Once all are paused with nothing in flight between them, their cuts form a consistent mesh snapshot.
  */
-export class NodesFreezer {
+export class DistributedFreezer {
   readonly #ports: NodesFreezerPorts;
   /** This node's freeze, with the configuration number that requested it. */
   #standing: { readonly number: number; readonly result: Promise<FreezeResult> } | undefined;
@@ -59,7 +59,7 @@ export class NodesFreezer {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     return {
       "freeze.stands": (number: number) => this.#stands(number),
       "freeze.settled": () => this.#settled(),
@@ -100,7 +100,7 @@ export class NodesFreezer {
   }
 
   /** Applies the shared configuration. Called on each change, and about once a second. */
-  obey({ frozen }: MeshOrders): void {
+  obey({ frozen }: SharedConfig): void {
     const { freezer, log } = this.#ports;
     if (frozen !== null && this.#standing === undefined) {
       // A previous thaw may still be in progress.
@@ -126,7 +126,7 @@ export class NodesFreezer {
   }
 
   /** Like `obey`, but waits for the pause. A failure is only logged. */
-  async obeyed(orders: MeshOrders): Promise<void> {
+  async obeyed(orders: SharedConfig): Promise<void> {
     this.obey(orders);
     await this.#standing?.result.catch(() => {});
   }
@@ -278,7 +278,7 @@ export class NodesFreezer {
     return { ...own, late, suspended };
   }
 
-  async #allGo({ number }: MeshOrders): Promise<ThawResult> {
+  async #allGo({ number }: SharedConfig): Promise<ThawResult> {
     const own = (await this.#goes(number)) as ThawResult;
     await this.#askAll("freeze.goes", [number], PATIENCE_MS + MORE_MS);
     return own;

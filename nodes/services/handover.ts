@@ -1,26 +1,31 @@
 import { isDeepStrictEqual } from "node:util";
+import type { Cut } from "../../api/mesh/cut.ts";
+import type {
+  IsolatedPart,
+  JoinedNode,
+  SeatedPart,
+  SharedConfig,
+} from "../../api/mesh/node-api.ts";
 import { indexOfAddress, sectorAddress } from "../../coordination/address.ts";
 import { QUARANTINED } from "../../coordination/agent-state.ts";
 import { createTopology, sectorOf } from "../../coordination/topology.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
-import type { IsolatedPart, JoinedNode, MeshOrders, SeatedPart } from "../../api/mesh/node-api.ts";
 import type { PausedParts } from "../../persistence/freeze/paused-parts.ts";
+import type { ThreatResponder } from "../../supervisors/safeguards/threat-responder.ts";
 import type { Population } from "../../supervisors/scaling/population.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorListener } from "../gateway/sector-migration.ts";
-import type { ThreatDesk } from "../../supervisors/safeguards/threat-responder.ts";
 
 /** An agent, cluster or sector that a setting applies to. */
 interface Part {
   readonly subject: string;
 }
 
-/** Dependencies of {@link NodesHandover}. */
+/** Dependencies of {@link DistributedHandover}. */
 export interface HandoverPorts {
-  readonly threats: ThreatDesk;
+  readonly threats: ThreatResponder;
   readonly parts: PausedParts;
   readonly population: Population;
-  readonly side: NodeSide;
+  readonly side: NodeEndpoint;
   readonly node: () => JoinedNode;
 }
 
@@ -28,7 +33,7 @@ export interface HandoverPorts {
  * Carries a sector's settings to its next holder: parts isolated for a threat, parts frozen individually, and which
  * slots have agents. Each node publishes these for its sectors in the shared configuration.
  */
-export class NodesHandover implements SectorListener {
+export class DistributedHandover implements SectorListener {
   readonly #ports: HandoverPorts;
 
   constructor(ports: HandoverPorts) {
@@ -39,7 +44,8 @@ export class NodesHandover implements SectorListener {
   /** Publishes this node's current settings. Called about once a second; rejects if the write fails. */
   async keep(): Promise<void> {
     const node = this.#ports.node();
-    const change = (orders: MeshOrders): Partial<MeshOrders> | undefined => this.#changed(orders);
+    const change = (orders: SharedConfig): Partial<SharedConfig> | undefined =>
+      this.#changed(orders);
     if (change(node.orders) !== undefined) await node.order(change);
   }
 
@@ -64,7 +70,7 @@ export class NodesHandover implements SectorListener {
   }
 
   /** The change to publish; undefined if the shared configuration is up to date. */
-  #changed(orders: MeshOrders): Partial<MeshOrders> | undefined {
+  #changed(orders: SharedConfig): Partial<SharedConfig> | undefined {
     const { threats, parts } = this.#ports;
     const isolated = this.#with(orders.isolated, threats.isolated());
     const paused = this.#with(orders.paused, parts.paused());

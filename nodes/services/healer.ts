@@ -1,9 +1,9 @@
 import type { HealFinding, HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
 import type { Nodes } from "../../api/mesh/node-api.ts";
-import { type NodeAnswers, type OtherNodes, otherHostOf } from "../transport/node-rpc.ts";
+import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import { WHOLE_MESH } from "../../supervisors/healing/diagnostics.ts";
 import { MAX_LISTED } from "../../supervisors/healing/healer.ts";
-import type { Interventions } from "../../supervisors/healing/admin-actions.ts";
+import { type OtherNodes, otherHostOf, type RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Timeouts for a node to diagnose, and to repair (which may wait for its workers), ms. */
 const PLAN_MS = 3_000;
@@ -13,17 +13,17 @@ const HEAL_MS = 300_000;
 const WORKER_ELSEWHERE = /^([^/]+)\/(worker-\d+)$/;
 
 /** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
-export class NodesHealer {
-  readonly #own: Pick<Interventions, "heal">;
+export class DistributedHealer {
+  readonly #own: Pick<AdminActions, "heal">;
   readonly #nodes: OtherNodes & Pick<Nodes, "status">;
 
-  constructor(own: Pick<Interventions, "heal">, nodes: OtherNodes & Pick<Nodes, "status">) {
+  constructor(own: Pick<AdminActions, "heal">, nodes: OtherNodes & Pick<Nodes, "status">) {
     this.#own = own;
     this.#nodes = nodes;
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     return { heal: (target: string, dryRun: boolean) => this.#own.heal(target, { dryRun }) };
   }
 

@@ -6,8 +6,8 @@ import {
   type InboxItem,
   type Question,
 } from "../../api/mesh/conflict-api.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import { askOthers, type NodeAnswers, type OtherNodes } from "../transport/node-rpc.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { askOthers, type OtherNodes, type RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Polling interval while waiting for the decision on a remote item, ms. */
 const LOOK_MS = 1_000;
@@ -34,21 +34,21 @@ const DECIDE = { approved: "inbox.approve", denied: "inbox.deny", closed: "inbox
  * agent moves. Only if that node is lost is it reopened elsewhere, so two copies exist when the node returns. The first
  * copy is authoritative, and all copies get the same decision.
  */
-export class WholeInbox implements HumanInbox {
+export class DistributedInbox implements HumanInbox {
   readonly #own: HumanInbox;
   readonly #nodes: OtherNodes;
-  readonly #later: Later;
+  readonly #later: Scheduler;
   /** Keys of the nodes already asked for decisions on the items that are open here. */
   readonly #met = new Set<string>();
 
-  constructor(own: HumanInbox, nodes: OtherNodes, later: Later) {
+  constructor(own: HumanInbox, nodes: OtherNodes, later: Scheduler) {
     this.#own = own;
     this.#nodes = nodes;
     this.#later = later;
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     const own = this.#own;
     return {
       "inbox.list": (options) => own.list(options),

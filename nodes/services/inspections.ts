@@ -2,10 +2,10 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
 import type { Roles } from "../../api/mesh/roles-api.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
-import type { Headquarters } from "../../runtime/main-services.ts";
-import type { NewsDesk } from "../gateway/gossip.ts";
-import { type NodeAnswers, type OtherNodes, otherHostOf } from "../transport/node-rpc.ts";
+import type { MainServices } from "../../runtime/main-services.ts";
 import { WhyReader } from "../../supervisors/healing/why.ts";
+import type { Gossip } from "../gateway/gossip.ts";
+import { type OtherNodes, otherHostOf, type RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Timeout for a remote inspection, ms. A node answers within two seconds even if the agent's worker hangs. */
 const LOOK_MS = 3_000;
@@ -16,19 +16,19 @@ const INCIDENTS = 20;
  * Inspects agents, clusters and sectors on any node. Only a sector's host knows its turns, counters, roles and workers.
  * If the host does not answer, its last gossip is used.
  */
-export class NodesInspections {
-  readonly #headquarters: Headquarters;
-  readonly #news: NewsDesk;
+export class DistributedInspections {
+  readonly #mainServices: MainServices;
+  readonly #news: Gossip;
   readonly #nodes: OtherNodes;
   readonly #why: WhyReader;
   /** Roles in this node's sectors. Throws MESH_OTHER_NODE for remote sectors; use `inspect` for those. */
   readonly roles: Roles;
 
-  constructor(headquarters: Headquarters, news: NewsDesk, nodes: OtherNodes) {
-    this.#headquarters = headquarters;
+  constructor(mainServices: MainServices, news: Gossip, nodes: OtherNodes) {
+    this.#mainServices = mainServices;
     this.#news = news;
     this.#nodes = nodes;
-    const { dispatcher, statusReader, interventions } = headquarters;
+    const { dispatcher, statusReader, interventions } = mainServices;
     this.#why = new WhyReader(dispatcher.plan, dispatcher.view, statusReader, interventions);
     this.roles = {
       lead: (address) => interventions.roles.lead(this.#mustBeHere(address)),
@@ -38,15 +38,15 @@ export class NodesInspections {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     return {
-      inspect: (address: string) => this.#headquarters.interventions.inspect(address, []),
+      inspect: (address: string) => this.#mainServices.interventions.inspect(address, []),
       why: (address: string) => this.#why.read(address),
     };
   }
 
   async inspect(address: string): Promise<Inspection> {
-    const { interventions, incidents } = this.#headquarters;
+    const { interventions, incidents } = this.#mainServices;
     const host = otherHostOf(this.#nodes, address);
     if (host === undefined) return interventions.inspect(address, incidents.of(address));
     const told = this.#news

@@ -1,8 +1,8 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import type { NodeCounts } from "../../api/mesh/node-api.ts";
-import type { Headquarters } from "../../runtime/main-services.ts";
-import { NewsDesk } from "../gateway/gossip.ts";
-import type { NodesEvents } from "./events.ts";
+import type { MainServices } from "../../runtime/main-services.ts";
+import { Gossip } from "../gateway/gossip.ts";
+import type { DistributedEvents } from "./events.ts";
 
 /** Maximum circuit breakers in a node's gossip. */
 const MOST_CIRCUITS = 200;
@@ -12,8 +12,8 @@ const MOST_TASKS = 200;
 
 /** The sources of a node's gossip. */
 export interface NodesNewsPorts {
-  readonly headquarters: Headquarters;
-  readonly events: NodesEvents;
+  readonly mainServices: MainServices;
+  readonly events: DistributedEvents;
   readonly clock: Clock;
   /** This node's name. */
   readonly name: () => string;
@@ -22,18 +22,12 @@ export interface NodesNewsPorts {
 }
 
 /** Sets up the exchange of status gossip with other nodes. */
-export function openNewsDesk({
-  headquarters,
-  events,
-  clock,
-  name,
-  origin,
-}: NodesNewsPorts): NewsDesk {
-  const { incidents, office, scores, nodes } = headquarters;
-  const news = new NewsDesk({
+export function openGossip({ mainServices, events, clock, name, origin }: NodesNewsPorts): Gossip {
+  const { incidents, office, scores, nodes } = mainServices;
+  const news = new Gossip({
     name,
     origin,
-    counts: () => countsOf(headquarters),
+    counts: () => countsOf(mainServices),
     incidents,
     letters: office,
     kpis: (since, most) => scores.changes(since, clock.nowMs(), most),
@@ -44,10 +38,10 @@ export function openNewsDesk({
   return news;
 }
 
-function countsOf(headquarters: Headquarters): NodeCounts {
-  const status = headquarters.status();
-  const { circuits, threats: desk } = headquarters.guards;
-  const { open, finished } = headquarters.tasks.own();
+function countsOf(mainServices: MainServices): NodeCounts {
+  const status = mainServices.status();
+  const { circuits, threats: desk } = mainServices.guards;
+  const { open, finished } = mainServices.tasks.own();
   const { heartbeats, messages, lost, restarts, workers } = status;
   const { conflictsLastHour, lastCascadeMs, frozen, threats } = status;
   return {

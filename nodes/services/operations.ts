@@ -1,13 +1,13 @@
+import type { JoinedNode } from "../../api/mesh/node-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { coordinatorOf } from "../../coordination/topology.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { JoinedNode } from "../../api/mesh/node-api.ts";
-import type { Headquarters } from "../../runtime/main-services.ts";
-import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
+import { SectorShare } from "../../operations/orchestrator/gather.ts";
+import type { MainServices } from "../../runtime/main-services.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import { type KnownOperation, wordsOf } from "../gateway/operation-records.ts";
 import { HERE } from "../gateway/relayed-operations.ts";
-import { SectorShare } from "../../operations/orchestrator/gather.ts";
+import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
 
 /** What one node knows about an operation. */
 interface Told {
@@ -25,21 +25,21 @@ interface Told {
  * (no `dataDir`, or a broadcast) only read-only verbs are repeated, and the other agents are TRANSIT. A wave that had
  * not opened ends as `gate-failed`. A node that comes back does not start the operation again.
  */
-export class NodesOperations {
-  readonly #headquarters: Headquarters;
-  readonly #side: NodeSide;
+export class DistributedOperations {
+  readonly #mainServices: MainServices;
+  readonly #side: NodeEndpoint;
   readonly #nodes: OtherNodes & { readonly joined: JoinedNode };
   #isAtWork = false;
 
   constructor(
-    headquarters: Headquarters,
-    side: NodeSide,
+    mainServices: MainServices,
+    side: NodeEndpoint,
     nodes: OtherNodes & { readonly joined: JoinedNode },
   ) {
-    this.#headquarters = headquarters;
+    this.#mainServices = mainServices;
     this.#side = side;
     this.#nodes = nodes;
-    headquarters.unfinished.isElsewhere = async (messageId) => {
+    mainServices.unfinished.isElsewhere = async (messageId) => {
       const told = await Promise.all(
         nodes.others.map((name) => nodes.ask(name, "operations.had", [messageId])),
       );
@@ -48,9 +48,9 @@ export class NodesOperations {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     const { records } = this.#side.operations.taken;
-    const { clock } = this.#headquarters.dispatcher.ports;
+    const { clock } = this.#mainServices.dispatcher.ports;
     return {
       "operations.of": async (node: string) => records.of(node),
       "operations.known": async (node: string, operation: number) =>
@@ -73,7 +73,7 @@ export class NodesOperations {
       .then(() => lost.delete(node))
       .catch((error) => {
         // A node did not answer. Retry on the next tick.
-        const { log } = this.#headquarters.dispatcher.ports;
+        const { log } = this.#mainServices.dispatcher.ports;
         log.warn({ node, error: String(error) }, "operations of a lost node wait");
       })
       .finally(() => {
@@ -98,7 +98,7 @@ export class NodesOperations {
     // This node's own record comes first, and is preferred because it uses the local clock.
     const [first] = told;
     if (first === undefined) return;
-    const { gathers, dispatcher, unfinished } = this.#headquarters;
+    const { gathers, dispatcher, unfinished } = this.#mainServices;
     const { shares, hosts } = this.#sharesOf(told);
     const number = gathers.nextOperation();
     const isOpen = told.some(({ known }) => known.gather.threshold === 0);

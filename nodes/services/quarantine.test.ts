@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Quarantine, QuarantinedData } from "../../api/mesh/conflict-api.ts";
 import type { OtherNodes } from "../transport/node-rpc.ts";
-import { WholeQuarantine } from "./quarantine.ts";
+import { DistributedQuarantine } from "./quarantine.ts";
 
 /** What a node holds: `held` for one conflict, or nothing. */
 function quarantine(held?: QuarantinedData): Quarantine {
@@ -15,7 +15,7 @@ function quarantine(held?: QuarantinedData): Quarantine {
 test("what another node holds is let go of there, though it is too long to be shown here", async () => {
   const nobody = { name: "b", others: [] } as unknown as OtherNodes;
   const held = { data: "long" } as unknown as QuarantinedData;
-  const { answers } = new WholeQuarantine(quarantine(held), nobody);
+  const { answers } = new DistributedQuarantine(quarantine(held), nobody);
   const b = answers as Readonly<Record<string, (...words: unknown[]) => Promise<unknown>>>;
   const nodes = {
     name: "a",
@@ -26,6 +26,6 @@ test("what another node holds is let go of there, though it is too long to be sh
       return answer;
     },
   };
-  const whole = new WholeQuarantine(quarantine(), nodes as unknown as OtherNodes);
+  const whole = new DistributedQuarantine(quarantine(), nodes as unknown as OtherNodes);
   expect(await whole.discard("conflict")).toBe(true);
 });

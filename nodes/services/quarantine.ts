@@ -1,11 +1,16 @@
-import type { Quarantine, QuarantinedData, QuarantinedItem, Release } from "../../api/mesh/conflict-api.ts";
-import { askOthers, type NodeAnswers, type OtherNodes } from "../transport/node-rpc.ts";
+import type {
+  Quarantine,
+  QuarantinedData,
+  QuarantinedItem,
+  Release,
+} from "../../api/mesh/conflict-api.ts";
+import { askOthers, type OtherNodes, type RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Default list limit. */
 const LISTED = 100;
 
 /** The quarantined data of all nodes. Each item is released or discarded by the node that holds it. */
-export class WholeQuarantine implements Quarantine {
+export class DistributedQuarantine implements Quarantine {
   readonly #own: Quarantine;
   readonly #nodes: OtherNodes;
 
@@ -15,7 +20,7 @@ export class WholeQuarantine implements Quarantine {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     const own = this.#own;
     return {
       "quarantine.list": (limit) => own.list(limit),

@@ -1,9 +1,9 @@
 import { basename } from "node:path";
 import type { Nodes } from "../../api/mesh/node-api.ts";
 import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Reloads } from "../../runtime/modules/reloads.ts";
+import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
 
 const WINDOW_MS = 2_000;
 /** Time beyond the window for a node to load and switch, ms. Also how long a node waits for the overall verdict. */
@@ -24,21 +24,21 @@ interface Trial {
  * Reloads modules on all nodes, each from its own file of that name. All nodes switch and watch the new version for the
  * same window, and it stays only if it failed on none.
  */
-export class NodesReloads {
+export class DistributedReloads {
   readonly #own: Reloads;
   readonly #nodes: OtherNodes & Pick<Nodes, "status">;
-  readonly #later: Later;
+  readonly #later: Scheduler;
   readonly #trials = new Map<string, Trial>();
   #number = 0;
 
-  constructor(own: Reloads, nodes: OtherNodes & Pick<Nodes, "status">, later: Later) {
+  constructor(own: Reloads, nodes: OtherNodes & Pick<Nodes, "status">, later: Scheduler) {
     this.#own = own;
     this.#nodes = nodes;
     this.#later = later;
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     return {
       "reload.try": async (trial: string, name: string, place: number, options: ReloadOptions) =>
         this.#try(trial, this.#own.filesOf(name)[place] ?? name, options),

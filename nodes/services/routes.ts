@@ -1,5 +1,5 @@
 import type { Log } from "../../api/actor/ports.ts";
-import type { JoinedNode, MeshOrders } from "../../api/mesh/node-api.ts";
+import type { JoinedNode, SharedConfig } from "../../api/mesh/node-api.ts";
 import type { AvoidedRoute, Routes } from "../../api/mesh/operation-api.ts";
 import type { MeshRoutes } from "../../operations/orchestrator/mesh-routes.ts";
 
@@ -9,7 +9,7 @@ type Options = Parameters<Routes["avoid"]>[1];
  * The targets that traffic avoids, on all nodes. A change applies at once locally, and on other nodes when they read
  * the shared configuration. What a node avoids automatically, such as a source of corrupt data, stays local.
  */
-export class NodesRoutes implements Routes {
+export class DistributedRoutes implements Routes {
   readonly #own: MeshRoutes;
   readonly #node: () => JoinedNode;
   readonly #log: Log;
@@ -23,7 +23,7 @@ export class NodesRoutes implements Routes {
   }
 
   /** Applies the shared configuration. */
-  obey({ avoided }: MeshOrders): void {
+  obey({ avoided }: SharedConfig): void {
     const before = this.#ordered;
     this.#ordered = avoided;
     for (const { target, ...options } of before)

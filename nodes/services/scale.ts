@@ -1,6 +1,4 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { addressOf } from "../../coordination/address.ts";
-import type { Topology } from "../../coordination/topology.ts";
 import type {
   GrowOptions,
   GrowResult,
@@ -9,8 +7,10 @@ import type {
   ShrinkOptions,
   ShrinkResult,
 } from "../../api/mesh/scale-api.ts";
+import { addressOf } from "../../coordination/address.ts";
+import type { Topology } from "../../coordination/topology.ts";
 import type { Scaling } from "../../supervisors/scaling/scaling.ts";
-import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
+import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Extra time for a node beyond its agents' own timeout, ms. */
 const MORE_MS = 120_000;
@@ -25,7 +25,7 @@ interface Done<T> {
  * Scales a multi-node mesh. The calling node knows every slot and plans for all. Each node then carries out the part of
  * the plan for its own sectors.
  */
-export class NodesScale implements Scale {
+export class DistributedScale implements Scale {
   readonly #own: Scaling;
   readonly #topology: Topology;
   readonly #nodes: OtherNodes;
@@ -40,7 +40,7 @@ export class NodesScale implements Scale {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     const own = this.#own;
     // Publish before reporting success, so that successor nodes have the change if this node is lost.
     const told = async <T>(done: Promise<T>): Promise<T> => {

@@ -1,8 +1,8 @@
 import type { ReassignResult, Tasks } from "../../api/mesh/task-api.ts";
-import type { NewsDesk } from "../gateway/gossip.ts";
-import { type NodeAnswers, type OtherNodes, otherHostOf } from "../transport/node-rpc.ts";
-import type { NodeSide } from "../gateway/node-endpoint.ts";
 import type { MeshTasks } from "../../operations/tasks/mesh-tasks.ts";
+import type { Gossip } from "../gateway/gossip.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import { type OtherNodes, otherHostOf, type RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Default timeout of reassigned tasks, and the extra time allowed for a node to reply, ms. */
 const TASK_MS = 60_000;
@@ -11,18 +11,18 @@ const MORE_MS = 5_000;
 type Options = Parameters<Tasks["reassign"]>[1];
 
 /** The delegated tasks of all nodes. Each node gossips and reassigns the tasks that it delegated. */
-export class NodesTasks implements Tasks {
+export class DistributedTasks implements Tasks {
   readonly #own: MeshTasks;
   readonly #nodes: OtherNodes;
-  readonly #side: NodeSide;
+  readonly #side: NodeEndpoint;
   readonly #keyOf: (name: string) => string | undefined;
 
   /** `keyOf` maps a node's name to its link key. */
   constructor(
     own: MeshTasks,
-    news: NewsDesk,
+    news: Gossip,
     nodes: OtherNodes,
-    side: NodeSide,
+    side: NodeEndpoint,
     keyOf: (name: string) => string | undefined,
   ) {
     this.#own = own;
@@ -42,7 +42,7 @@ export class NodesTasks implements Tasks {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     return {
       "tasks.withdraw": (name: string, agent: string, ids: readonly number[]) =>
         this.#own.withdraw(agent, this.#side.gateway.asksOf(this.#keyOf(name) ?? "", ids)),

@@ -1,26 +1,26 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
-import type { NewsDesk } from "../gateway/gossip.ts";
-import type { NodeAnswers, OtherNodes } from "../transport/node-rpc.ts";
-import type { ThreatDesk } from "../../supervisors/safeguards/threat-responder.ts";
+import type { ThreatResponder } from "../../supervisors/safeguards/threat-responder.ts";
+import type { Gossip } from "../gateway/gossip.ts";
+import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
 
 /**
  * The threats found on any node. Remote ids are prefixed with the node's name, as in `two/threat-1`. A network user who
  * is suspended on one node is suspended on all.
  */
-export class NodesThreats implements Threats {
-  readonly #own: ThreatDesk;
-  readonly #news: NewsDesk;
+export class DistributedThreats implements Threats {
+  readonly #own: ThreatResponder;
+  readonly #news: Gossip;
   readonly #nodes: OtherNodes;
 
-  constructor(own: ThreatDesk, news: NewsDesk, nodes: OtherNodes) {
+  constructor(own: ThreatResponder, news: Gossip, nodes: OtherNodes) {
     this.#own = own;
     this.#news = news;
     this.#nodes = nodes;
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     return {
       "threats.lift": async (id: string, options: LiftOptions) => {
         // This threat can be lifted only locally, on the machine where it was found.

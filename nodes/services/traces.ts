@@ -9,8 +9,8 @@ import type {
 } from "../../api/mesh/trace-api.ts";
 import type { MessageTraces, NodeTrace } from "../../inspection/message-traces.ts";
 import type { PastOperations } from "../../operations/history/past-operations.ts";
-import type { MessageArrivals } from "../gateway/inbound-messages.ts";
-import { askOthers, type NodeAnswers, type OtherNodes } from "../transport/node-rpc.ts";
+import type { InboundMessages } from "../gateway/inbound-messages.ts";
+import { askOthers, type OtherNodes, type RpcHandlers } from "../transport/node-rpc.ts";
 
 /** Maximum node crossings followed in one trace. */
 const MOST_STEPS = 100;
@@ -30,10 +30,10 @@ interface ToldOperations {
 }
 
 /** Traces messages and operations across nodes. Each node knows its own hops and the source of each inbound message. */
-export class WholeTraces implements Traces {
+export class DistributedTraces implements Traces {
   readonly #own: MessageTraces;
   readonly #past: PastOperations;
-  readonly #arrivals: MessageArrivals;
+  readonly #arrivals: InboundMessages;
   readonly #nodes: OtherNodes & { readonly joined: JoinedNode };
   readonly #isShared: boolean;
 
@@ -41,7 +41,7 @@ export class WholeTraces implements Traces {
   constructor(
     own: MessageTraces,
     past: PastOperations,
-    arrivals: MessageArrivals,
+    arrivals: InboundMessages,
     nodes: OtherNodes & { readonly joined: JoinedNode },
     isShared: boolean,
   ) {
@@ -53,7 +53,7 @@ export class WholeTraces implements Traces {
   }
 
   /** Handlers for requests from other nodes. */
-  get answers(): NodeAnswers {
+  get answers(): RpcHandlers {
     return {
       "traces.of": (target: string) => this.#told(target),
       "traces.effects": (messageId: string, node: string) =>

@@ -1,8 +1,8 @@
 import { assert, test } from "vitest";
-import { behind, SpareMemory } from "./buffer-pool.ts";
+import { BufferPool, behind } from "./buffer-pool.ts";
 
 test("what is joined is whole, and in nobody else's memory until it is taken back", () => {
-  const memory = new SpareMemory();
+  const memory = new BufferPool();
   const open: [joined: Uint8Array, expected: Buffer][] = [];
   for (let i = 0; i < 200; i++) {
     const first = Buffer.alloc((i * 7) % 50, i);

@@ -9,7 +9,7 @@ const HEADROOM = 1_024;
  * Buffer pool for frames that are kept for retransmission, up to half a megabyte every 10 ms. Discarding that much
  * would trigger full garbage collections, which take longer than writing the frames.
  */
-export class SpareMemory {
+export class BufferPool {
   readonly #spare: Uint8Array[] = [];
 
   /** Concatenates two byte arrays, in a pooled buffer if they are large. */

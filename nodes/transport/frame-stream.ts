@@ -5,7 +5,7 @@ const FRAME_MS = 10_000;
 /** The server deletes a node's consumer after this much inactivity, ms. */
 const LISTENER_MS = 60_000;
 
-const NS_A_MS = 1e6;
+const NS_PER_MS = 1e6;
 
 /** The part of the NATS client's JetStream manager that is used. */
 export interface JetStreamAdmin {
@@ -53,7 +53,7 @@ export class FrameStream {
       subjects: [this.#prefix + streamedSubject("*", "*")],
       storage: "memory",
       max_bytes: STREAM_BYTES,
-      max_age: FRAME_MS * NS_A_MS,
+      max_age: FRAME_MS * NS_PER_MS,
       num_replicas: this.#replicas,
     };
     await streams.info(this.#name).catch(() => streams.add(config));
@@ -63,7 +63,7 @@ export class FrameStream {
       deliver_subject: this.inbox,
       deliver_policy: "new",
       ack_policy: "none",
-      inactive_threshold: LISTENER_MS * NS_A_MS,
+      inactive_threshold: LISTENER_MS * NS_PER_MS,
     });
   }
 }

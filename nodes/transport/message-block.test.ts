@@ -1,7 +1,6 @@
 import fc from "fast-check";
 import { assert, expect, test } from "vitest";
 import type { WordMemory } from "../../mailbox/copy.ts";
-import { bytesOfFirstName, FIRST_NAME_BYTES, firstNameOf } from "../../mailbox/origin-id.ts";
 import {
   FRAME_HASH,
   FRAME_PAYLOAD,
@@ -13,6 +12,7 @@ import {
   frameType,
   NOBODY,
 } from "../../mailbox/frame.ts";
+import { bytesOfFirstName, FIRST_NAME_BYTES, firstNameOf } from "../../mailbox/origin-id.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { MessageBlock } from "./message-block.ts";
 

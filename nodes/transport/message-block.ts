@@ -1,6 +1,5 @@
+import type { FrameBody } from "../../actors/messaging/frame-router.ts";
 import { copyBytes, copyWords, type WordMemory } from "../../mailbox/copy.ts";
-import { wordsOfShapes } from "../../mailbox/self-describing-codec.ts";
-import { FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import {
   FRAME_BYTES,
   FRAME_CREATED_F64,
@@ -19,9 +18,10 @@ import {
   frameKind,
   framePriority,
 } from "../../mailbox/frame.ts";
-import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { FrameBody } from "../../actors/messaging/frame-router.ts";
 import type { Header } from "../../mailbox/header.ts";
+import { FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import { wordsOfShapes } from "../../mailbox/self-describing-codec.ts";
 import { CARRIED } from "./node-message.ts";
 
 /**

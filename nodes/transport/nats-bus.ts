@@ -4,11 +4,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
-import { Litter } from "../../platform/minor-gc-trigger.ts";
-import { FrameStream } from "./frame-stream.ts";
-import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
+import { MinorGcTrigger } from "../../platform/minor-gc-trigger.ts";
 import { withoutLogin } from "../../platform/nats-login.ts";
-import { connectNats, type NatsConnection, noClient, wordsOf } from "../../platform/nats-transport.ts";
+import {
+  connectNats,
+  type NatsConnection,
+  noClient,
+  wordsOf,
+} from "../../platform/nats-transport.ts";
+import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
+import { FrameStream } from "./frame-stream.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 import { type RecordVersion, SeenRecords } from "./seen-records.ts";
 
@@ -124,7 +129,7 @@ class NatsBus implements NodeBus {
   readonly #replicas: number;
   /** Undefined if frames use core NATS. */
   readonly #frames: FrameStream | undefined;
-  readonly #litter = new Litter();
+  readonly #litter = new MinorGcTrigger();
   #bucket: Bucket | undefined;
   /** The stream API, used for the logs. */
   #streams: Streams | undefined;

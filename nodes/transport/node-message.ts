@@ -39,7 +39,7 @@ export const NodeKind = {
   /** The remaining data needed to resume an operation if the sender is lost. */
   RECORD: 15,
   /** The sender takes over an operation of a lost node. */
-  HEIR: 16,
+  SUCCESSOR: 16,
   /** The progress of a sector's part of that operation at the sender. */
   STANDS: 17,
   /** Parts that the sender cannot accept yet, because their sectors are still moving to it. */
@@ -135,7 +135,7 @@ export type NodeMessage =
       about: SentAbout,
       whom: readonly WhomTuple[],
     ]
-  | readonly [tag: typeof NodeKind.HEIR, from: string, operation: number, number: number]
+  | readonly [tag: typeof NodeKind.SUCCESSOR, from: string, operation: number, number: number]
   | readonly [
       tag: typeof NodeKind.STANDS,
       operation: number,

@@ -1,6 +1,6 @@
 import { assert, test } from "vitest";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
-import { NodeQuestions } from "./node-rpc.ts";
+import { NodeRpc } from "./node-rpc.ts";
 
 test("a question that nobody has answered does not outlive the mesh that asked it", async () => {
   const timers = new Set<object>();
@@ -9,7 +9,7 @@ test("a question that nobody has answered does not outlive the mesh that asked i
     timers.add(timer);
     return () => void timers.delete(timer);
   };
-  const questions = new NodeQuestions({ later, say() {} });
+  const questions = new NodeRpc({ later, say() {} });
   const asked = questions.ask("two", "who?", []).catch((error) => error);
   questions.close();
   assert.instanceOf(await asked, MeshStoppedError);

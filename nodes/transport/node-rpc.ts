@@ -1,6 +1,6 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Later } from "../../platform/scheduler.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import { MOST_BYTES, NodeKind, type NodeMessage, nameOf } from "./node-message.ts";
 
 /** Default request timeout, ms. */
@@ -14,7 +14,7 @@ export interface OtherNodes {
   readonly others: readonly string[];
   /** Name of the node that runs the sector of an address; undefined if none does. */
   hostOf(address: string): string | undefined;
-  /** See {@link NodeQuestions.ask}. */
+  /** See {@link NodeRpc.ask}. */
   ask(
     node: string,
     question: string,
@@ -43,14 +43,14 @@ export async function askOthers<T>(
   return answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
 }
 
-/** Dependencies of {@link NodeQuestions}. */
+/** Dependencies of {@link NodeRpc}. */
 export interface QuestionPorts {
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly say: (node: string, message: NodeMessage) => void;
 }
 
 /** RPC handlers by request name. */
-export type NodeAnswers = Readonly<Record<string, (...words: never[]) => Promise<unknown>>>;
+export type RpcHandlers = Readonly<Record<string, (...words: never[]) => Promise<unknown>>>;
 
 interface Waiting {
   readonly node: string;
@@ -60,12 +60,12 @@ interface Waiting {
 }
 
 /** RPC between nodes: one request to one node, and its response. */
-export class NodeQuestions {
+export class NodeRpc {
   readonly #ports: QuestionPorts;
   readonly #waiting = new Map<number, Waiting>();
   readonly #codec = PayloadCodec.forwarding();
   /** This node's handlers. */
-  answers: NodeAnswers = {};
+  answers: RpcHandlers = {};
   #id = 0;
 
   constructor(ports: QuestionPorts) {

@@ -11,7 +11,7 @@ interface Told {
 }
 
 /** Reports rejected messages between nodes: each reason at once, then at most once a minute with a count. */
-export class RefusedWords {
+export class RejectionLog {
   readonly #clock: Clock;
   readonly #tell: (sentence: string) => void;
   readonly #told = new Map<Refusal, Told>();

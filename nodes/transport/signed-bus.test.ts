@@ -7,10 +7,10 @@ import {
   type PassingRoot,
   passingConductor,
   passingRoot,
-  SessionOffice,
+  SessionIssuer,
 } from "../../trust/authority/session-issuer.ts";
-import { TrustMemory } from "../../trust/lanes/trust-plan.ts";
 import { readWord, signWord } from "../../trust/crypto/signed-message.ts";
+import { TrustMemory } from "../../trust/lanes/trust-plan.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 import { SignedBus } from "./signed-bus.ts";
@@ -89,7 +89,7 @@ class Node {
   readonly refused: string[] = [];
   readonly records: unknown[] = [];
   readonly foreign: string[] = [];
-  readonly office: SessionOffice;
+  readonly office: SessionIssuer;
   readonly trust: NodeTrust;
   readonly bus: SignedBus;
   nowMs = START_MS;
@@ -98,7 +98,7 @@ class Node {
     this.nowMs += aheadMs;
     const memory = new TrustMemory(new SharedArrayBuffer(TrustMemory.bytes(1, 1)), 1, 1);
     const conductor = passingConductor(this.nowMs, of);
-    this.office = new SessionOffice(memory, conductor);
+    this.office = new SessionIssuer(memory, conductor);
     const [certificate] = conductor.chain;
     const plan = { level: "all", meshId: of.meshId, root: certificate } as const;
     const shared = { memory: new SharedArrayBuffer(0), tap: new SharedArrayBuffer(0) };

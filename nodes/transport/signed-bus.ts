@@ -5,7 +5,7 @@ import { ReplayWindow } from "../../trust/crypto/replay-window.ts";
 import {
   isSignedBy,
   readWord,
-  type SignedWord,
+  type SignedMessage,
   signWord,
   type Word,
   type WordKey,
@@ -200,7 +200,7 @@ export class SignedBus implements NodeBus {
   }
 
   /** Checks, in order: format, certificates, expiry, replay, signature. */
-  #open(sealed: Uint8Array, about: string, lasting: boolean): SignedWord | undefined {
+  #open(sealed: Uint8Array, about: string, lasting: boolean): SignedMessage | undefined {
     const { trust, clock } = this.#ports;
     const word = readWord(sealed, about);
     if (word === undefined) return this.#refuse("form", about);

@@ -1,5 +1,15 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
+import type {
+  AgentOperations,
+  CellColumn,
+  EndedOperation,
+  GroupLevel,
+  GroupLoad,
+  Live,
+  LiveOperation,
+  OperationCounts,
+} from "../../api/mesh/live-api.ts";
 import { ACTIVE, DEGRADED, VACANT_SEAT } from "../../coordination/agent-state.ts";
 import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
 import {
@@ -13,31 +23,21 @@ import {
   markIn,
 } from "../../coordination/operation-mark.ts";
 import { FLAG_DEGRADED } from "../../coordination/registry.ts";
-import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type {
-  AgentOperations,
-  CellColumn,
-  EndedOperation,
-  GroupLevel,
-  GroupLoad,
-  Live,
-  LiveOperation,
-  OperationCounts,
-} from "../../api/mesh/live-api.ts";
 import { GroupLoads } from "../../inspection/group-loads.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
-import type { Gathers, GatherWatcher } from "../orchestrator/scatter-gather.ts";
-import { momentsOf } from "./operation-timings.ts";
-import type { Scorekeeper } from "../orchestrator/kpi-recorder.ts";
+import type { KpiRecorder } from "../orchestrator/kpi-recorder.ts";
+import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { strategyOf } from "../orchestrator/strategy.ts";
+import { momentsOf } from "./operation-timings.ts";
 
 /** Running operations that are listed at once. */
 const MAX_LIVE = 8;
 /** Ended operations that are kept. */
 const MAX_ENDED = 60;
 /** Impedance points per step of a cell's byte. */
-const POINTS_A_STEP = 4;
+const POINTS_PER_STEP = 4;
 const HIGHEST = 250;
 const NOT_UP = 255;
 /** Cell value of a vacant place. */
@@ -53,8 +53,8 @@ interface Addressed {
 /** Implements `mesh.live`: reads the registry for visualizations, and keeps the results of recent operations. */
 export class LiveMesh implements Live, GatherWatcher {
   readonly #view: ThreadView;
-  readonly #gathers: Gathers;
-  readonly #scores: Scorekeeper;
+  readonly #gathers: ScatterGather;
+  readonly #scores: KpiRecorder;
   readonly #clock: Clock;
   readonly #loads: GroupLoads;
   readonly #out = new Map<number, Gather>();
@@ -63,7 +63,7 @@ export class LiveMesh implements Live, GatherWatcher {
   #newestOperation = 0;
   #endedCount = 0;
 
-  constructor(view: ThreadView, gathers: Gathers, scores: Scorekeeper, clock: Clock) {
+  constructor(view: ThreadView, gathers: ScatterGather, scores: KpiRecorder, clock: Clock) {
     this.#view = view;
     this.#gathers = gathers;
     this.#scores = scores;
@@ -156,7 +156,7 @@ export class LiveMesh implements Live, GatherWatcher {
     const { registry, topology } = this.#view;
     for (let row = 0; row < topology.agents; row++) {
       const state = registry.state[row];
-      const step = (registry.score[row] / POINTS_A_STEP) | 0;
+      const step = (registry.score[row] / POINTS_PER_STEP) | 0;
       if (state === ACTIVE || state === DEGRADED) into[row] = step < HIGHEST ? step : HIGHEST;
       else into[row] = state === VACANT_SEAT ? NOBODY : NOT_UP;
     }

@@ -4,7 +4,7 @@ import { ROW_FLOATS } from "../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import { SectorShare } from "../orchestrator/gather.ts";
-import type { Gathers } from "../orchestrator/scatter-gather.ts";
+import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { MAX_ROW_BYTES, OperationHistory } from "./operation-history.ts";
 
 const topology = createTopology({ sectors: 1, clustersPerSector: 100, agentsPerCluster: 1_000 });
@@ -24,7 +24,7 @@ function gatherOf(operation: number): Gather {
 test("of the oldest operations the times of agents are forgotten when they are too many bytes, not all", () => {
   const view = { topology } as ThreadView;
   const clock = { nowMs: () => 3 };
-  const history = new OperationHistory(view, gathers as unknown as Gathers, clock);
+  const history = new OperationHistory(view, gathers as unknown as ScatterGather, clock);
   const bytes = topology.agents * ROW_FLOATS * 4;
   const fit = Math.floor(MAX_ROW_BYTES / bytes);
   const operations = Array.from({ length: fit + 2 }, (_, operation) => gatherOf(operation));

@@ -4,10 +4,10 @@ import type { EndedOperation } from "../../api/mesh/live-api.ts";
 import type { OperationTrace, OperationTraceOptions } from "../../api/mesh/trace-api.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
-import type { Gathers, GatherWatcher } from "../orchestrator/scatter-gather.ts";
-import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
+import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { selectRange } from "../orchestrator/selection.ts";
 import { strategyOf } from "../orchestrator/strategy.ts";
+import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
 
 /** Ended operations that are kept. */
 const MAX_ENDED = 60;
@@ -38,14 +38,14 @@ interface Remembered extends TierRecord {
 /** Keeps the traces of running and recently ended operations. */
 export class OperationHistory implements GatherWatcher {
   readonly #view: ThreadView;
-  readonly #gathers: Gathers;
+  readonly #gathers: ScatterGather;
   readonly #clock: Clock;
   readonly #out = new Map<number, Gather>();
   /** Oldest first. */
   readonly #ended: Remembered[] = [];
   #rowBytes = 0;
 
-  constructor(view: ThreadView, gathers: Gathers, clock: Clock) {
+  constructor(view: ThreadView, gathers: ScatterGather, clock: Clock) {
     this.#view = view;
     this.#gathers = gathers;
     this.#clock = clock;

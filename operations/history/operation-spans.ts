@@ -1,6 +1,6 @@
-import type { Topology } from "../../coordination/topology.ts";
-import type { AgentPath, ClusterHop, SectorHop } from "../../api/mesh/trace-api.ts";
 import type { Spans } from "../../actors/messaging/spans.ts";
+import type { AgentPath, ClusterHop, SectorHop } from "../../api/mesh/trace-api.ts";
+import type { Topology } from "../../coordination/topology.ts";
 import type { Attributes, Context, Span, Telemetry } from "../../platform/telemetry.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";

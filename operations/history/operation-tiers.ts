@@ -5,6 +5,8 @@
  *                                                                                  │
  *   arrived at main ◀─ reported by the sector ◀─ folded: a cluster's last answer ◀─┘
  */
+
+import type { AgentPath, ClusterHop, PathOutcome, SectorHop } from "../../api/mesh/trace-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import {
   MARK_ACTED,
@@ -26,9 +28,8 @@ import {
   ROW_RELEASE_ERROR,
   rowFloats,
 } from "../../mailbox/operation-frame.ts";
-import { ProgressMap } from "../sector/sector-progress.ts";
-import type { AgentPath, ClusterHop, PathOutcome, SectorHop } from "../../api/mesh/trace-api.ts";
 import { bitsOf, type SectorShare } from "../orchestrator/gather.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
 
 /** The fields of a sector's share that a trace needs. */
 export type ShareRecord = Pick<

@@ -1,3 +1,4 @@
+import type { MomentQuantiles, OperationMoments } from "../../api/mesh/live-api.ts";
 import { Histogram } from "../../coordination/histogram.ts";
 import {
   ROW_ACT_ERROR,
@@ -6,7 +7,6 @@ import {
   ROW_READY_ERROR,
   ROW_RELEASE_ERROR,
 } from "../../mailbox/operation-frame.ts";
-import type { MomentQuantiles, OperationMoments } from "../../api/mesh/live-api.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 
 /** The histograms span from two seconds before T to one second after it. */

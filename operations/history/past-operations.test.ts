@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { EndedOperation, Live } from "../../api/mesh/live-api.ts";
-import type { ConflictFacets } from "../../conflicts/conflict-facade.ts";
+import type { ConflictFacade } from "../../conflicts/conflict-facade.ts";
 import type { GatherPlan } from "../orchestrator/gather.ts";
 import { PastOperations } from "./past-operations.ts";
 
@@ -10,7 +10,7 @@ test("of nodes that share a store only the one that began an operation writes it
   const facets = {
     storeStatus: () => ({ waiting: 0 }),
     recordOperation: ({ operationId }: { operationId: string }) => written.push(operationId),
-  } as unknown as ConflictFacets;
+  } as unknown as ConflictFacade;
   const live = { endedOperations: () => ended } as unknown as Live;
   const past = new PastOperations(live, () => facets, true);
   past.ended({ plan: { isPart: true } as GatherPlan });

@@ -1,8 +1,8 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { OperationEntry } from "../../coordination/conflict-entry.ts";
 import type { EndedOperation, Live } from "../../api/mesh/live-api.ts";
 import type { RecordedOperation } from "../../api/mesh/trace-api.ts";
-import type { ConflictFacets } from "../../conflicts/conflict-facade.ts";
+import type { ConflictFacade } from "../../conflicts/conflict-facade.ts";
+import type { OperationEntry } from "../../coordination/conflict-entry.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";
 
@@ -18,10 +18,10 @@ const MOST_WAITING = 10_000;
  */
 export class PastOperations implements GatherWatcher {
   readonly #live: Live;
-  readonly #conflicts: () => ConflictFacets;
+  readonly #conflicts: () => ConflictFacade;
   readonly #isShared: boolean;
 
-  constructor(live: Live, conflicts: () => ConflictFacets, isShared: boolean) {
+  constructor(live: Live, conflicts: () => ConflictFacade, isShared: boolean) {
     this.#live = live;
     this.#conflicts = conflicts;
     this.#isShared = isShared;

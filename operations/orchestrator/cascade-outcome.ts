@@ -1,7 +1,4 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
-import type { QuorumDecision } from "../../coordination/quorum.ts";
-import type { Topology } from "../../coordination/topology.ts";
 import type {
   CascadePhase,
   CascadeResult,
@@ -10,6 +7,9 @@ import type {
   ResumeOptions,
   TierReceipt,
 } from "../../api/mesh/operation-api.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
+import type { QuorumDecision } from "../../coordination/quorum.ts";
+import type { Topology } from "../../coordination/topology.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";

@@ -1,4 +1,5 @@
 import { proportionOf, type Weighing, weightOf } from "../../api/actor/behavior.ts";
+import type { Forecast } from "../../api/mesh/operation-api.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
 import { FLAG_LATENCY_REPORTED, FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
@@ -9,7 +10,7 @@ import {
   quorumProbability,
 } from "../../coordination/schedule.ts";
 import { isPerson, timingClass } from "../../coordination/timing-class.ts";
-import type { Forecast } from "../../api/mesh/operation-api.ts";
+import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import {
   isDelayedByWorker,
   isTried,
@@ -18,7 +19,6 @@ import {
   queuedWork,
   waitsOnlyForWorker,
 } from "../sector/arrival-planner.ts";
-import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { GatherSettings, OperationPlan } from "./operation-plan.ts";
 import { countSkips, endedReason, type Skip, skipPlan, unroutable } from "./skips.ts";
 

@@ -1,4 +1,14 @@
+import { hexOf } from "../../actors/messaging/shared-payloads.ts";
 import type { Compensation, MeshMessage } from "../../api/actor/message.ts";
+import type {
+  AgentOutcome,
+  AgentPlan,
+  GatherResult,
+  OperationProgress,
+  RefusalReport,
+  ResumeOptions,
+  SkipCounts,
+} from "../../api/mesh/operation-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { decideQuorum, type QuorumThresholds } from "../../coordination/quorum.ts";
 import type { Topology } from "../../coordination/topology.ts";
@@ -14,16 +24,6 @@ import {
   rowFloats,
 } from "../../mailbox/operation-frame.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
-import type {
-  AgentOutcome,
-  AgentPlan,
-  GatherResult,
-  OperationProgress,
-  RefusalReport,
-  ResumeOptions,
-  SkipCounts,
-} from "../../api/mesh/operation-api.ts";
-import { hexOf } from "../../actors/messaging/shared-payloads.ts";
 import { quantiles, summarizeErrors } from "./error-summary.ts";
 import type { Gather, GatherCounts, SectorShare } from "./gather.ts";
 import { type Skip, skipPlan } from "./skips.ts";

@@ -1,5 +1,7 @@
+import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
 import type { RefusalReason } from "../../api/actor/refusal.ts";
 import type { ConflictDetail, Trinary } from "../../api/actor/result.ts";
+import type { SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
 import { FRAME_CREATED_F64 } from "../../mailbox/frame.ts";
 import {
   OperationFlag,
@@ -16,15 +18,8 @@ import {
   rowFloats,
 } from "../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import {
-  mapWords,
-  PROGRESS_MAPS,
-  ProgressMap,
-  popCount,
-} from "../sector/sector-progress.ts";
-import type { SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
-import type { Part } from "../sector/sector-operation.ts";
-import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
+import type { SectorOperation } from "../sector/sector-operation.ts";
+import { mapWords, PROGRESS_MAPS, ProgressMap, popCount } from "../sector/sector-progress.ts";
 
 /** Conflict details, and refusal messages, that an operation keeps. Further ones are only counted. */
 const MAX_CONFLICTS = 10_000;
@@ -173,7 +168,7 @@ export class SectorShare {
   }
 
   /** Reads the progress directly from custody, for a sector that has not sent its final report. */
-  standIn(part: Part): void {
+  standIn(part: SectorOperation): void {
     for (let map = 0; map < PROGRESS_MAPS; map++) {
       for (let i = 0; i < this.map.length; i++)
         this.maps[map * this.map.length + i] = part.toldWord(map, i);
@@ -331,7 +326,7 @@ export class Gather {
   }
 
   /** Counts the progress in custody of a sector whose final report will not arrive in time. */
-  standIn(part: Part): void {
+  standIn(part: SectorOperation): void {
     const share = this.shares.get(part.sector);
     if (share === undefined || share.final) return;
     this.#count(share, -1);

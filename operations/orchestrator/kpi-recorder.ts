@@ -1,6 +1,6 @@
 import type { RecoveryScope } from "../../coordination/kpi.ts";
 import type { KpiChanges } from "../../coordination/kpi-shares.ts";
-import { type ArrivalErrorCounts, KpiBook, type Kpis } from "../../coordination/kpis.ts";
+import { type ArrivalErrorCounts, KpiStats, type Kpis } from "../../coordination/kpis.ts";
 import type { OperationKind } from "../../coordination/operation-record.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Ended } from "./ended.ts";
@@ -35,8 +35,8 @@ export type ScoreAnswers = (
  * that holds, the time of acting counts. A cascade's latency lasts until its quorum was READY and T had come. The
  * conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
  */
-export class Scorekeeper {
-  readonly #book = new KpiBook();
+export class KpiRecorder {
+  readonly #book = new KpiStats();
   /** Conflicts since the start, as of each of the last minutes; the oldest first. */
   readonly #conflicts: number[] = [0];
   #sampledMs: number;
@@ -137,7 +137,7 @@ export class Scorekeeper {
     return this.#book.arrivalErrorsBelow(boundsMs);
   }
 
-  /** See {@link KpiBook.changes}. */
+  /** See {@link KpiStats.changes}. */
   changes(since: number, nowMs: number, most?: number): KpiChanges {
     return this.#book.changes(since, nowMs, most);
   }

@@ -1,11 +1,11 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { RoutingStrategy } from "../../api/actor/message.ts";
-import type { ArrivalTime } from "../../coordination/arrival-time.ts";
-import type { OperationKind } from "../../coordination/operation-record.ts";
-import { ProgressMap } from "../sector/sector-progress.ts";
 import type { CutClasses } from "../../api/mesh/cut.ts";
 import type { BroadcastOptions } from "../../api/mesh/mesh-api.ts";
 import type { ResumeOptions } from "../../api/mesh/operation-api.ts";
+import type { ArrivalTime } from "../../coordination/arrival-time.ts";
+import type { OperationKind } from "../../coordination/operation-record.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Gather, GatherPlan } from "./gather.ts";
 import type { JournaledOperation } from "./operation-journal.ts";
 import {
@@ -132,7 +132,7 @@ export function nobodyInTime(
 }
 
 /** The admission request of a retry or a later phase. The operating mode decides whether and when it may begin. */
-export interface AttemptWish {
+export interface AttemptRequest {
   readonly operation: "resume" | "cascade";
   readonly agents: () => number;
   readonly priority: number;

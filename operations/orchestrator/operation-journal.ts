@@ -1,10 +1,10 @@
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
+import type { CutClasses } from "../../api/mesh/cut.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { CutClasses } from "../../api/mesh/cut.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
 import type { RunningJournal } from "../../persistence/journal/journal.ts";
+import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 
 /** The journal record of an operation: what is needed to resume it after a crash of the process. */

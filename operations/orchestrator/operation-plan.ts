@@ -1,10 +1,10 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { type RoutingStrategy, VERBS, type Verb } from "../../api/actor/message.ts";
-import { type ArrivalTime, readArrivalTime } from "../../coordination/arrival-time.ts";
-import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
 import { checkSendOptions } from "../../actors/messaging/send-options.ts";
 import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { type RoutingStrategy, VERBS, type Verb } from "../../api/actor/message.ts";
+import type { GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
+import { type ArrivalTime, readArrivalTime } from "../../coordination/arrival-time.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
 
 /** Read-only verbs: they are safe to repeat, and change nothing that would have to be saved. */
 const LOOKING: ReadonlySet<Verb> = new Set(["observe", "orient"]);

@@ -1,9 +1,5 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Random } from "../../api/actor/ports.ts";
-import { contradicting } from "../../coordination/disagreement.ts";
-import type { OperationKind } from "../../coordination/operation-record.ts";
-import { writeMeaning } from "../../coordination/written-value.ts";
-import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { CutClasses, CutGather } from "../../api/mesh/cut.ts";
 import type { BroadcastOptions, BroadcastResult } from "../../api/mesh/mesh-api.ts";
 import type {
@@ -19,17 +15,19 @@ import type {
   ResumeOptions,
   SkipCounts,
 } from "../../api/mesh/operation-api.ts";
-import { readCarried } from "./resumed-operation.ts";
+import { contradicting } from "../../coordination/disagreement.ts";
+import type { OperationKind } from "../../coordination/operation-record.ts";
+import { writeMeaning } from "../../coordination/written-value.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
-import { ClassTurns, type TurnPorts } from "./priority-phases.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { type Forecasts, questionOf } from "./forecasts.ts";
 import type { Gather, GatherEnd, GatherPlan, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts, progressOf, refusalsOf } from "./gather-outcome.ts";
-import type { GatherAbout } from "./scatter-gather.ts";
+import type { ScoreAnswers } from "./kpi-recorder.ts";
 import {
   type Attempt,
-  type AttemptWish,
+  type AttemptRequest,
   attemptAfter,
   attemptOf,
   broadcastAttempt,
@@ -55,7 +53,9 @@ import {
   peopleOf,
   wholeAfter,
 } from "./priority-cascade.ts";
-import type { ScoreAnswers } from "./kpi-recorder.ts";
+import { PriorityPhases, type TurnPorts } from "./priority-phases.ts";
+import { readCarried } from "./resumed-operation.ts";
+import type { GatherAbout } from "./scatter-gather.ts";
 import { limitSectorTier } from "./sector-tier.ts";
 import {
   addSkipCounts,
@@ -196,7 +196,7 @@ export class Orchestrator {
     const { registry, routes } = this.#ports.dispatcher.view;
     const whole = { ...asked, turn: { expiresMs: this.#now() + asked.plan.ttlMs } };
     const people = askPeople(whole, peopleMs, registry, this.#attempted);
-    const turns = new ClassTurns(this.#ports, this.#attempted, whole, routes.mode);
+    const turns = new PriorityPhases(this.#ports, this.#attempted, whole, routes.mode);
     const { ended, phases } = await turns.all((take) => cascadeByClass(whole, registry, take));
     const unphased = peopleOf(whole, registry);
     // People who are asked separately are counted with their own operation.
@@ -218,7 +218,7 @@ export class Orchestrator {
     const { selector, dispatcher } = this.#ports;
     const { registry } = dispatcher.view;
     const whole = wholeAfter(attempt, next, selector);
-    const turns = new ClassTurns(this.#ports, this.#attempted, whole, FULL, last);
+    const turns = new PriorityPhases(this.#ports, this.#attempted, whole, FULL, last);
     const all = await turns.all((take) => cascadeByClass(whole, registry, take, next.from, ended));
     conclude(all.ended);
   }
@@ -531,7 +531,7 @@ export class Orchestrator {
     const rest = (): Attempt =>
       attemptAfter(attempt, gather, options, { nowMs: this.#now(), agentsPerSector, isRoutable });
     const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
-    const wish: AttemptWish = {
+    const wish: AttemptRequest = {
       operation: "resume",
       agents: () => rest().agents.length,
       priority: plan.priority,

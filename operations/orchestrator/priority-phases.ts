@@ -1,11 +1,11 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Later } from "../../platform/scheduler.ts";
 import type { Ended } from "./ended.ts";
-import type { Gathers } from "./scatter-gather.ts";
-import type { Attempt, AttemptWish } from "./operation-attempt.ts";
+import type { Attempt, AttemptRequest } from "./operation-attempt.ts";
 import type { OperationJournal } from "./operation-journal.ts";
 import { changes } from "./operation-plan.ts";
+import type { ScatterGather } from "./scatter-gather.ts";
 import { pickAgents, type Selector } from "./selection.ts";
 
 /** How often a waiting phase checks whether the mesh has thawed, ms. */
@@ -14,14 +14,14 @@ const LOOK_MS = 5;
 /** Runs the phase of one class. */
 export type Run = (attempt: Attempt) => Promise<Ended>;
 
-/** Dependencies of {@link ClassTurns}. */
+/** Dependencies of {@link PriorityPhases}. */
 export interface TurnPorts {
   readonly dispatcher: Dispatcher;
-  readonly gathers: Gathers;
+  readonly gathers: ScatterGather;
   readonly selector: Selector;
-  readonly later: Later;
+  readonly later: Scheduler;
   /** Begins the work when the operating mode allows it. */
-  readonly admit: <T>(wish: AttemptWish, work: () => Promise<T>) => Promise<T>;
+  readonly admit: <T>(wish: AttemptRequest, work: () => Promise<T>) => Promise<T>;
   /** True while the whole mesh is paused, by a live cut or a freeze, and will resume. */
   readonly standsStill: () => boolean;
   /** Persists operations with side effects; undefined without a data directory. */
@@ -35,7 +35,7 @@ export interface TurnPorts {
  * A finished phase stays in the journal, and in cuts, until the next one replaces it. So the remaining phases are
  * resumed even if the process ends between two of them.
  */
-export class ClassTurns {
+export class PriorityPhases {
   readonly #ports: TurnPorts;
   readonly #run: Run;
   readonly #whole: Attempt;

@@ -1,9 +1,9 @@
-import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { Resend } from "../../conflicts/strategies/strategy-hold.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { digestOf, hexOf } from "../../actors/messaging/shared-payloads.ts";
+import type { Resend } from "../../conflicts/strategies/strategy-hold.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
-import type { Gathers } from "./scatter-gather.ts";
+import type { ScatterGather } from "./scatter-gather.ts";
 
 /** Maximum number of operations with a corrupted payload that are kept for resending. */
 const MAX_REMEMBERED = 32;
@@ -24,12 +24,12 @@ interface Damaged {
  */
 export class Resends {
   readonly #dispatcher: Dispatcher;
-  readonly #gathers: Gathers;
+  readonly #gathers: ScatterGather;
   readonly #damaged = new Map<number, Damaged>();
   /** Operation numbers of resends: a payload that is corrupted twice is not sent a third time. */
   readonly #attempts = new Set<number>();
 
-  constructor(dispatcher: Dispatcher, gathers: Gathers) {
+  constructor(dispatcher: Dispatcher, gathers: ScatterGather) {
     this.#dispatcher = dispatcher;
     this.#gathers = gathers;
   }

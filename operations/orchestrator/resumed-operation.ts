@@ -1,11 +1,11 @@
+import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
+import type { CutGather } from "../../api/mesh/cut.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { PayloadCodec } from "../../mailbox/payload.ts";
-import type { CutGather } from "../../api/mesh/cut.ts";
-import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
-import type { GatherAbout } from "./scatter-gather.ts";
 import type { Attempt } from "./operation-attempt.ts";
 import { planGather } from "./operation-plan.ts";
+import type { GatherAbout } from "./scatter-gather.ts";
 
 /** Serializes a running operation for a cut. `payload` is the encoded bytes that its sectors read. */
 export function carriedGather(

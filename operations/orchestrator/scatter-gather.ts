@@ -1,4 +1,6 @@
+import { digestOf } from "../../actors/messaging/shared-payloads.ts";
 import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import type { CutGather } from "../../api/mesh/cut.ts";
 import { coordinatorOf } from "../../coordination/topology.ts";
 import {
   FRAME_BYTES,
@@ -10,6 +12,7 @@ import {
   FrameFlag,
   FrameKind,
 } from "../../mailbox/frame.ts";
+import { writeHeader } from "../../mailbox/header.ts";
 import { Count, SLOT_AUX, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import {
   OPERATION_CLOSE_F64,
@@ -25,17 +28,14 @@ import {
   OperationFlag,
 } from "../../mailbox/operation-frame.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
-import { ProgressMap } from "../sector/sector-progress.ts";
-import { GateState } from "../../thread/wave-gate.ts";
-import type { CutGather } from "../../api/mesh/cut.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { Estate } from "../sector/custody-reader.ts";
-import { writeHeader } from "../../mailbox/header.ts";
-import { HeldActs } from "../sector/pending-acts.ts";
+import { GateState } from "../../thread/wave-gate.ts";
+import { CustodyReader } from "../sector/custody-reader.ts";
+import { PendingActs } from "../sector/pending-acts.ts";
 import { operationBytes } from "../sector/sector-operation.ts";
-import { digestOf } from "../../actors/messaging/shared-payloads.ts";
-import { carriedGather } from "./resumed-operation.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
 import { Gather, type GatherEnd, type GatherPlan, SectorShare } from "./gather.ts";
+import { carriedGather } from "./resumed-operation.ts";
 
 /** Time after the deadline for the sectors' reports to arrive, ms. */
 const REPORT_GRACE_MS = 250;
@@ -84,7 +84,7 @@ interface SectorFrame {
  * The orchestrator's side of scatter-gather. The payload is encoded and hashed once, and held in main's custody. Each
  * sector gets one frame with a bitmap of its addressed agents, and answers with reports.
  */
-export class Gathers {
+export class ScatterGather {
   readonly #dispatcher: Dispatcher;
   readonly #gathers = new Map<number, { gather: Gather; listener: GatherListener }>();
   /** Finished cascade phases whose next phase has not begun, by the number of their first attempt. */
@@ -96,11 +96,11 @@ export class Gathers {
   /** Undefined on a mesh of one node. */
   relay: GatherRelay | undefined;
   readonly #watchers: GatherWatcher[] = [];
-  readonly #heldActs: HeldActs;
+  readonly #heldActs: PendingActs;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.#heldActs = new HeldActs(dispatcher);
+    this.#heldActs = new PendingActs(dispatcher);
   }
 
   /** Reports all later operations to `watcher`. */
@@ -417,7 +417,7 @@ export class Gathers {
     for (const share of gather.shares.values())
       if (!share.final) silent.add(view.placement[coordinatorOf(view.topology, share.sector)]);
     for (const thread of silent) {
-      for (const part of new Estate(plan, view.topology, thread).parts())
+      for (const part of new CustodyReader(plan, view.topology, thread).parts())
         if (part.operation === gather.operation) gather.standIn(part);
     }
     gather.giveUpHeld((agent) => this.#heldActs.has(agent));

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import type { Later } from "../../platform/scheduler.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import { limitSectorTier } from "./sector-tier.ts";
 
@@ -13,7 +13,7 @@ let nowMs = 0;
 let due: { atMs: number; act: () => void } | undefined;
 let failedMs: number | undefined;
 
-const later: Later = (delayMs, act) => {
+const later: Scheduler = (delayMs, act) => {
   due = { atMs: nowMs + delayMs, act };
   return () => {
     due = undefined;

@@ -1,6 +1,6 @@
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import type { Later } from "../../platform/scheduler.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
 
 /** How long the sectors of a wave may take to confirm, ms. */
@@ -12,7 +12,7 @@ const LOOK_MS = 10;
  * Fails a wave if its sectors do not confirm in time. If a worker is lost meanwhile or just before, the timeout
  * restarts once its replacement is up, so that callers need not retry because a thread died. Returns a cancel function.
  */
-export function limitSectorTier(plan: MeshPlan, later: Later, fail: () => void): () => void {
+export function limitSectorTier(plan: MeshPlan, later: Scheduler, fail: () => void): () => void {
   let seen = workersOf(plan);
   const look = (): void => {
     const { epochs, isComplete } = workersOf(plan);

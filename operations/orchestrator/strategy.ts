@@ -1,5 +1,5 @@
-import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { LiveOperation } from "../../api/mesh/live-api.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { GatherPlan } from "./gather.ts";
 
 /** The name of the strategy by which an operation is distributed. */

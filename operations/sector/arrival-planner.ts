@@ -31,14 +31,14 @@ import {
   ROW_READY_ERROR,
   ROW_RELEASE_ERROR,
 } from "../../mailbox/operation-frame.ts";
-import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { OwnWord } from "./self-reported-timing.ts";
-import type { Part } from "./sector-operation.ts";
+import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
+import type { SectorOperation } from "./sector-operation.ts";
+import { SelfReportedTiming } from "./self-reported-timing.ts";
 
 /** Releases per thread and millisecond: about half of its capacity, because each is also answered. */
-const RELEASES_A_MS = 64;
+const RELEASES_PER_MS = 64;
 
 /** A turn that began within this time of the send has not queued behind another, ms. */
 const WAITED_MS = 5;
@@ -164,21 +164,21 @@ export function queuedWork(
  * Plans and learns the arrivals of a thread's agents: predicts each one's lead time before an operation, and feeds the
  * observed delay back afterwards.
  */
-export class Arrivals {
+export class ArrivalPlanner {
   readonly #dispatcher: Dispatcher;
   readonly #load: Load = { tMs: 0, weight: 1, queuedWork: 0 };
   readonly #observation: Observation = { tMs: 0, weight: 1, queuedWork: 0, delayMs: 0 };
-  readonly #calendar = new ReleaseCalendar(RELEASES_A_MS);
+  readonly #calendar = new ReleaseCalendar(RELEASES_PER_MS);
   readonly #allowance = new StallAllowance();
   /** The agents' self-reported timings. */
-  readonly ownWord: OwnWord;
+  readonly selfReported: SelfReportedTiming;
   #predictor: Predictor | undefined;
   #firstAgent = 0;
   #lastAgent = 0;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.ownWord = new OwnWord(dispatcher);
+    this.selfReported = new SelfReportedTiming(dispatcher);
   }
 
   /** Opens the estimates of this thread's agents, including what an earlier incarnation learned. */
@@ -188,7 +188,7 @@ export class Arrivals {
     this.#predictor = predictor;
     this.#firstAgent = from;
     this.#lastAgent = to;
-    this.ownWord.begin(from, to);
+    this.selfReported.begin(from, to);
   }
 
   /** Whether the agent has any timing samples. */
@@ -200,7 +200,7 @@ export class Arrivals {
    * Plans one agent's message: fills its row and returns the send time, ms of the mesh clock. Infinity (skip) if that
    * time would be before the operation was created.
    */
-  plan(part: Part, bit: number): number {
+  plan(part: SectorOperation, bit: number): number {
     const agent = part.firstAgent + bit;
     const load = this.#loadOf(part, agent);
     if (part.loads !== undefined) part.loads[bit] = load.queuedWork;
@@ -239,7 +239,7 @@ export class Arrivals {
   }
 
   /** Records a send: its deviation from the plan, and the agent's queue at that moment. */
-  released(part: Part, bit: number, nowMs: number): void {
+  released(part: SectorOperation, bit: number, nowMs: number): void {
     if (part.rows === undefined) return;
     const errorMs = nowMs - (part.arrivalMs - part.at(bit, ROW_LEAD));
     part.row(bit, ROW_RELEASE_ERROR, errorMs);
@@ -248,18 +248,18 @@ export class Arrivals {
   }
 
   /** Records an arrival: the agent is READY or in CONFLICT. */
-  arrived(part: Part, bit: number, nowMs: number): void {
+  arrived(part: SectorOperation, bit: number, nowMs: number): void {
     part.row(bit, ROW_READY_ERROR, nowMs - (part.arrivalMs || part.createdMs));
     if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, this.#dispatcher.turns.times.lastMs);
   }
 
   /** The agent ran out of time, with or without a turn. The elapsed time is learned as a lower bound. */
-  gaveUp(part: Part, bit: number, nowMs: number): void {
+  gaveUp(part: SectorOperation, bit: number, nowMs: number): void {
     if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, undefined);
   }
 
   /** Updates the stall allowance from the number of late agents in a finished part, whatever the cause. */
-  closed(part: Part): void {
+  closed(part: SectorOperation): void {
     const { rows, stride } = part;
     if (rows === undefined || part.arrivalMs === 0) return;
     let all = 0;
@@ -275,7 +275,7 @@ export class Arrivals {
   }
 
   /** `turnMs` is the agent's own time in the turn, where it has completed one. */
-  #learn(part: Part, bit: number, nowMs: number, turnMs: number | undefined): void {
+  #learn(part: SectorOperation, bit: number, nowMs: number, turnMs: number | undefined): void {
     const releaseError = part.at(bit, ROW_RELEASE_ERROR);
     // The send time is unknown: it was sent by a previous worker, or never.
     if (Number.isNaN(releaseError)) return;
@@ -287,7 +287,7 @@ export class Arrivals {
     const waitedMs = isAlone
       ? nowMs - sentMs - turnMs
       : longestStallMs(threadDoubles, sentMs, nowMs);
-    if (queuedWork === 0) this.ownWord.seen(agent, "operation", nowMs - sentMs);
+    if (queuedWork === 0) this.selfReported.seen(agent, "operation", nowMs - sentMs);
     this.observe(agent, nowMs - sentMs, this.#weightAt(part, agent), queuedWork, waitedMs);
   }
 
@@ -308,12 +308,12 @@ export class Arrivals {
     const message =
       behavior?.weigh && this.#dispatcher.inbox.decodeAt(words, view.custody.bytes, at);
     const waitedMs = nowMs - createdMs - this.#dispatcher.turns.times.lastMs;
-    this.ownWord.seen(agent, "ask", nowMs - createdMs);
+    this.selfReported.seen(agent, "ask", nowMs - createdMs);
     this.observe(agent, nowMs - createdMs, weightOf(behavior, message), 0, waitedMs);
   }
 
   /** The payload's weight for this agent: the caller's value, else that of the behavior's `weigh`. */
-  #weightAt(part: Part, agent: number): number {
+  #weightAt(part: SectorOperation, agent: number): number {
     if (part.weight !== 1) return part.weight;
     const { agents, payloads, view } = this.#dispatcher;
     const behavior = agents.cellOf(agent)?.behavior;
@@ -345,7 +345,7 @@ export class Arrivals {
     this.#predictor?.observe(agent - this.#firstAgent, seen);
   }
 
-  #loadOf(part: Part, agent: number): Load {
+  #loadOf(part: SectorOperation, agent: number): Load {
     const load = this.#load;
     load.tMs = this.#dispatcher.nowMs;
     load.weight = this.#weightAt(part, agent);

@@ -1,5 +1,5 @@
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { Part } from "./sector-operation.ts";
+import type { SectorOperation } from "./sector-operation.ts";
 
 /** Ended sector parts that are remembered; the oldest is evicted first. */
 const MAX_REMEMBERED = 10_000;
@@ -8,7 +8,7 @@ const MAX_REMEMBERED = 10_000;
 const Standing = { NOTHING: 0, READY: 1, ACTED: 2, CONFLICT: 3 } as const;
 
 /** The outcomes of one sector's agents over all attempts of an operation. */
-export class Known {
+export class PriorOutcomes {
   readonly #standings: Uint8Array;
 
   constructor(agents: number) {
@@ -26,7 +26,7 @@ export class Known {
   }
 
   /** Merges an attempt's outcomes so far. */
-  learn({ progress }: Part): void {
+  learn({ progress }: SectorOperation): void {
     for (let bit = 0; bit < this.#standings.length; bit++) {
       const trinary = progress.trinary(bit);
       if (trinary === 0) continue;
@@ -52,10 +52,10 @@ export class Known {
  * while a retry is already running. Its outcome is kept under the first attempt's number, so the work is not repeated.
  */
 export class Attempts {
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, PriorOutcomes>();
 
   /** Begins a retry. `others` may include earlier attempts that are still running. */
-  begin(part: Part, others: Iterable<Part>): void {
+  begin(part: SectorOperation, others: Iterable<SectorOperation>): void {
     if (part.root === part.operation) return;
     const known = this.#of(part);
     for (const other of others) {
@@ -67,16 +67,16 @@ export class Attempts {
   }
 
   /** Remembers an ended part's outcomes for a retry, if they may have come too late for its result. */
-  end(part: Part, nowMs: number): void {
+  end(part: SectorOperation, nowMs: number): void {
     const isInTime = !part.late && !part.leavesOut && nowMs < part.closeMs;
     const isAllTold = isInTime && !part.has(OperationFlag.RELAYED);
     if (part.known !== undefined || isAllTold) return;
     this.#of(part).learn(part);
   }
 
-  #of(part: Part): Known {
+  #of(part: SectorOperation): PriorOutcomes {
     const key = keyOf(part);
-    const known = this.#known.get(key) ?? new Known(part.agents);
+    const known = this.#known.get(key) ?? new PriorOutcomes(part.agents);
     // Reinsert, so that it becomes the newest entry.
     this.#known.delete(key);
     this.#known.set(key, known);
@@ -86,6 +86,6 @@ export class Attempts {
   }
 }
 
-function keyOf({ root, sector }: Part): string {
+function keyOf({ root, sector }: SectorOperation): string {
   return `${root} ${sector}`;
 }

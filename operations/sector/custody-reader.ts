@@ -10,7 +10,7 @@ import {
 import { controlDoublesOf } from "../../mailbox/lanes.ts";
 import { CONTROL_COMMITTED_F64, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
-import { Part } from "./sector-operation.ts";
+import { SectorOperation } from "./sector-operation.ts";
 
 /**
  * Reads the operations in another thread's custody without its help, because it may be dead, hung or late. Only
@@ -18,7 +18,7 @@ import { Part } from "./sector-operation.ts";
  *
  * Arrival times are lost with the thread, so these agents have an outcome but no arrival.
  */
-export class Estate {
+export class CustodyReader {
   readonly #plan: MeshPlan;
   readonly #topology: Topology;
   readonly #thread: number;
@@ -32,7 +32,7 @@ export class Estate {
   }
 
   /** The thread's current parts of operations. */
-  parts(): Part[] {
+  parts(): SectorOperation[] {
     const { words } = this.#custody;
     const committed = this.#committed;
     return this.#custody
@@ -44,7 +44,7 @@ export class Estate {
   }
 
   /** Rereads a part; undefined if it has ended and its slot is free or reused. */
-  again(part: Part): Part | undefined {
+  again(part: SectorOperation): SectorOperation | undefined {
     const { words, doubles } = this.#custody;
     const at = part.slot + SLOT_FRAME;
     const isSame =
@@ -54,8 +54,12 @@ export class Estate {
     return isSame ? this.#part(part.slot, this.#committed) : undefined;
   }
 
-  #part(slot: number, committed: number): Part {
-    return new Part({ topology: this.#topology, custody: this.#custody }, slot, committed);
+  #part(slot: number, committed: number): SectorOperation {
+    return new SectorOperation(
+      { topology: this.#topology, custody: this.#custody },
+      slot,
+      committed,
+    );
   }
 
   get #committed(): number {

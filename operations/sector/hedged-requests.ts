@@ -1,7 +1,7 @@
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Operations } from "./sector-coordinator.ts";
-import type { Part, StandIn } from "./sector-operation.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
+import type { SectorCoordinator } from "./sector-coordinator.ts";
+import type { SectorOperation, StandIn } from "./sector-operation.ts";
 
 /** Delay after T before a straggler is hedged, and the interval between checks, ms. */
 const LOOK_MS = 10;
@@ -11,23 +11,23 @@ const LOOK_MS = 10;
  * same cluster and class tries once on behalf of each straggler, and the first to finish counts. If agents act at T,
  * the hedging agent also acts, immediately.
  */
-export class StandIns implements TimerTarget {
+export class HedgedRequests implements TimerTarget {
   readonly #dispatcher: Dispatcher;
-  readonly #operations: Operations;
+  readonly #operations: SectorCoordinator;
 
-  constructor(dispatcher: Dispatcher, operations: Operations) {
+  constructor(dispatcher: Dispatcher, operations: SectorCoordinator) {
     this.#dispatcher = dispatcher;
     this.#operations = operations;
   }
 
   /** Starts checking `part` for stragglers. */
-  begin(part: Part): void {
+  begin(part: SectorOperation): void {
     const { wheel, nowMs } = this.#dispatcher;
     if (part.open > 0 && !part.closed)
       part.standInTimer = wheel.schedule(nowMs + LOOK_MS, this, part.slot);
   }
 
-  end(part: Part): void {
+  end(part: SectorOperation): void {
     if (part.standInTimer !== 0) this.#dispatcher.wheel.cancel(part.standInTimer);
     part.standInTimer = 0;
   }
@@ -47,7 +47,7 @@ export class StandIns implements TimerTarget {
   }
 
   /** Has a READY hedging agent act for its straggler; false if it has nothing more to do. */
-  act(part: Part, peer: number, standIn: StandIn): boolean {
+  act(part: SectorOperation, peer: number, standIn: StandIn): boolean {
     const agent = part.firstAgent + peer;
     if (standIn.acts || !part.holds) return false;
     if (this.#dispatcher.agents.cellOf(agent)?.behavior.act === undefined) return false;
@@ -57,7 +57,7 @@ export class StandIns implements TimerTarget {
   }
 
   /** Bit of an agent that can hedge for agent `bit`; −1 if its cluster has none. */
-  #idlePeer(part: Part, bit: number): number {
+  #idlePeer(part: SectorOperation, bit: number): number {
     const { view, mailboxes, turns } = this.#dispatcher;
     const { registry, topology, routes } = view;
     const { agentsPerCluster } = topology;

@@ -1,3 +1,4 @@
+import { hexOf } from "../../actors/messaging/shared-payloads.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
 import type { MeshMessage, Verb } from "../../api/actor/message.ts";
 import { addressOf } from "../../coordination/address.ts";
@@ -10,20 +11,19 @@ import {
   ROW_PROCESSING,
 } from "../../mailbox/operation-frame.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Part } from "./sector-operation.ts";
-import { hexOf } from "../../actors/messaging/shared-payloads.ts";
+import type { SectorOperation } from "./sector-operation.ts";
 
 /** One agent's envelope for an operation. Read it during the turn, because the frame may be freed afterwards. */
-export class PartEnvelope implements OperationEnvelope {
+export class SectorOperationEnvelope implements OperationEnvelope {
   readonly id: string;
   readonly verb: Verb;
   readonly arrivalMs: number | undefined;
   readonly acting: boolean;
   readonly #dispatcher: Dispatcher;
-  readonly #part: Part;
+  readonly #part: SectorOperation;
   readonly #agent: number;
 
-  constructor(dispatcher: Dispatcher, part: Part, agent: number, acting: boolean) {
+  constructor(dispatcher: Dispatcher, part: SectorOperation, agent: number, acting: boolean) {
     const { custody } = dispatcher.view;
     const facts = dispatcher.payloads.factsAt(custody.words, part.slot + SLOT_FRAME);
     this.id = facts.messageId;
@@ -45,7 +45,7 @@ export class PartEnvelope implements OperationEnvelope {
   }
 }
 
-function messageFor(dispatcher: Dispatcher, part: Part, agent: number): MeshMessage {
+function messageFor(dispatcher: Dispatcher, part: SectorOperation, agent: number): MeshMessage {
   const { custody, topology } = dispatcher.view;
   const at = part.slot + SLOT_FRAME;
   const facts = dispatcher.payloads.factsAt(custody.words, at);

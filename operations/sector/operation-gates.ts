@@ -1,13 +1,13 @@
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import { GateState } from "../../thread/wave-gate.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Part } from "./sector-operation.ts";
+import { GateState } from "../../thread/wave-gate.ts";
+import type { SectorOperation } from "./sector-operation.ts";
 
 /** Tracks the gates of a thread's operation parts: when they open, and whether an operation was aborted. */
-export class PartGates {
+export class OperationGates {
   readonly #dispatcher: Dispatcher;
   /** Parts whose gate has not opened yet. One may have ended already, and its slot been reused. */
-  #waiting: Part[] = [];
+  #waiting: SectorOperation[] = [];
   /** The count of aborted operations as of the last check. */
   #cancellations = 0;
 
@@ -16,7 +16,7 @@ export class PartGates {
   }
 
   /** Confirms that the sector has its part; true if the part must wait for other sectors. */
-  confirm(part: Part): boolean {
+  confirm(part: SectorOperation): boolean {
     if (part.gate < 0 || !part.has(OperationFlag.WAVE)) return false;
     const { view, nowMs } = this.#dispatcher;
     if (view.gates.confirm(part.gate, part.operation, part.sector, nowMs)) view.lanes.wakeAll();
@@ -26,7 +26,7 @@ export class PartGates {
   }
 
   /** False if the operation was aborted or its gate never opened: no more of its messages go to agents. */
-  isOpen(part: Part): boolean {
+  isOpen(part: SectorOperation): boolean {
     return this.#dispatcher.view.gates.of(part) === GateState.OPEN;
   }
 
@@ -39,7 +39,7 @@ export class PartGates {
   }
 
   /** Removes and returns the parts whose gate is no longer waiting. */
-  passed(): readonly Part[] {
+  passed(): readonly SectorOperation[] {
     const { gates } = this.#dispatcher.view;
     const passed = this.#waiting.filter((part) => gates.of(part) !== GateState.WAITING);
     this.#waiting = this.#waiting.filter((part) => !passed.includes(part));
@@ -47,7 +47,7 @@ export class PartGates {
   }
 
   /** Those of `parts` that were aborted before their T; empty if nothing was aborted since the last check. */
-  calledOff(parts: Iterable<Part>): readonly Part[] {
+  calledOff(parts: Iterable<SectorOperation>): readonly SectorOperation[] {
     const { gates } = this.#dispatcher.view;
     const { cancellations } = gates;
     if (cancellations === this.#cancellations) return [];

@@ -3,12 +3,12 @@ import type { InLane } from "../../mailbox/lanes.ts";
 import { SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OPERATION_FLAGS, OperationFlag } from "../../mailbox/operation-frame.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
-import { progressWords, SectorProgress } from "./sector-progress.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { operationBytes } from "./sector-operation.ts";
+import { progressWords, SectorProgress } from "./sector-progress.ts";
 
 /** The custody slots of sector parts: each holds the operation's frame, followed by its agents' progress. */
-export class PartSlots {
+export class OperationSlots {
   readonly #dispatcher: Dispatcher;
 
   constructor(dispatcher: Dispatcher) {

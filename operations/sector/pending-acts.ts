@@ -1,7 +1,7 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { FLAG_ACTS, type Registry } from "../../coordination/registry.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Part } from "./sector-operation.ts";
+import type { SectorOperation } from "./sector-operation.ts";
 
 /** Minimum time after T in which agents that were READY by the deadline may begin to act, ms. */
 const LEEWAY_MS = 100;
@@ -15,7 +15,7 @@ export function noteActs({ flags }: Registry, agent: number, { act }: Behavior):
  * The pending `act` turns of READY agents. They get a minimum time however short the window is. An agent that cannot
  * begin by then, because its thread hangs or is frozen, never acts and counts as TRANSIT.
  */
-export class HeldActs {
+export class PendingActs {
   readonly #dispatcher: Dispatcher;
 
   constructor(dispatcher: Dispatcher) {
@@ -31,27 +31,27 @@ export class HeldActs {
   }
 
   /** Whether the holding agent `bit` may still begin to act. */
-  mayBegin(part: Part, bit: number): boolean {
+  mayBegin(part: SectorOperation, bit: number): boolean {
     return !part.closed && !part.isLeftOut(bit) && this.#dispatcher.nowMs < this.endMs(part);
   }
 
   /** The latest time to begin acting, ms of the mesh clock. */
-  endMs({ arrivalMs, deadlineMs }: Part): number {
+  endMs({ arrivalMs, deadlineMs }: SectorOperation): number {
     return Math.max(deadlineMs, arrivalMs + LEEWAY_MS);
   }
 
   /** Whether any agent has yet to begin acting, and still may. */
-  areDue(part: Part): boolean {
+  areDue(part: SectorOperation): boolean {
     return part.holding > 0 && this.#dispatcher.nowMs < this.endMs(part) && this.#waiting(part) > 0;
   }
 
   /** Leaves out agents that have not begun to act; for another thread's part, all that have not acted. */
-  giveUp(part: Part): void {
+  giveUp(part: SectorOperation): void {
     if (part.holds) this.#waiting(part, (bit) => part.leaveOut(bit));
   }
 
   /** Counts the holding agents whose `act` is not running. */
-  #waiting(part: Part, each?: (bit: number) => void): number {
+  #waiting(part: SectorOperation, each?: (bit: number) => void): number {
     const { agents } = this.#dispatcher;
     let count = 0;
     for (let bit = 0; bit < part.agents; bit++) {

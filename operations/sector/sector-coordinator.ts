@@ -1,3 +1,4 @@
+import { HashMismatchError } from "../../actors/messaging/shared-payloads.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
 import type { ConflictDetail, Result } from "../../api/actor/result.ts";
 import { isOver } from "../../coordination/agent-state.ts";
@@ -6,18 +7,17 @@ import { SKIP_MARKS } from "../../coordination/routes.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { OperationFlag, ReportFlag, ROW_READY_ERROR } from "../../mailbox/operation-frame.ts";
-import { Attempts } from "./attempts.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { HeldActs } from "./pending-acts.ts";
-import { PartEnvelope } from "./operation-envelope.ts";
-import { Part, type StandIn } from "./sector-operation.ts";
-import { PartGates } from "./operation-gates.ts";
-import { PartSlots } from "./operation-slots.ts";
-import { SectorReports } from "./sector-reports.ts";
-import { HashMismatchError } from "../../actors/messaging/shared-payloads.ts";
-import { StandIns } from "./hedged-requests.ts";
-import { Standings } from "./outcome-recorder.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
+import { Attempts } from "./attempts.ts";
+import { HedgedRequests } from "./hedged-requests.ts";
+import { SectorOperationEnvelope } from "./operation-envelope.ts";
+import { OperationGates } from "./operation-gates.ts";
+import { OperationSlots } from "./operation-slots.ts";
+import { OutcomeRecorder } from "./outcome-recorder.ts";
+import { PendingActs } from "./pending-acts.ts";
+import { SectorOperation, type StandIn } from "./sector-operation.ts";
+import { SectorReports } from "./sector-reports.ts";
 
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
@@ -29,29 +29,29 @@ const BITS = 2 ** 24;
  *
  * frame ─▶ gate open? ─▶ plan ─▶ release ─▶ turn ─▶ READY ─▶ hold until T ─▶ act ─▶ report
  */
-export class Operations implements TimerTarget {
+export class SectorCoordinator implements TimerTarget {
   readonly #dispatcher: Dispatcher;
   /** The custody slots of the parts. */
-  readonly slots: PartSlots;
+  readonly slots: OperationSlots;
   readonly #reports: SectorReports;
-  readonly #standIns: StandIns;
-  readonly #gates: PartGates;
-  readonly #heldActs: HeldActs;
-  readonly #standings: Standings;
+  readonly #standIns: HedgedRequests;
+  readonly #gates: OperationGates;
+  readonly #heldActs: PendingActs;
+  readonly #standings: OutcomeRecorder;
   readonly #attempts = new Attempts();
-  readonly #parts = new Map<number, Part>();
-  #last: Part | undefined;
+  readonly #parts = new Map<number, SectorOperation>();
+  #last: SectorOperation | undefined;
   readonly #onRelease: TimerTarget = { onTimer: (data) => this.#due(data) };
   readonly #onArrival: TimerTarget = { onTimer: (slot) => this.#arrive(slot) };
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.slots = new PartSlots(dispatcher);
+    this.slots = new OperationSlots(dispatcher);
     this.#reports = new SectorReports(dispatcher);
-    this.#standIns = new StandIns(dispatcher, this);
-    this.#gates = new PartGates(dispatcher);
-    this.#heldActs = new HeldActs(dispatcher);
-    this.#standings = new Standings(dispatcher);
+    this.#standIns = new HedgedRequests(dispatcher, this);
+    this.#gates = new OperationGates(dispatcher);
+    this.#heldActs = new PendingActs(dispatcher);
+    this.#standings = new OutcomeRecorder(dispatcher);
   }
 
   /** Number of unfinished parts on this thread. */
@@ -62,7 +62,7 @@ export class Operations implements TimerTarget {
   /** Begins a sector's part: confirms it, and starts it as soon as its gate is open. */
   begin(slot: number): void {
     const { view, wheel } = this.#dispatcher;
-    const part = new Part(view, slot);
+    const part = new SectorOperation(view, slot);
     part.takenMs = this.#dispatcher.thisMoment();
     this.#attempts.begin(part, this.#parts.values());
     this.#parts.set(slot, part);
@@ -85,12 +85,12 @@ export class Operations implements TimerTarget {
     return this.#gates.hasNews;
   }
 
-  /** See {@link PartGates.isOpen}. */
-  isOpen(part: Part): boolean {
+  /** See {@link OperationGates.isOpen}. */
+  isOpen(part: SectorOperation): boolean {
     return this.#gates.isOpen(part);
   }
 
-  #start(part: Part): void {
+  #start(part: SectorOperation): void {
     if (this.isOpen(part)) {
       // Keep the part open, or an agent that is refused at once would end it before the others are planned.
       part.open++;
@@ -107,7 +107,7 @@ export class Operations implements TimerTarget {
   }
 
   /** Schedules one agent's message, or sends it immediately if there is no T. */
-  #take(part: Part, bit: number): void {
+  #take(part: SectorOperation, bit: number): void {
     const { view, arrivals, heart, nowMs, releases } = this.#dispatcher;
     const agent = part.firstAgent + bit;
     const { progress } = part;
@@ -170,19 +170,19 @@ export class Operations implements TimerTarget {
     this.#release(part, bit);
   }
 
-  #noteSkipped(part: Part, bit: number): void {
+  #noteSkipped(part: SectorOperation, bit: number): void {
     part.progress.noteSkipped(bit, this.#dispatcher.ledger.cycle);
     this.#standings.mark(part, bit, MARK_SKIPPED);
   }
 
-  #release(part: Part, bit: number): void {
+  #release(part: SectorOperation, bit: number): void {
     this.#dispatcher.arrivals.released(part, bit, this.#dispatcher.nowMs);
     this.#standings.mark(part, bit, MARK_SENT);
     this.enqueue(part, part.firstAgent + bit, part.priority);
   }
 
   /** Puts the operation into an agent's mailbox. */
-  enqueue(part: Part, agent: number, priority: number): void {
+  enqueue(part: SectorOperation, agent: number, priority: number): void {
     const { mailboxes, runQueue, turns } = this.#dispatcher;
     mailboxes.push(agent, priority, part.slot, 0);
     part.standing++;
@@ -190,7 +190,7 @@ export class Operations implements TimerTarget {
   }
 
   /** The part in `slot`; undefined when it is over. */
-  partIn(slot: number): Part | undefined {
+  partIn(slot: number): SectorOperation | undefined {
     return this.#parts.get(slot);
   }
 
@@ -215,7 +215,7 @@ export class Operations implements TimerTarget {
   /** The operation envelope for the agent's turn. */
   envelopeOf(slot: number, agent: number): OperationEnvelope {
     const part = this.#partOf(slot);
-    return new PartEnvelope(this.#dispatcher, part, agent, this.isActing(slot, agent));
+    return new SectorOperationEnvelope(this.#dispatcher, part, agent, this.isActing(slot, agent));
   }
 
   /** Whether the operation is read-only, so that the agent's state need not be saved. */
@@ -280,7 +280,7 @@ export class Operations implements TimerTarget {
   }
 
   /** Settles a pending agent with its outcome from another attempt; false if there is none. */
-  #recall(part: Part, bit: number): boolean {
+  #recall(part: SectorOperation, bit: number): boolean {
     const { known } = part;
     const trinary = known?.trinary(bit) ?? 0;
     if (trinary === 0) return false;
@@ -327,7 +327,7 @@ export class Operations implements TimerTarget {
   }
 
   /** A hedged turn has ended. Only READY counts, and only once its `act` is done too. */
-  #stoodIn(part: Part, peer: number, standIn: StandIn, trinary: number): void {
+  #stoodIn(part: SectorOperation, peer: number, standIn: StandIn, trinary: number): void {
     const { straggler } = standIn;
     const counts = trinary === 1 && part.waitsFor(straggler);
     if (counts && this.#standIns.act(part, peer, standIn)) return;
@@ -341,14 +341,14 @@ export class Operations implements TimerTarget {
   }
 
   /** Settles an agent without a turn: a hedging agent or another attempt did the work. */
-  #settleAs(part: Part, bit: number, trinary: number): void {
+  #settleAs(part: SectorOperation, bit: number, trinary: number): void {
     this.#done(part, bit, trinary);
     part.row(bit, ROW_READY_ERROR, this.#dispatcher.nowMs - (part.arrivalMs || part.createdMs));
     this.#standings.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
   }
 
   /** Records an agent's outcome, whether on time or late. */
-  #done(part: Part, bit: number, trinary: number): void {
+  #done(part: SectorOperation, bit: number, trinary: number): void {
     if (part.closed) part.late = true;
     else if (part.isOverdue) part.leaveOut(bit);
     this.#standings.done(part, bit, trinary);
@@ -365,21 +365,21 @@ export class Operations implements TimerTarget {
     this.#conflict(this.#partOf(slot), agent, { type: "HASH_MISMATCH", expected, received });
   }
 
-  #conflict(part: Part, agent: number, conflict: ConflictDetail): void {
+  #conflict(part: SectorOperation, agent: number, conflict: ConflictDetail): void {
     this.#dispatcher.ledger.counts[Count.CONFLICTS]++;
     this.#dispatcher.conflicts.note(agent, part.slot, conflict);
     this.respond(part.slot, agent, { state: -1, conflict });
     this.note(part.slot, agent, -1);
   }
 
-  #hold(part: Part, bit: number): void {
+  #hold(part: SectorOperation, bit: number): void {
     part.holding++;
     // Use the flag, not the clock: if T has passed but its timer has not fired, the timer will run this act.
     if (part.arrived) this.#act(part, bit);
   }
 
   /** T has come for an agent that is READY. */
-  #act(part: Part, bit: number): void {
+  #act(part: SectorOperation, bit: number): void {
     const agent = part.firstAgent + bit;
     const { view } = this.#dispatcher;
     const acts = this.#heldActs.has(agent);
@@ -439,7 +439,7 @@ export class Operations implements TimerTarget {
     this.#leave((part) => part.has(OperationFlag.JOURNALED));
   }
 
-  #leave(isLeft: (part: Part) => boolean): void {
+  #leave(isLeft: (part: SectorOperation) => boolean): void {
     for (const part of this.#parts.values()) {
       if (part.closed || !isLeft(part)) continue;
       part.hasLeft = true;
@@ -461,7 +461,7 @@ export class Operations implements TimerTarget {
   }
 
   /** Cancels a part that was aborted before T. Running turns finish, but their outcomes are ignored. */
-  #callOff(part: Part): void {
+  #callOff(part: SectorOperation): void {
     for (const timer of part.releases) this.#dispatcher.releases.cancel(timer);
     part.scheduled = 0;
     part.holding = 0;
@@ -471,13 +471,13 @@ export class Operations implements TimerTarget {
     else this.#close(part);
   }
 
-  #partOf(slot: number): Part {
+  #partOf(slot: number): SectorOperation {
     if (this.#last?.slot === slot) return this.#last;
-    this.#last = this.#parts.get(slot) as Part;
+    this.#last = this.#parts.get(slot) as SectorOperation;
     return this.#last;
   }
 
-  #settle(part: Part): void {
+  #settle(part: SectorOperation): void {
     if (part.closed) {
       if (part.over) this.#end(part);
     } else if (part.holding === 0 && (part.open === 0 || part.isOverdue)) {
@@ -485,7 +485,7 @@ export class Operations implements TimerTarget {
     }
   }
 
-  #close(part: Part): void {
+  #close(part: SectorOperation): void {
     part.closed = true;
     const { wheel, arrivals } = this.#dispatcher;
     if (!part.hasLeft) arrivals.closed(part);
@@ -496,7 +496,7 @@ export class Operations implements TimerTarget {
     if (part.over) this.#end(part);
   }
 
-  #end(part: Part): void {
+  #end(part: SectorOperation): void {
     if (!this.#parts.delete(part.slot)) return;
     this.#standIns.end(part);
     this.#attempts.end(part, this.#dispatcher.nowMs);

@@ -25,10 +25,10 @@ import {
   ROW_READY_ERROR,
   rowFloats,
 } from "../../mailbox/operation-frame.ts";
-import { mapWords, SectorProgress } from "./sector-progress.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import type { Known } from "./attempts.ts";
 import type { TimerId } from "../../thread/timer-wheel.ts";
+import type { PriorOutcomes } from "./attempts.ts";
+import { mapWords, SectorProgress } from "./sector-progress.ts";
 
 /** An agent that makes a hedged attempt on behalf of a straggler. */
 export interface StandIn {
@@ -38,7 +38,7 @@ export interface StandIn {
 }
 
 /** One sector's part of an operation while this thread works on it, read from its frame in custody. */
-export class Part {
+export class SectorOperation {
   readonly slot: number;
   readonly operation: number;
   /** Number of the first attempt. */
@@ -78,7 +78,7 @@ export class Part {
   /** The payload's weight, cached by behavior. */
   readonly weights: Map<object, number> = new Map();
   /** The outcomes of all attempts; undefined while there is only one. */
-  known: Known | undefined;
+  known: PriorOutcomes | undefined;
   /** Hedged attempts, by the bit of the agent that makes them. */
   readonly standIns: Map<number, StandIn> = new Map();
   /** Stragglers that have or had a hedged attempt. */

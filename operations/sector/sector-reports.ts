@@ -14,9 +14,9 @@ import {
   ROW_FLOATS,
   ROW_READY_ERROR,
 } from "../../mailbox/operation-frame.ts";
-import { mapWords, PROGRESS_MAPS } from "./sector-progress.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Part } from "./sector-operation.ts";
+import type { SectorOperation } from "./sector-operation.ts";
+import { mapWords, PROGRESS_MAPS } from "./sector-progress.ts";
 
 /** Where the body of an ACK begins, words. */
 const BODY = REPORT_FLAGS;
@@ -29,30 +29,34 @@ export class SectorReports {
   readonly #doubles: Float64Array;
   readonly #floats: Float32Array;
   /** Maximum bitmap words that one frame covers. */
-  readonly #wordsAFrame: number;
+  readonly #wordsPerFrame: number;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
     const { maxPayloadBytes } = dispatcher.plan;
     // Each bitmap word needs space in every progress map, and a row for each of its 32 agents.
-    const bytesAWord = 4 * (PROGRESS_MAPS + 32 * ROW_FLOATS);
-    const fit = Math.floor((maxPayloadBytes - 4 * MAPS) / bytesAWord);
+    const bytesPerWord = 4 * (PROGRESS_MAPS + 32 * ROW_FLOATS);
+    const fit = Math.floor((maxPayloadBytes - 4 * MAPS) / bytesPerWord);
     const all = mapWords(dispatcher.view.topology.agentsPerSector);
-    this.#wordsAFrame = Math.max(1, Math.min(all, fit));
-    const memory = new ArrayBuffer(4 * MAPS + this.#wordsAFrame * bytesAWord);
+    this.#wordsPerFrame = Math.max(1, Math.min(all, fit));
+    const memory = new ArrayBuffer(4 * MAPS + this.#wordsPerFrame * bytesPerWord);
     this.#words = new Int32Array(memory);
     this.#doubles = new Float64Array(memory, 0, MAPS >>> 1);
     this.#floats = new Float32Array(memory);
   }
 
   /** Sends the whole progress of `part`, as its sector's coordinator in `term`. */
-  send(part: Part, flags: number, term: number = this.#dispatcher.roles.termOf(part.sector)): void {
+  send(
+    part: SectorOperation,
+    flags: number,
+    term: number = this.#dispatcher.roles.termOf(part.sector),
+  ): void {
     // Refresh the clock, so that the frame's timestamp is not earlier than the events it reports.
     this.#dispatcher.thisMoment();
     const all = mapWords(part.agents);
     const clusters = part.has(OperationFlag.ROWS) ? this.#clustersReached(part) : 0;
-    for (let first = 0; first < all; first += this.#wordsAFrame) {
-      const count = Math.min(this.#wordsAFrame, all - first);
+    for (let first = 0; first < all; first += this.#wordsPerFrame) {
+      const count = Math.min(this.#wordsPerFrame, all - first);
       const last = first + count === all ? ReportFlag.LAST : 0;
       const words = this.#words;
       words[REPORT_FLAGS - BODY] = flags | last;
@@ -80,7 +84,7 @@ export class SectorReports {
     }
   }
 
-  #writeRows(part: Part, first: number, count: number): number {
+  #writeRows(part: SectorOperation, first: number, count: number): number {
     const { rows, stride } = part;
     if (rows === undefined) return 0;
     const floats = this.#floats;
@@ -98,7 +102,7 @@ export class SectorReports {
     return written;
   }
 
-  #clustersReached(part: Part): number {
+  #clustersReached(part: SectorOperation): number {
     const { agentsPerCluster } = this.#dispatcher.view.topology;
     let reached = 0;
     for (let from = 0; from < part.agents; from += agentsPerCluster) {

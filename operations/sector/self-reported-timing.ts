@@ -19,7 +19,7 @@ export interface OwnTimes {
  * Handles agents' self-reported timings, and limits their influence as a defence against timing attacks. They are
  * ignored while the weights are locked, and feed arrival prediction only where the mesh has no measurement of its own.
  */
-export class OwnWord {
+export class SelfReportedTiming {
   readonly #dispatcher: Dispatcher;
   #reports = new SelfReports(0);
   #firstAgent = 0;

@@ -1,15 +1,12 @@
 import { setMaxListeners } from "node:events";
+import { openAsk, resolve } from "../../actors/cell.ts";
+import { checkSendOptions } from "../../actors/messaging/send-options.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Random } from "../../api/actor/ports.ts";
 import type { ActorRef, Target } from "../../api/actor/ref.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { addressOf } from "../../coordination/address.ts";
-import { tagOf } from "../../coordination/child-ref.ts";
-import { contradicting } from "../../coordination/disagreement.ts";
-import { countCapable, earliestToFinish, NoCapableAgentError } from "../../coordination/routing.ts";
-import { writeMeaning } from "../../coordination/written-value.ts";
 import type {
   AskGroups,
   AskSelection,
@@ -18,15 +15,18 @@ import type {
   PipelineOptions,
   PipelineResult,
 } from "../../api/mesh/operation-api.ts";
-import { openAsk, resolve } from "../../actors/cell.ts";
+import { addressOf } from "../../coordination/address.ts";
+import { tagOf } from "../../coordination/child-ref.ts";
+import { contradicting } from "../../coordination/disagreement.ts";
+import { countCapable, earliestToFinish, NoCapableAgentError } from "../../coordination/routing.ts";
+import { writeMeaning } from "../../coordination/written-value.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { checkSendOptions } from "../../actors/messaging/send-options.ts";
-import type { Later } from "../../platform/scheduler.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { ScoreAnswers } from "../orchestrator/kpi-recorder.ts";
 import type { Selector } from "../orchestrator/selection.ts";
-import { type Attempt, type Entry, TaskBook } from "./task-table.ts";
 import { firstOf, heard, LacksCapability, type Won } from "./task-race.ts";
+import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
 
 /** Default sample size. */
 export const SAMPLE = 100;
@@ -44,7 +44,7 @@ export interface DelegationPorts {
   readonly dispatcher: Dispatcher;
   readonly forecasts: Forecasts;
   readonly random: Random;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly isRunning: () => boolean;
   readonly selector: Selector;
   /** Reports agents that contradict their peers on a question with one right answer. */
@@ -69,7 +69,7 @@ export class Delegations {
   /** Open tasks per agent: its registry row does not include those still in transit. */
   readonly #out: Int32Array;
   /** Open tasks, and statistics of finished ones. */
-  readonly book: TaskBook = new TaskBook();
+  readonly book: TaskTable = new TaskTable();
 
   constructor(ports: DelegationPorts) {
     this.#ports = ports;

@@ -1,8 +1,5 @@
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts";
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import { ACTIVE } from "../../coordination/agent-state.ts";
-import { type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
-import { IMPEDANCE_CLASSES, impedanceClassName } from "../../coordination/impedance-class.ts";
 import type {
   ClassRecord,
   Misassignment,
@@ -12,11 +9,14 @@ import type {
   Tasks,
   ToldTasks,
 } from "../../api/mesh/task-api.ts";
+import { addressOf, indexOfAddress } from "../../coordination/address.ts";
+import { ACTIVE } from "../../coordination/agent-state.ts";
+import { type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
+import { IMPEDANCE_CLASSES, impedanceClassName } from "../../coordination/impedance-class.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { ShardRequests } from "../../actors/messaging/control-sender.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { Attempt, Entry, TaskBook } from "./task-table.ts";
-import type { TaskOutlook } from "./task-forecaster.ts";
+import type { TaskForecaster } from "./task-forecaster.ts";
+import type { Attempt, Entry, TaskTable } from "./task-table.ts";
 
 /** A task is overdue after this multiple of its predicted p95 time. */
 const OVERDUE = 2;
@@ -27,11 +27,11 @@ const TASK_MS = 60_000;
 /** Dependencies of {@link MeshTasks}. */
 export interface TaskPorts {
   readonly dispatcher: Dispatcher;
-  readonly book: TaskBook;
-  readonly outlook: TaskOutlook;
+  readonly book: TaskTable;
+  readonly outlook: TaskForecaster;
   readonly capabilities: CapabilityTable;
-  readonly requests: ShardRequests;
-  readonly later: Later;
+  readonly requests: ControlSender;
+  readonly later: Scheduler;
 }
 
 /** A task with its current attempt. */

@@ -1,13 +1,13 @@
+import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import { type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
-import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
-import { outstandingWork } from "../sector/arrival-planner.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { Selector } from "../orchestrator/selection.ts";
+import { outstandingWork } from "../sector/arrival-planner.ts";
 
-/** Dependencies of {@link TaskOutlook}. */
+/** Dependencies of {@link TaskForecaster}. */
 export interface OutlookPorts {
   readonly view: ThreadView;
   readonly selector: Selector;
@@ -42,7 +42,7 @@ class Group {
 }
 
 /** Forecasts tasks that are delegated now, for all capabilities in one pass over the registry. */
-export class TaskOutlook {
+export class TaskForecaster {
   readonly #ports: OutlookPorts;
 
   constructor(ports: OutlookPorts) {

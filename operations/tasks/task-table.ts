@@ -32,7 +32,7 @@ interface Done {
 const CLASSES = 16;
 
 /** Tracks open delegations, and totals of finished tasks by class and capability. */
-export class TaskBook {
+export class TaskTable {
   readonly #out = new Set<Entry>();
   /** By capability and class; at most 64 times 6. */
   readonly #done = new Map<number, Done>();

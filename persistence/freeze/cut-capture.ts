@@ -1,10 +1,24 @@
+import { isLastWord } from "../../actors/messaging/staged-sends.ts";
+import {
+  CUT_VERSION,
+  type Cut,
+  type CutCounts,
+  type CutDeadLetter,
+  type CutGather,
+  type CutGuards,
+  type CutMessage,
+  type CutMessageKind,
+  type CutOperation,
+  type CutRegistry,
+  type CutSnapshot,
+} from "../../api/mesh/cut.ts";
+import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
 import type { ArrivalShare } from "../../coordination/arrival-move.ts";
 import { REGISTRY_LAYOUT, type Registry } from "../../coordination/registry.ts";
 import { sectorOf, type Topology, topologySize } from "../../coordination/topology.ts";
-import { type Belonging, belongingIn } from "../../mailbox/actor-resource.ts";
-import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
+import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
 import { Custody } from "../../mailbox/custody.ts";
-import { broughtNameAt } from "../../mailbox/origin-id.ts";
+import { readCounts } from "../../mailbox/cycle-counters.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DATA,
@@ -32,26 +46,12 @@ import {
   SLOT_DEATHS,
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
-import { readCounts } from "../../mailbox/cycle-counters.ts";
 import { OPERATION_FLAGS, OPERATION_MAP, OperationFlag } from "../../mailbox/operation-frame.ts";
-import { mapWords, PROGRESS_MAPS, popCount } from "../../operations/sector/sector-progress.ts";
-import {
-  CUT_VERSION,
-  type Cut,
-  type CutCounts,
-  type CutDeadLetter,
-  type CutGather,
-  type CutGuards,
-  type CutMessage,
-  type CutMessageKind,
-  type CutOperation,
-  type CutRegistry,
-  type CutSnapshot,
-} from "../../api/mesh/cut.ts";
-import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
+import { broughtNameAt } from "../../mailbox/origin-id.ts";
+import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
 import { openPredictor } from "../../operations/sector/arrival-planner.ts";
-import { Part } from "../../operations/sector/sector-operation.ts";
-import { isLastWord } from "../../actors/messaging/staged-sends.ts";
+import { SectorOperation } from "../../operations/sector/sector-operation.ts";
+import { mapWords, PROGRESS_MAPS, popCount } from "../../operations/sector/sector-progress.ts";
 import { type MeshPlan, type ThreadView, viewMemory } from "../../thread/memory.ts";
 
 /** Registry columns left out of a cut: transient values, and those derived from behaviors or options. */
@@ -89,7 +89,7 @@ export function takeCut(
   const snapshots: CutSnapshot[] = [];
   const messages: CutMessage[] = [];
   const operations: CutOperation[] = [];
-  const belongings: Belonging[] = [];
+  const belongings: ActorResource[] = [];
   const into = { snapshots, messages, operations, belongings };
   for (let thread = 1; thread < plan.threads; thread++)
     readThread(plan, view, thread, takenMs, into);
@@ -135,7 +135,7 @@ interface Collected {
   readonly snapshots: CutSnapshot[];
   readonly messages: CutMessage[];
   readonly operations: CutOperation[];
-  readonly belongings: Belonging[];
+  readonly belongings: ActorResource[];
 }
 
 function readThread(
@@ -151,7 +151,7 @@ function readThread(
   const { topology } = view;
   const children = new Set<number>();
   for (const slot of found.belongings) {
-    const belonging = belongingIn(custody, slot);
+    const belonging = resourceIn(custody, slot);
     into.belongings.push(belonging);
     if (belonging.kind === "child") children.add(belonging.child);
   }
@@ -250,7 +250,7 @@ function kindName(kind: number): CutMessageKind {
 }
 
 function readOperation(view: ThreadView, slot: number, committed: number): CutOperation {
-  const part = new Part(view, slot, committed);
+  const part = new SectorOperation(view, slot, committed);
   const progress: number[] = [];
   for (let map = 0; map < PROGRESS_MAPS; map++)
     for (let i = 0; i < mapWords(part.agents); i++) progress.push(part.progress.word(map, i));

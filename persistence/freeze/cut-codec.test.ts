@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
-import type { Belonging } from "../../mailbox/actor-resource.ts";
-import { cutOf, messageTo, snapshotOf } from "../../test/support/cut.ts";
-import { SMALL } from "../../test/support/mesh.ts";
 import type { Cut, CutGather, CutMessage } from "../../api/mesh/cut.ts";
 import { CutError } from "../../api/mesh/cut.ts";
+import { createTopology } from "../../coordination/topology.ts";
+import type { ActorResource } from "../../mailbox/actor-resource.ts";
+import { cutOf, messageTo, snapshotOf } from "../../test/support/cut.ts";
+import { SMALL } from "../../test/support/mesh.ts";
 import { decodeCut, encodeCut } from "./cut-codec.ts";
 
 const FIRST_CHILD = createTopology(SMALL.topology).spawnBase;
@@ -37,7 +37,7 @@ const message: fc.Arbitrary<CutMessage> = fc.oneof(
 );
 const row = fc.nat(39);
 const name = fc.string({ maxLength: 12, unit: "grapheme" });
-const belonging: fc.Arbitrary<Belonging> = fc.oneof(
+const belonging: fc.Arbitrary<ActorResource> = fc.oneof(
   fc.record({
     kind: fc.constant("timer" as const),
     agent: row,

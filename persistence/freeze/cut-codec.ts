@@ -1,6 +1,4 @@
 import { createHash } from "node:crypto";
-import { type Belonging, belongingOf, rowOf } from "../../mailbox/actor-resource.ts";
-import { bytesOfFirstName, FIRST_NAME_BYTES, firstNameOf } from "../../mailbox/origin-id.ts";
 import {
   type Cut,
   type CutDeadLetter,
@@ -9,6 +7,8 @@ import {
   type CutMessageKind,
   checkCut,
 } from "../../api/mesh/cut.ts";
+import { type ActorResource, resourceOf, rowOf } from "../../mailbox/actor-resource.ts";
+import { bytesOfFirstName, FIRST_NAME_BYTES, firstNameOf } from "../../mailbox/origin-id.ts";
 
 /*
  * The file format of a frozen mesh, little-endian. By byte offset:
@@ -134,7 +134,7 @@ export function decodeCut(bytes: Buffer): Cut {
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(readLetter) }),
     snapshots: decodeSnapshots(sections.snapshots),
     messages: decodeMessages(sections.messages),
-    belongings: decodeBelongings(sections.belongings),
+    belongings: decodeResources(sections.belongings),
     operations: decodeOperations(sections.operations),
     gathers: decodeGathers(sections.gathers),
     registry: {
@@ -168,7 +168,7 @@ function encodeSection(name: SectionName, cut: Cut): Uint8Array[] {
     case "messages":
       return [encodeMessages(cut.messages)];
     case "belongings":
-      return [encodeBelongings(cut.belongings)];
+      return [encodeResources(cut.belongings)];
     case "operations":
       return [Buffer.from(JSON.stringify(cut.operations))];
     case "gathers":
@@ -289,7 +289,7 @@ function encodeMessage(message: CutMessage, section: Buffer, at: number): number
  * A belonging: kind, owner, counterpart and module (u32 each); time left and period (f64); data length (u32); and the
  * data, which is a timer's message or the name of a child's behavior.
  */
-function encodeBelongings(belongings: Cut["belongings"]): Buffer {
+function encodeResources(belongings: Cut["belongings"]): Buffer {
   const rows = belongings.map(rowOf);
   const section = Buffer.alloc(
     rows.reduce((sum, { bytes }) => sum + BELONGING_BYTES + bytes.length, 0),
@@ -494,8 +494,8 @@ function decodeMessage(section: Buffer, at: number, length: number): CutMessage 
   };
 }
 
-function decodeBelongings(section: Buffer): Cut["belongings"] {
-  const belongings: Belonging[] = [];
+function decodeResources(section: Buffer): Cut["belongings"] {
+  const belongings: ActorResource[] = [];
   for (let at = 0; at < section.length; ) {
     needs("belongings", section, at, BELONGING_BYTES);
     const length = section.readUInt32LE(at + 32);
@@ -509,7 +509,7 @@ function decodeBelongings(section: Buffer): Cut["belongings"] {
       periodMs: section.readDoubleLE(at + 24),
       bytes: copyOf(section, at + BELONGING_BYTES, length),
     };
-    const belonging = belongingOf(row);
+    const belonging = resourceOf(row);
     if (belonging === undefined) throw new CutError("belongings", `kind ${row.kind} is none`);
     belongings.push(belonging);
     at += BELONGING_BYTES + length;

@@ -1,12 +1,12 @@
+import type { Cut, CutCounts, CutMessage } from "../../api/mesh/cut.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { AGENT_STATES } from "../../coordination/agent-state.ts";
 import { bytesPerRow } from "../../coordination/columns.ts";
 import { REGISTRY_LAYOUT } from "../../coordination/registry.ts";
 import { createTopology, type Topology } from "../../coordination/topology.ts";
-import type { Belonging } from "../../mailbox/actor-resource.ts";
+import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
-import type { Cut, CutCounts, CutMessage } from "../../api/mesh/cut.ts";
 
 /** The differences from one cut to another. Lists are in index order and have at most `limit` items each. */
 export interface CutDiff {
@@ -24,7 +24,7 @@ export interface CutDiff {
     readonly changes: readonly MessageChange[];
   };
   /** Timers, spawned children, death watches and send records of open turns: how many more the second cut has. */
-  readonly belongings: Readonly<Record<Belonging["kind"], number>>;
+  readonly belongings: Readonly<Record<ActorResource["kind"], number>>;
   /** By registry column: the number of agents for which it differs. */
   readonly estimates: Readonly<Record<string, number>>;
   readonly routes: { readonly gone: readonly string[]; readonly new: readonly string[] };
@@ -63,7 +63,7 @@ export function diffCuts(first: Cut, second: Cut, limit: number = 100): CutDiff 
     takenMs: [first.takenMs, second.takenMs],
     agents: diffAgents(topology, first, second, limit),
     messages: diffMessages(topology, first, second, limit),
-    belongings: diffBelongings(first, second),
+    belongings: diffResources(first, second),
     estimates: diffEstimates(topology, first, second),
     routes: diffRoutes(first, second),
     counts: diffCounts(first.counts, second.counts),
@@ -154,7 +154,7 @@ function diffMessages(
   return { same: before.size - gone, gone, new: only(second, before, "new"), changes };
 }
 
-function diffBelongings(first: Cut, second: Cut): CutDiff["belongings"] {
+function diffResources(first: Cut, second: Cut): CutDiff["belongings"] {
   const more = { timer: 0, child: 0, watch: 0, sent: 0 };
   for (const { kind } of second.belongings) more[kind]++;
   for (const { kind } of first.belongings) more[kind]--;

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
+import type { CutGuards } from "../../api/mesh/cut.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
 import { cutOf, messageTo, snapshotOf } from "../../test/support/cut.ts";
 import { SMALL } from "../../test/support/mesh.ts";
-import type { CutGuards } from "../../api/mesh/cut.ts";
 import { joinCuts } from "./cut-join.ts";
 
 const { rows, agentsPerSector, leadBase, coordinatorBase, sectors, spawnBase } = createTopology(

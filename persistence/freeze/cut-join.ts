@@ -1,11 +1,11 @@
+import { type Cut, type CutCounts, type CutMessage, checkCut } from "../../api/mesh/cut.ts";
 import { arrivalBytes } from "../../coordination/arrival-columns.ts";
 import { moveArrivals } from "../../coordination/arrival-move.ts";
 import { runsOf } from "../../coordination/growth-plan.ts";
 import { createTopology, type Topology } from "../../coordination/topology.ts";
-import type { Belonging } from "../../mailbox/actor-resource.ts";
+import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
-import { type Cut, type CutCounts, type CutMessage, checkCut } from "../../api/mesh/cut.ts";
 
 /** Initial size of the buffer for decoding payloads, bytes; it grows as needed. */
 const SCRATCH_BYTES = 4_096;
@@ -87,7 +87,7 @@ function readableMessage<Message extends Pick<CutMessage, "payload" | "sender">>
   };
 }
 
-function isOfChild(belonging: Belonging, spawnBase: number): boolean {
+function isOfChild(belonging: ActorResource, spawnBase: number): boolean {
   if (belonging.kind === "child") return true;
   return (belonging.kind === "watch" ? belonging.watcher : belonging.agent) >= spawnBase;
 }

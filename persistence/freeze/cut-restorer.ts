@@ -1,13 +1,20 @@
 import { isDeepStrictEqual } from "node:util";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import {
+  type Cut,
+  CutError,
+  type CutMessage,
+  type CutMessageKind,
+  checkCut,
+} from "../../api/mesh/cut.ts";
 import { moveArrivals } from "../../coordination/arrival-move.ts";
 import { applyPriors } from "../../coordination/profile.ts";
 import { REGISTRY_LAYOUT, type Registry } from "../../coordination/registry.ts";
 import { createTopology, topologySize } from "../../coordination/topology.ts";
-import { type Belonging, keepBelonging } from "../../mailbox/actor-resource.ts";
+import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
-import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import {
   CONTROL_COUNTS_F64,
@@ -18,11 +25,10 @@ import {
   SLOT_FRAME,
   SlotState,
 } from "../../mailbox/layout.ts";
+import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { ShapeTable } from "../../mailbox/shapes.ts";
-import { type Cut, CutError, type CutMessage, type CutMessageKind, checkCut } from "../../api/mesh/cut.ts";
 import { openPredictor } from "../../operations/sector/arrival-planner.ts";
-import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
 import { carriedOperations } from "./carried-operations.ts";
 
@@ -53,7 +59,9 @@ export function cutForNode(cut: Cut): Cut {
 }
 
 /** A timer, or a send record of a message's open turn. Send records of operations are not resumed. */
-function isOfMessages(one: Belonging): one is Extract<Belonging, { kind: "timer" | "sent" }> {
+function isOfMessages(
+  one: ActorResource,
+): one is Extract<ActorResource, { kind: "timer" | "sent" }> {
   return one.kind === "timer" || (one.kind === "sent" && one.createdMs !== 0);
 }
 
@@ -100,14 +108,14 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
       isShared ? FrameFlag.SHARED : 0,
     );
   for (const belonging of cut.belongings) {
-    const slot = keepBelonging(custodies[view.placement[ownerOf(belonging)]], belonging, 0);
+    const slot = keepResource(custodies[view.placement[ownerOf(belonging)]], belonging, 0);
     if (slot === FULL) throw noRoom(custodies[0].bytes.length);
   }
   restoreCounts(plan, cut, carriedOperations(cut, view.topology).parts);
 }
 
 /** The agent on whose thread a belonging must be restored. */
-function ownerOf(belonging: Belonging): number {
+function ownerOf(belonging: ActorResource): number {
   switch (belonging.kind) {
     case "timer":
     case "sent":

@@ -26,7 +26,7 @@ type Continuation = () => void;
  * awaiting handlers wait in the outbox, and the ends of their turns wait here. On resuming, timers and message
  * deadlines are postponed by the length of the freeze.
  */
-export class Standstill {
+export class FreezeBarrier {
   readonly #dispatcher: Dispatcher;
   /** Number of the current freeze; 0 while the thread runs. */
   #number = 0;
@@ -130,7 +130,7 @@ export class Standstill {
       const deadline = (at >>> 1) + FRAME_DEADLINE_F64;
       const kind = frameKind(words[at + FRAME_TYPE]);
       if (doubles[deadline] === 0) continue;
-      if (isPatient(kind, words[at + FRAME_SOURCE], view.topology.orchestrator))
+      if (ttlPausesWhenFrozen(kind, words[at + FRAME_SOURCE], view.topology.orchestrator))
         doubles[deadline] += stoodMs;
     }
   }
@@ -149,6 +149,6 @@ export class Standstill {
  * Whether a message's TTL pauses while the mesh is frozen. It does not for asks from outside or for operations, which
  * end at the caller's timeout or at a wall-clock T.
  */
-export function isPatient(kind: number, source: number, outside: number): boolean {
+export function ttlPausesWhenFrozen(kind: number, source: number, outside: number): boolean {
   return kind !== FrameKind.OPERATION && !(kind === FrameKind.ASK && source === outside);
 }

@@ -1,4 +1,15 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
+import type {
+  FreezeOptions,
+  FreezeResult,
+  Frozen,
+  LateWorker,
+  Preserved,
+  ThawResult,
+} from "../../api/mesh/freeze-api.ts";
+import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { isOver } from "../../coordination/agent-state.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
@@ -17,22 +28,11 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
-import type {
-  FreezeOptions,
-  FreezeResult,
-  Frozen,
-  LateWorker,
-  Preserved,
-  ThawResult,
-} from "../../api/mesh/freeze-api.ts";
-import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { Interventions } from "../../supervisors/healing/admin-actions.ts";
-import { frozenFile, mustBeFree, writeCut } from "./cut-file.ts";
+import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import { type MainsShare, takeCut } from "./cut-capture.ts";
+import { frozenFile, mustBeFree, writeCut } from "./cut-file.ts";
 import { PausedParts, thawedTogether } from "./paused-parts.ts";
 
 /** How long a freeze or a thaw waits for the workers, ms. */
@@ -49,10 +49,10 @@ interface Thread {
 /** The parts of the mesh that freezing uses. */
 export interface FreezerPorts {
   readonly dispatcher: Dispatcher;
-  readonly interventions: Interventions;
+  readonly interventions: AdminActions;
   /** Directory for persistent data; undefined when nothing is persisted. */
   readonly dataDir: string | undefined;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly mainsShare: () => MainsShare;
   /** Throws while the whole mesh must stay frozen. */
   readonly mayThaw: () => void;

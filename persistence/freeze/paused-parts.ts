@@ -1,13 +1,13 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { Frozen, LateWorker, ThawResult } from "../../api/mesh/freeze-api.ts";
+import type { PausedPart } from "../../api/mesh/node-api.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
 import { isOver } from "../../coordination/agent-state.ts";
 import { RouteMark, type RouteMarks } from "../../coordination/routes.ts";
 import { sectorOf } from "../../coordination/topology.ts";
-import type { Frozen, LateWorker, ThawResult } from "../../api/mesh/freeze-api.ts";
-import type { PausedPart } from "../../api/mesh/node-api.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
+import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import type { Interventions } from "../../supervisors/healing/admin-actions.ts";
 
 interface Part extends Frozen {
   readonly ranges: readonly AgentRange[];
@@ -22,11 +22,11 @@ const MAX_PARTS = 1000;
  */
 export class PausedParts {
   readonly #view: ThreadView;
-  readonly #interventions: Interventions;
+  readonly #interventions: AdminActions;
   readonly #now: () => number;
   readonly #parts = new Map<string, Part>();
 
-  constructor(view: ThreadView, interventions: Interventions, now: () => number) {
+  constructor(view: ThreadView, interventions: AdminActions, now: () => number) {
     this.#view = view;
     this.#interventions = interventions;
     this.#now = now;

@@ -13,7 +13,7 @@ import {
 } from "../../mailbox/journal-entry.ts";
 
 /** Builds a batch: consecutive entries, with space for the header in front. */
-export class JournalDraft {
+export class BatchBuilder {
   #memory: EntryMemory = entryMemory(new ArrayBuffer(256 * 1024));
   #end = JOURNAL_BATCH_BYTES;
   #count = 0;

@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
+import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
+import { SEQUENCES_AN_EPOCH } from "../../actors/messaging/send-options.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
 import { createTopology, sizeInWords, topologySize } from "../../coordination/topology.ts";
-import type { SentBelonging } from "../../mailbox/actor-resource.ts";
-import { broughtNameAt } from "../../mailbox/origin-id.ts";
+import type { SentResource } from "../../mailbox/actor-resource.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DATA,
@@ -27,10 +29,8 @@ import {
   OPENED_DATA,
   operationTurnOf,
 } from "../../mailbox/journal-entry.ts";
+import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
-import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
-import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
-import { SEQUENCES_AN_EPOCH } from "../../actors/messaging/send-options.ts";
 import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
@@ -217,8 +217,8 @@ function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
 }
 
 /** The send records of unfinished turns. */
-function sendsOf({ sends, messages }: LiveEntries<Kept>): SentBelonging[] {
-  const found: SentBelonging[] = [];
+function sendsOf({ sends, messages }: LiveEntries<Kept>): SentResource[] {
+  const found: SentResource[] = [];
   for (const [origin, turns] of sends)
     for (const [sequence, sent] of turns) {
       const turn = operationTurnOf(origin, sequence);

@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { createTopology, type TopologySize, topologySize } from "../../coordination/topology.ts";
+import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
 import { recoverJournal } from "./journal-recovery.ts";
 import { segmentName, segmentNumbers } from "./journal-segments.ts";
-import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 
 /**
  * The size of the mesh that last ran in a data directory; undefined if there was none or it cannot be read. Read errors

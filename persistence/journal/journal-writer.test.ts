@@ -4,9 +4,9 @@ import { HANDED_OVER } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_ERRNO, JOURNAL_STATE, JournalState } from "../../mailbox/layout.ts";
 import { type Found, foundIn, JournalDesk } from "../../test/support/journal-desk.ts";
 import type { MemoryJournal } from "../../test/support/memory-journal.ts";
-import { JournalEstate } from "./orphaned-journal.ts";
 import { recoverJournal } from "./journal-recovery.ts";
 import { JournalCorruptError, segmentName } from "./journal-segments.ts";
+import { OrphanedJournal } from "./orphaned-journal.ts";
 
 const FIRST = segmentName(1);
 
@@ -80,7 +80,7 @@ describe("a message among nodes", () => {
     desk.publish(0);
     desk.publish(1);
     desk.pump();
-    const estate = new JournalEstate(desk.files);
+    const estate = new OrphanedJournal(desk.files);
     return { isOpen: estate.isOpen(256, 7), finished: estate.finishedOf(0, 4) };
   };
 
@@ -94,7 +94,7 @@ describe("a message among nodes", () => {
     expect(standing(desk)).toEqual({ isOpen: true, finished: [] });
     desk.done(1, 256, 7);
     expect(standing(desk)).toEqual({ isOpen: false, finished: [256, 7] });
-    expect(new JournalEstate(desk.files).finishedOf(4, 8)).toEqual([]);
+    expect(new OrphanedJournal(desk.files).finishedOf(4, 8)).toEqual([]);
   });
 
   test("that comes back in the batch in which it was handed over is open", () => {

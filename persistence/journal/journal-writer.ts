@@ -14,12 +14,12 @@ import {
 } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../thread/retry-lock.ts";
-import { SegmentCleaning } from "./segment-compaction.ts";
-import { JournalDraft } from "./batch-builder.ts";
+import { BatchBuilder } from "./batch-builder.ts";
 import type { JournalExtent } from "./journal-extent.ts";
 import type { JournalFile, JournalFiles } from "./journal-files.ts";
 import type { LiveEntries } from "./journal-live.ts";
 import { segmentName } from "./journal-segments.ts";
+import { SegmentCompaction } from "./segment-compaction.ts";
 
 /** Delay before a failed disk write is retried, ms. */
 export const JOURNAL_RETRY_MS = 250;
@@ -85,7 +85,7 @@ export class JournalWriter {
   readonly #ports: JournalWriterPorts;
   readonly #start: JournalStart;
   readonly #live: LiveEntries<number>;
-  readonly #draft = new JournalDraft();
+  readonly #draft = new BatchBuilder();
   /** Kept until they are on disk. */
   #inherited: readonly Uint8Array[];
   readonly #tails: Int32Array;
@@ -98,7 +98,7 @@ export class JournalWriter {
   #sequence: number;
   #ordinal: number;
   #shapes = "";
-  #cleaning: SegmentCleaning | undefined;
+  #cleaning: SegmentCompaction | undefined;
   #limit = LEAST_SEGMENTS;
   #isFailing = false;
   /** Number of the newest segment that has a batch. */
@@ -356,12 +356,12 @@ export class JournalWriter {
     const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
     if (this.#cleaning !== undefined || this.#segments.length < this.#limit + retained) return;
     const [oldest] = this.#segments;
-    this.#cleaning = new SegmentCleaning(this.#ports.files, oldest.number, oldest.bytes);
+    this.#cleaning = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
   }
 
   #dropCleaned(): void {
     const { files } = this.#ports;
-    const { number, bytes, rewritten } = this.#cleaning as SegmentCleaning;
+    const { number, bytes, rewritten } = this.#cleaning as SegmentCompaction;
     // A record that still names this segment would stop the next start.
     if (!this.#recordExtent(SEGMENT_BYTES, number + 1)) this.#ports.extent?.remove();
     files.remove(segmentName(number));
@@ -393,7 +393,7 @@ export class JournalWriter {
         // Keep the newest batch, which determines the next run number.
         if (oldest.number >= this.#lastWritten) return;
         this.#draft.clear();
-        const cleaning = new SegmentCleaning(this.#ports.files, oldest.number, oldest.bytes);
+        const cleaning = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
         if (!cleaning.draft(this.#draft, this.#live) || this.#draft.count > 0) return;
         this.#cleaning = cleaning;
         this.#dropCleaned();

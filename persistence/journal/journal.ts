@@ -5,6 +5,10 @@ import { Worker } from "node:worker_threads";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
+import type { Cut, CutDeadLetter } from "../../api/mesh/cut.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { Journal, JournalRestored, JournalStatus } from "../../api/mesh/journal-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { createTopology, topologySize } from "../../coordination/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
@@ -18,21 +22,16 @@ import {
   JOURNAL_UNSAVED,
   JournalState,
 } from "../../mailbox/layout.ts";
-import type { Cut, CutDeadLetter } from "../../api/mesh/cut.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
-import type { Journal, JournalRestored, JournalStatus } from "../../api/mesh/journal-api.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { diskError, unsavedError } from "../../thread/journal-error.ts";
-import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
-import { RetryLock, releaseRetryLock } from "../../thread/retry-lock.ts";
-import type { ThreadJournal } from "./thread-journal.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
 import { sourceLoader } from "../../platform/source-loader.ts";
-import type { JournalPlan, MeshPlan } from "../../thread/memory.ts";
 import { topologyFrom } from "../../runtime/config/mesh-plan.ts";
 import type { Settings } from "../../runtime/config/options.ts";
-import { inheritedEntries } from "./seed-entries.ts";
+import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
+import { diskError, unsavedError } from "../../thread/journal-error.ts";
+import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
+import type { JournalPlan, MeshPlan } from "../../thread/memory.ts";
+import { RetryLock, releaseRetryLock } from "../../thread/retry-lock.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
@@ -48,7 +47,8 @@ import { JournalTail } from "./journal-tail.ts";
 import type { JournalNews, JournalTask } from "./journal-worker.ts";
 import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
 import { entriesOfLetter } from "./letter-entries.ts";
-import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
+import { inheritedEntries } from "./seed-entries.ts";
+import type { ThreadJournal } from "./thread-journal.ts";
 
 const LOCK = "journal.lock";
 /** Bytes after which a segment is full. */

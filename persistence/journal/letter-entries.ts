@@ -1,5 +1,9 @@
 /** Stored dead letters as journal entries: the message's frame, and a DEAD entry that refers to it. */
+
+import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
+import type { CutDeadLetter } from "../../api/mesh/cut.ts";
 import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { writeHeader } from "../../mailbox/header.ts";
 import {
   DEAD_BYTES,
   type DeadMark,
@@ -7,9 +11,6 @@ import {
   entryRoom,
   writeDead,
 } from "../../mailbox/journal-entry.ts";
-import type { CutDeadLetter } from "../../api/mesh/cut.ts";
-import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
-import { writeHeader } from "../../mailbox/header.ts";
 
 /** The frame of the letter's message, in a new buffer. */
 export function frameOfLetter(letter: CutDeadLetter): Uint8Array {

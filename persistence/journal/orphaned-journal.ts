@@ -1,4 +1,4 @@
-import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
+import type { CutMessage } from "../../api/mesh/cut.ts";
 import { FRAME_TYPE, FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import {
   ENTRY_DATA,
@@ -8,8 +8,8 @@ import {
   HANDED_OVER,
 } from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
+import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
-import type { CutMessage } from "../../api/mesh/cut.ts";
 import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
 import type { MessageNames } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
@@ -46,7 +46,7 @@ interface LaterEntry {
 }
 
 /** Reads the journal of a lost mesh, for the nodes that take over from it. */
-export class JournalEstate {
+export class OrphanedJournal {
   readonly #journal: RecoveredJournal;
   readonly #codec: PayloadCodec;
   #open: readonly CutMessage[] | undefined;

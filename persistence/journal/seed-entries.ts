@@ -1,5 +1,5 @@
 import { createTopology } from "../../coordination/topology.ts";
-import { belongingIn, type SentBelonging } from "../../mailbox/actor-resource.ts";
+import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import { Custody } from "../../mailbox/custody.ts";
 import {
   FRAME_CREATED_F64,
@@ -47,7 +47,7 @@ export function inheritedEntries({ memory, topology }: MeshPlan): Uint8Array[] {
         entries.push(messageEntry(custody, slot + SLOT_FRAME, names));
     }
     for (const slot of belongings) {
-      const note = belongingIn(custody, slot);
+      const note = resourceIn(custody, slot);
       const key = note.kind === "sent" ? names.get(nameOf(note)) : undefined;
       if (note.kind === "sent" && key !== undefined) entries.push(sentEntry(key, note));
     }
@@ -76,12 +76,12 @@ function messageEntry({ words, doubles, bytes }: Custody, at: number, names: Dur
   return entry;
 }
 
-function sentEntry(key: readonly [number, number], { place, digest }: SentBelonging): Uint8Array {
+function sentEntry(key: readonly [number, number], { place, digest }: SentResource): Uint8Array {
   const entry = entryMemory(new ArrayBuffer(SENT_BYTES));
   writeSent(entry, 0, key, place, digest);
   return entry.bytes;
 }
 
-function nameOf(turn: Pick<SentBelonging, "agent" | "sequence" | "createdMs">): string {
+function nameOf(turn: Pick<SentResource, "agent" | "sequence" | "createdMs">): string {
   return `${turn.agent} ${turn.sequence} ${turn.createdMs}`;
 }

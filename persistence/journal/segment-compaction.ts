@@ -1,7 +1,7 @@
 import { FRAME_LENGTH, FRAME_TYPE } from "../../mailbox/frame.ts";
 import { readBatch, SEGMENT_BYTES, visitEntries } from "../../mailbox/journal-batch.ts";
 import { ENTRY_DATA, EntryKind, type EntryMemory } from "../../mailbox/journal-entry.ts";
-import type { JournalDraft } from "./batch-builder.ts";
+import type { BatchBuilder } from "./batch-builder.ts";
 import type { JournalFiles } from "./journal-files.ts";
 import type { LiveEntries } from "./journal-live.ts";
 import { JournalCorruptError, readMemory, segmentName } from "./journal-segments.ts";
@@ -13,7 +13,7 @@ const CHUNK_BYTES = 512 * 1024;
  * Compacts the oldest segment: its live entries are appended to the journal again, a chunk per batch. Entries that only
  * end something (finished messages, closed operations) are dropped, because no older segment remains.
  */
-export class SegmentCleaning {
+export class SegmentCompaction {
   readonly number: number;
   /** The segment's size. */
   readonly bytes: number;
@@ -41,7 +41,7 @@ export class SegmentCleaning {
   }
 
   /** Adds the next chunk of live entries to the draft; true when it was the last. */
-  draft(draft: JournalDraft, live: LiveEntries<number>): boolean {
+  draft(draft: BatchBuilder, live: LiveEntries<number>): boolean {
     const { words, doubles } = this.#memory;
     let bytes = 0;
     for (; this.#next < this.#words.length && bytes < CHUNK_BYTES; this.#next++) {

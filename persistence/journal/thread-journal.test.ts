@@ -1,19 +1,19 @@
 // What a thread promises and when, with a disk that is as slow, and as full, as the test wants.
 import { describe, expect, test } from "vitest";
+import { openAsk } from "../../actors/cell.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import { Count, JOURNAL_ERRNO, JOURNAL_STATE, JournalState } from "../../mailbox/layout.ts";
+import { recoverThread } from "../../runtime/dispatch/crash-recovery.ts";
+import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { MemoryJournal } from "../../test/support/memory-journal.ts";
 import { type TwoThreads, twoThreads } from "../../test/support/two-threads.ts";
+import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
+import { type JournalPlan, viewMemory } from "../../thread/memory.ts";
+import { RetryLock, releaseRetryLock, tryRetryLock } from "../../thread/retry-lock.ts";
 import { LiveEntries } from "./journal-live.ts";
 import { type RecoveredJournal, recoverJournal } from "./journal-recovery.ts";
 import { JournalWriter } from "./journal-writer.ts";
-import { type JournalPlan, viewMemory } from "../../thread/memory.ts";
-import { openAsk } from "../../actors/cell.ts";
-import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
-import { RetryLock, releaseRetryLock, tryRetryLock } from "../../thread/retry-lock.ts";
-import { succeed } from "../../runtime/dispatch/crash-recovery.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
 const RING_BYTES = 1024 * 1024;
@@ -358,7 +358,7 @@ describe("a commit", () => {
       seen = ring.tail - ring.head;
       recover(cycle);
     };
-    succeed(successor, { blameless: true, current: 0 });
+    recoverThread(successor, { blameless: true, current: 0 });
     expect(seen).toBeGreaterThan(0);
     settle();
     write();
@@ -369,7 +369,7 @@ describe("a commit", () => {
     const { main, write, found } = await desk(COUNTER);
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     const view = viewMemory(main.plan, 0, 2);
-    succeed(new Dispatcher(main.plan, view, main.ports), { blameless: true, current: 0 });
+    recoverThread(new Dispatcher(main.plan, view, main.ports), { blameless: true, current: 0 });
     // Only what the dead thread would have done itself is left out: it is not asked to.
     main.cycle = () => false;
     write();

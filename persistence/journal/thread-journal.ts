@@ -1,3 +1,4 @@
+import { WriteAhead } from "../../actors/messaging/write-ahead.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import { WaitingReceipt } from "../../api/actor/receipt.ts";
@@ -12,6 +13,7 @@ import {
   FrameFlag,
   frameFlags,
 } from "../../mailbox/frame.ts";
+import { type Header, writeHeader } from "../../mailbox/header.ts";
 import {
   DEAD_BYTES,
   type DeadMark,
@@ -38,14 +40,17 @@ import {
 } from "../../mailbox/layout.ts";
 import type { PayloadCodec } from "../../mailbox/payload.ts";
 import { FULL, type Ring } from "../../mailbox/ring.ts";
-import type { JournalPlan } from "../../thread/memory.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { diskError } from "../../thread/journal-error.ts";
 import { journalControl, journalRing } from "../../thread/journal-memory.ts";
-import { isRetryLockFree, RetryLock, releaseRetryLock, tryRetryLock } from "../../thread/retry-lock.ts";
+import type { JournalPlan } from "../../thread/memory.ts";
+import {
+  isRetryLockFree,
+  RetryLock,
+  releaseRetryLock,
+  tryRetryLock,
+} from "../../thread/retry-lock.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
-import { WriteAhead } from "../../actors/messaging/write-ahead.ts";
 
 /** A callback for when the ring is on disk up to a position. */
 interface Waiting {

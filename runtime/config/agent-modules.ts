@@ -1,6 +1,8 @@
 import { resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { AgentSource, AgentsByClass } from "../../api/mesh/agent-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import {
   IMPEDANCE_CLASSES,
@@ -8,8 +10,6 @@ import {
   impedanceClassName,
 } from "../../coordination/impedance-class.ts";
 import type { Topology } from "../../coordination/topology.ts";
-import type { AgentSource, AgentsByClass } from "../../api/mesh/agent-api.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 
 /** Built-in agent kinds; `adapters/` has a module for each. */
 const KINDS: readonly string[] = ["a2a", "http", "human", "llm", "nats", "trace"];

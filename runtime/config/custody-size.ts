@@ -1,11 +1,11 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
 import { type PlacedChild, placeIndices } from "../../coordination/placement.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import { rowOf } from "../../mailbox/actor-resource.ts";
-import { FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import { CUSTODY_CHUNK_BYTES, SLOT_HEADER_BYTES } from "../../mailbox/layout.ts";
-import type { Cut } from "../../api/mesh/cut.ts";
+import { FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 
 /** Maximum custody size of one thread, bytes. */
 export const MAX_CUSTODY_BYTES: number = 1024 ** 3;

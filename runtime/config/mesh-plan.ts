@@ -1,9 +1,9 @@
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { createRegistry } from "../../coordination/registry.ts";
 import type { TopologyOptions } from "../../coordination/topology.ts";
-import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "../../thread/memory.ts";
 import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { custodyBytesFor } from "./custody-size.ts";
-import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "../../thread/memory.ts";
 import type { Settings } from "./options.ts";
 import { markPrograms } from "./programs.ts";
 

@@ -5,7 +5,7 @@ import { readIdentities } from "../../trust/keys/identity-file.ts";
 import { hasKeys, keyPaths, readKeys } from "../../trust/keys/key-files.ts";
 
 /** One reserve slot per this many agents: a mesh of 30,000 can grow by at least 1,000. */
-const AGENTS_A_PLACE = 30;
+const AGENTS_PER_PLACE = 30;
 
 /** The size at which a mesh starts. */
 export type StartingSize = Pick<TopologySize, "sectors" | "clustersPerSector" | "agentsPerCluster">;
@@ -42,9 +42,9 @@ export function keptReserve(size: StartingSize, dataDir: string): number | undef
 function usualReserve(size: StartingSize): number {
   const { sectors, clustersPerSector, agentsPerCluster } = size;
   const agents = sectors * clustersPerSector * agentsPerCluster;
-  const reserved = Math.ceil(clustersPerSector / AGENTS_A_PLACE);
+  const reserved = Math.ceil(clustersPerSector / AGENTS_PER_PLACE);
   const places = agents + sectors * reserved * agentsPerCluster;
-  return places > MAX_AGENTS ? 0 : Math.ceil(agents / AGENTS_A_PLACE);
+  return places > MAX_AGENTS ? 0 : Math.ceil(agents / AGENTS_PER_PLACE);
 }
 
 /** The reserve, either the default or 0, whose slots match the stored keys. */

@@ -1,6 +1,7 @@
 /** Finds misspelled options of `createMesh`, which would otherwise be ignored silently. */
-import { nearest } from "../../coordination/nearest.ts";
+
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { nearest } from "../../coordination/nearest.ts";
 
 /** Every key of an options type, with its nested keys or `true`. A new option does not compile until it is listed. */
 type Names<Options> = {

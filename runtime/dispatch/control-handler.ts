@@ -1,4 +1,7 @@
 import { inspect } from "node:util";
+import type { AbortRequest } from "../../actors/messaging/aborts.ts";
+import { outsideAsk } from "../../actors/messaging/inbox.ts";
+import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { OFFLINE, staysDown } from "../../coordination/agent-state.ts";
 import { rowOfRef } from "../../coordination/child-ref.ts";
@@ -9,12 +12,9 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { FailureClass } from "../../supervisors/failure-classes.ts";
-import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
-import type { AbortRequest } from "../../actors/messaging/aborts.ts";
-import type { Dispatcher } from "./dispatcher.ts";
-import { outsideAsk } from "../../actors/messaging/inbox.ts";
+import { type HealRequest, RepairHandler } from "../../supervisors/healing/repair-handler.ts";
 import { OperatorRestarts, type RestartRequest } from "../../supervisors/operator-restarts.ts";
-import { type HealRequest, Treatments } from "../../supervisors/healing/repair-handler.ts";
+import type { Dispatcher } from "./dispatcher.ts";
 
 /** A call of one of a behavior's read-only hooks. */
 export type Look =
@@ -94,14 +94,14 @@ function isOwnBusiness(request: Request, asker: number, topology: Topology): boo
 }
 
 /** Carries out CONTROL requests; they travel on the urgent lane and are answered at once, between turns. */
-export class Requests {
+export class ControlHandler {
   readonly #dispatcher: Dispatcher;
-  readonly #treatments: Treatments;
+  readonly #treatments: RepairHandler;
   readonly #restarts: OperatorRestarts;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.#treatments = new Treatments(dispatcher);
+    this.#treatments = new RepairHandler(dispatcher);
     this.#restarts = new OperatorRestarts(dispatcher);
   }
 

@@ -1,3 +1,4 @@
+import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/agent-state.ts";
 import { FLAG_LOST } from "../../coordination/registry.ts";
@@ -18,7 +19,6 @@ import {
   SLOT_LANE,
   SLOT_POSITION,
 } from "../../mailbox/layout.ts";
-import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { SuspectReplay } from "./suspect-replay.ts";
 
@@ -41,7 +41,7 @@ export interface Estate {
  * publication, rebuilds custody as of its last committed cycle, and finds the messages that may have killed it. Does
  * nothing for the first incarnation.
  */
-export function succeed(dispatcher: Dispatcher, death: Death): Estate {
+export function recoverThread(dispatcher: Dispatcher, death: Death): Estate {
   const { view, ledger, agents, journal } = dispatcher;
   const { committed } = ledger;
   // Before the lanes: no agent may act on a message that the journal does not have.
@@ -178,7 +178,7 @@ function redeliver(
   poison: ReadonlySet<number>,
   culprit: number,
 ): void {
-  const { view, ledger, plan, inbox, burials, operations, ports } = dispatcher;
+  const { view, ledger, plan, inbox, deadLetterRouter, operations, ports } = dispatcher;
   const { words } = view.custody;
   const lastChance = [...suspects]
     .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
@@ -196,7 +196,7 @@ function redeliver(
       ports.log.warn({ actor: address, deaths }, "worker died while this agent had a turn");
       if (poison.has(slot)) {
         if (!isOperation) {
-          burials.bury(slot, DeadLetterCode.POISON);
+          deadLetterRouter.deadLetter(slot, DeadLetterCode.POISON);
           continue;
         }
         // Exclude only the agent that crashes on it; its siblings still get the operation.
@@ -204,7 +204,7 @@ function redeliver(
       }
     }
     if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.VOLATILE) !== 0) {
-      burials.bury(slot, DeadLetterCode.VOLATILE);
+      deadLetterRouter.deadLetter(slot, DeadLetterCode.VOLATILE);
       continue;
     }
     ledger.counts[Count.REDELIVERED]++;

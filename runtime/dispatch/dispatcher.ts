@@ -1,5 +1,25 @@
+import { ActorLifecycle } from "../../actors/actor-lifecycle.ts";
+import { Aborts } from "../../actors/messaging/aborts.ts";
+import { AbuseCounter } from "../../actors/messaging/abuse-counter.ts";
+import { AckBatcher } from "../../actors/messaging/ack-batcher.ts";
+import { CapabilityGuard } from "../../actors/messaging/capability-guard.ts";
+import { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
+import { acknowledge, type Gateway } from "../../actors/messaging/gateway.ts";
+import { Inbox } from "../../actors/messaging/inbox.ts";
+import { type MainSink, tellMain } from "../../actors/messaging/main-sink.ts";
+import { Outbox } from "../../actors/messaging/outbox.ts";
+import { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import { ReplyRouter } from "../../actors/messaging/reply-router.ts";
+import { SendDeduplicator } from "../../actors/messaging/send-deduplicator.ts";
+import { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
+import { Spans } from "../../actors/messaging/spans.ts";
+import { ResourceSnapshots } from "../../actors/resource-snapshots.ts";
+import { Stashes } from "../../actors/stashes.ts";
+import { TurnRunner } from "../../actors/turn-runner.ts";
 import type { Clock, Log, Random } from "../../api/actor/ports.ts";
+import { ConflictReporter } from "../../conflicts/conflict-reporter.ts";
 import { copyWords } from "../../mailbox/copy.ts";
+import { CycleCounters } from "../../mailbox/cycle-counters.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind, frameFault, frameKind } from "../../mailbox/frame.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
@@ -12,53 +32,33 @@ import {
   SLOT_FRAME,
   SlotState,
 } from "../../mailbox/layout.ts";
-import { Ledger } from "../../mailbox/cycle-counters.ts";
 import { Mailboxes } from "../../mailbox/mailboxes.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { type FrameMemory, type FrameReader, FULL, type Ring } from "../../mailbox/ring.ts";
+import { RunQueue } from "../../mailbox/run-queue.ts";
+import { ArrivalPlanner } from "../../operations/sector/arrival-planner.ts";
+import { SectorCoordinator } from "../../operations/sector/sector-coordinator.ts";
+import { FreezeBarrier } from "../../persistence/freeze/freeze-barrier.ts";
+import { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import { BackupCoordinator } from "../../supervisors/backup-coordinator.ts";
+import { Heartbeats } from "../../supervisors/heartbeats.ts";
+import { Roles } from "../../supervisors/roles.ts";
+import { framesPerCommit } from "../../thread/commit-size.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
+import { StallLog } from "../../thread/stalls.ts";
+import { TimerWheel } from "../../thread/timer-wheel.ts";
+import { valuePolicy } from "../../thread/value-policy.ts";
 import type { GuardedReader } from "../../trust/lanes/lane-guard.ts";
 import { ThreadTrust } from "../../trust/lanes/thread-trust.ts";
 import type { Refusal, Session } from "../../trust/lanes/trust-plan.ts";
-import { Aborts } from "../../actors/messaging/aborts.ts";
-import { Admittance } from "../../actors/messaging/capability-guard.ts";
-import { Agents } from "../../actors/actor-lifecycle.ts";
-import { Answers } from "../../actors/messaging/reply-router.ts";
-import { Arrivals } from "../../operations/sector/arrival-planner.ts";
-import { Asks } from "../../actors/messaging/pending-asks.ts";
-import { Belongings } from "../../actors/resource-snapshots.ts";
-import { Burials } from "../../actors/messaging/dead-letter-router.ts";
-import { framesACommit } from "../../thread/commit-size.ts";
-import { ConflictNews } from "../../conflicts/conflict-reporter.ts";
-import { Deputies } from "../../supervisors/backup-coordinator.ts";
-import { acknowledge, type Gateway } from "../../actors/messaging/gateway.ts";
-import { Heart } from "../../supervisors/heartbeats.ts";
-import { Inbox } from "../../actors/messaging/inbox.ts";
-import { type MainSink, tellMain } from "../../actors/messaging/main-sink.ts";
-import { Operations } from "../../operations/sector/sector-coordinator.ts";
-import { Outbox } from "../../actors/messaging/outbox.ts";
-import { Receipts } from "../../actors/messaging/ack-batcher.ts";
-import { Roles } from "../../supervisors/roles.ts";
-import { RunQueue } from "../../mailbox/run-queue.ts";
-import { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
-import { Spans } from "../../actors/messaging/spans.ts";
-import { StallLog } from "../../thread/stalls.ts";
-import { Standstill } from "../../persistence/freeze/freeze-barrier.ts";
-import { Stashes } from "../../actors/stashes.ts";
-import { Suspicions } from "../../actors/messaging/abuse-counter.ts";
-import { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import { OpenSends } from "../../actors/messaging/send-deduplicator.ts";
-import { Turns } from "../../actors/turn-runner.ts";
-import { valuePolicy } from "../../thread/value-policy.ts";
-import { TimerWheel } from "../../thread/timer-wheel.ts";
 
 /**
  * Timers fired per cycle. Thousands of agents that aim for the same T wake at once; without a limit they would delay
  * the releases of fast agents, which are due at that moment.
  */
-const TIMERS_A_CYCLE = 32;
+const TIMERS_PER_CYCLE = 32;
 /** Resolution of the wheel of releases. */
-const RELEASE_TICKS_A_MS = 4;
+const RELEASE_TICKS_PER_MS = 4;
 
 /**
  * Points at which a thread's death leaves shared memory in a distinct state: after a frame is taken into custody, after
@@ -106,38 +106,38 @@ export class Dispatcher implements FrameReader, GuardedReader {
   readonly wheel: TimerWheel;
   /** Timers of timed operations, which need quarter-millisecond resolution. */
   readonly releases: TimerWheel;
-  readonly ledger: Ledger;
+  readonly ledger: CycleCounters;
   readonly mailboxes: Mailboxes;
-  readonly asks: Asks;
+  readonly asks: PendingAsks;
   readonly aborts: Aborts;
   readonly outbox: Outbox;
-  readonly answers: Answers;
-  readonly burials: Burials;
+  readonly answers: ReplyRouter;
+  readonly deadLetterRouter: DeadLetterRouter;
   readonly inbox: Inbox;
-  readonly operations: Operations;
+  readonly operations: SectorCoordinator;
   readonly payloads: SharedPayloads;
-  readonly arrivals: Arrivals;
-  readonly agents: Agents;
-  readonly belongings: Belongings;
-  readonly sends: OpenSends;
-  readonly receipts: Receipts;
-  readonly turns: Turns;
+  readonly arrivals: ArrivalPlanner;
+  readonly agents: ActorLifecycle;
+  readonly belongings: ResourceSnapshots;
+  readonly sends: SendDeduplicator;
+  readonly receipts: AckBatcher;
+  readonly turns: TurnRunner;
   readonly stashes: Stashes;
-  readonly heart: Heart;
+  readonly heart: Heartbeats;
   readonly roles: Roles;
-  readonly deputies: Deputies;
+  readonly deputies: BackupCoordinator;
   /** Undefined on a mesh without a data directory. */
   readonly journal: ThreadJournal | undefined;
   /** Undefined when signing is off. */
   readonly trust: ThreadTrust | undefined;
   readonly runQueue: RunQueue;
-  readonly standstill: Standstill;
+  readonly freezeBarrier: FreezeBarrier;
   readonly spans: Spans;
-  readonly conflicts: ConflictNews;
+  readonly conflicts: ConflictReporter;
   /** The route to other nodes; set only on main in a multi-node mesh. */
   gateway: Gateway | undefined;
-  readonly admittance: Admittance;
-  readonly suspicions: Suspicions;
+  readonly capabilityGuard: CapabilityGuard;
+  readonly suspicions: AbuseCounter;
   /** Logs when this worker falls behind. Undefined on main, whose pauses the watchdog logs. */
   readonly stalls: StallLog | undefined;
   /** This thread's Lamport clock, advanced by turns, sends and incoming frames. */
@@ -165,39 +165,39 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.epoch = view.control[CONTROL_EPOCH];
     this.nowMs = ports.clock.nowMs();
     this.wheel = new TimerWheel(this.nowMs);
-    this.releases = new TimerWheel(this.nowMs, RELEASE_TICKS_A_MS);
-    this.ledger = new Ledger(view.controlDoubles);
+    this.releases = new TimerWheel(this.nowMs, RELEASE_TICKS_PER_MS);
+    this.ledger = new CycleCounters(view.controlDoubles);
     this.mailboxes = new Mailboxes(
       view.topology.rows,
       view.registry.queueDepth,
       view.registry.queueBytes,
     );
     this.runQueue = new RunQueue(view.topology.rows, this.mailboxes);
-    this.standstill = new Standstill(this);
+    this.freezeBarrier = new FreezeBarrier(this);
     this.spans = new Spans(this);
     this.outbox = new Outbox(this);
-    this.answers = new Answers(this);
-    this.burials = new Burials(this);
-    this.asks = new Asks(this.wheel, this.epoch, this.answers);
+    this.answers = new ReplyRouter(this);
+    this.deadLetterRouter = new DeadLetterRouter(this);
+    this.asks = new PendingAsks(this.wheel, this.epoch, this.answers);
     this.aborts = new Aborts(this);
     this.inbox = new Inbox(this);
-    this.operations = new Operations(this);
+    this.operations = new SectorCoordinator(this);
     this.payloads = new SharedPayloads(this);
-    this.arrivals = new Arrivals(this);
-    this.agents = new Agents(this);
-    this.belongings = new Belongings(this);
-    this.sends = new OpenSends(this);
-    this.receipts = new Receipts(this);
-    this.turns = new Turns(this);
+    this.arrivals = new ArrivalPlanner(this);
+    this.agents = new ActorLifecycle(this);
+    this.belongings = new ResourceSnapshots(this);
+    this.sends = new SendDeduplicator(this);
+    this.receipts = new AckBatcher(this);
+    this.turns = new TurnRunner(this);
     this.stashes = new Stashes(this);
-    this.conflicts = new ConflictNews(this);
-    this.admittance = new Admittance(this);
-    this.suspicions = new Suspicions(this, "BYZANTINE_BEHAVIOR");
+    this.conflicts = new ConflictReporter(this);
+    this.capabilityGuard = new CapabilityGuard(this);
+    this.suspicions = new AbuseCounter(this, "BYZANTINE_BEHAVIOR");
     this.stalls = view.thread === 0 ? undefined : new StallLog(view.controlDoubles);
     this.lamport = view.controlDoubles[CONTROL_LAMPORT_F64];
-    this.heart = new Heart(this);
+    this.heart = new Heartbeats(this);
     this.roles = new Roles(this);
-    this.deputies = new Deputies(this);
+    this.deputies = new BackupCoordinator(this);
     this.journal = plan.journal === undefined ? undefined : new ThreadJournal(this, plan.journal);
     const { thread, lanes, topology } = view;
     const at = { thread, threads: plan.threads, topology, lanes, children: plan.children };
@@ -220,9 +220,9 @@ export class Dispatcher implements FrameReader, GuardedReader {
     this.clockStale = false;
     view.control[CONTROL_CYCLES]++;
     view.controlDoubles[CONTROL_SINCE_F64] = this.nowMs;
-    if (this.standstill.obey()) {
+    if (this.freezeBarrier.obey()) {
       stalls?.caughtUp(this.nowMs);
-      return this.standstill.cycle();
+      return this.freezeBarrier.cycle();
     }
     if (!this.#isBehind) stalls?.caughtUp(this.nowMs);
     stalls?.busy(this.nowMs);
@@ -238,7 +238,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     if (this.#lastOrderCycle === this.ledger.cycle) this.commit();
     work += this.operations.passGates();
     work += this.releases.advance(this.nowMs);
-    const timers = this.wheel.advance(this.nowMs, TIMERS_A_CYCLE);
+    const timers = this.wheel.advance(this.nowMs, TIMERS_PER_CYCLE);
     work += timers;
     work += this.outbox.retry();
     if (this.journal?.poll() === true) work++;
@@ -250,7 +250,9 @@ export class Dispatcher implements FrameReader, GuardedReader {
       work++;
     }
     this.#isBehind =
-      this.runQueue.length > 0 || timers >= TIMERS_A_CYCLE || frames >= framesACommit(this.trust);
+      this.runQueue.length > 0 ||
+      timers >= TIMERS_PER_CYCLE ||
+      frames >= framesPerCommit(this.trust);
     if (work === 0) stalls?.caughtUp(this.nowMs);
     return work > 0;
   }
@@ -271,7 +273,7 @@ export class Dispatcher implements FrameReader, GuardedReader {
     for (let i = 0; i < incoming.length; i++) {
       this.#lane = incoming[i];
       this.#laneIndex = i;
-      const taken = incoming[i].ring.drain(this, framesACommit(this.trust));
+      const taken = incoming[i].ring.drain(this, framesPerCommit(this.trust));
       this.trust?.guards[i]?.settle();
       if (taken > 0) {
         lanes.tellOfRoom(incoming[i]);
@@ -285,8 +287,8 @@ export class Dispatcher implements FrameReader, GuardedReader {
 
   /** True if a cycle would find work. Called after the thread announces that it will sleep, and before it does. */
   get busy(): boolean {
-    if (this.standstill.busy) return true;
-    if (this.standstill.stands) return false;
+    if (this.freezeBarrier.busy) return true;
+    if (this.freezeBarrier.stands) return false;
     return (
       this.#touched ||
       this.outbox.dirty ||

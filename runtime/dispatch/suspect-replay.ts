@@ -1,6 +1,6 @@
 import type { AgentCell } from "../../actors/cell.ts";
-import type { Dispatcher } from "./dispatcher.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
+import type { Dispatcher } from "./dispatcher.ts";
 
 /** A suspect runs alone for this long at most, ms. */
 const ALONE_MS = 1_000;

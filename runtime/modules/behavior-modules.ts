@@ -1,9 +1,9 @@
 import { isMainThread } from "node:worker_threads";
+import { type BehaviorCatalog, behaviorKey, type Origin } from "../../actors/resource-snapshots.ts";
 import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Topology } from "../../coordination/topology.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
-import { type Breeds, breedKey, type Origin } from "../../actors/resource-snapshots.ts";
+import type { Topology } from "../../coordination/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { enableSourceMaps, loadErrorText } from "../../platform/load-error.ts";
 import { createLog } from "../../platform/log.ts";
@@ -66,13 +66,13 @@ export async function loadBehavior(
 }
 
 /** Catalogs every behavior that the modules export, so that a child can be recreated on another thread. */
-export async function loadBreeds(urls: readonly string[]): Promise<Breeds> {
+export async function loadCatalog(urls: readonly string[]): Promise<BehaviorCatalog> {
   const origins = new Map<Behavior, Origin>();
   const behaviors = new Map<string, Behavior>();
   for (const [module, url] of urls.entries()) {
     for (const [name, value] of Object.entries(await importModule(url))) {
       if (!isBehavior(value)) continue;
-      behaviors.set(breedKey({ module, name }), value);
+      behaviors.set(behaviorKey({ module, name }), value);
       // A behavior that several modules export can be loaded from any of them.
       if (!origins.has(value)) origins.set(value, { module, name });
     }

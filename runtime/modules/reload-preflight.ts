@@ -52,7 +52,10 @@ export async function tryModules(
 ): Promise<readonly ModuleOutline[]> {
   signal?.throwIfAborted();
   const isSource = import.meta.url.endsWith(".ts");
-  const thread = new URL(isSource ? "./preflight-thread.ts" : "./preflight-thread.js", import.meta.url);
+  const thread = new URL(
+    isSource ? "./preflight-thread.ts" : "./preflight-thread.js",
+    import.meta.url,
+  );
   const worker = new Worker(thread, {
     workerData: { meshTrial: trial },
     execArgv: agentThreadFlags(),

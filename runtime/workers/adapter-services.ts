@@ -1,18 +1,18 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { AgentDesk } from "../../api/mesh/agent-api.ts";
+import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { MainModule } from "../modules/behavior-modules.ts";
 
 /** The main-thread services of the agent modules, one per module. They are open while the mesh runs. */
-export class AgentDesks {
+export class AdapterServices {
   /** The services by module. Calls that agents make before they open wait for this promise. */
-  readonly opened: Promise<readonly AgentDesk[]>;
+  readonly opened: Promise<readonly AdapterService[]>;
   readonly #modules: readonly MainModule[];
   readonly #options: readonly unknown[];
   readonly #log: Log;
   readonly #clock: Clock;
-  #desks: readonly AgentDesk[] = [];
-  #open: (desks: readonly AgentDesk[]) => void = () => {};
+  #desks: readonly AdapterService[] = [];
+  #open: (desks: readonly AdapterService[]) => void = () => {};
 
   constructor(modules: readonly MainModule[], options: readonly unknown[], log: Log, clock: Clock) {
     this.#log = log;

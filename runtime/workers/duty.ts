@@ -1,6 +1,6 @@
 import { lieDown, napUntilRing, nextRing, standUp, wakeUp } from "../../mailbox/doorbell.ts";
-import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import { emptyNursery } from "../../platform/minor-gc-trigger.ts";
+import type { Dispatcher } from "../dispatch/dispatcher.ts";
 
 /** How long cycles may run back to back before yielding to the event loop (I/O, other timers), ms. */
 const LOOP_SHARE_MS = 1;

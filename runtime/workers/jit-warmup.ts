@@ -1,19 +1,19 @@
+import type { MainSink } from "../../actors/messaging/main-sink.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { lieDown } from "../../mailbox/doorbell.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import { Dispatcher } from "../dispatch/dispatcher.ts";
-import { Estate } from "../../operations/sector/custody-reader.ts";
-import type { MainSink } from "../../actors/messaging/main-sink.ts";
+import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
+import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
+import { CustodyReader } from "../../operations/sector/custody-reader.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
-import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
-import { Gathers } from "../../operations/orchestrator/scatter-gather.ts";
-import { barePlan } from "../config/bare-plan.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
-import { CAST, LINES } from "./warmup-behaviors.ts";
+import { barePlan } from "../config/bare-plan.ts";
+import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { bootShard } from "./shard-boot.ts";
+import { CAST, LINES } from "./warmup-behaviors.ts";
 
 /** Number of timed operations after which V8 has compiled their code path. */
 const OPERATIONS = 40;
@@ -25,7 +25,7 @@ const WALKS = 10;
 const SECTORS = 2;
 const WORKERS = 2;
 const CLUSTERS = 5;
-const AGENTS_A_CLUSTER = 30;
+const AGENTS_PER_CLUSTER = 30;
 const SPAWNS = 100;
 /** Times that each cluster's summary is refreshed per takeover. */
 const FOLDS = 3;
@@ -63,7 +63,7 @@ const deaf: MainSink = {
  * thread's real mesh, and uses many kinds of agents and messages. Resolves to the number of READY answers in the last
  * mesh that it built.
  */
-export async function rehearse(
+export async function warmUp(
   plan: MeshPlan,
   isOver: () => boolean,
   takesOver = false,
@@ -81,7 +81,7 @@ export async function rehearse(
     for (let i = 0; i < WALKS; i++)
       if ((await few.takeOver(MANY)) || (await few.ask(ARRIVAL_MS))) return few.readyCount;
   }
-  const stage = new Stage(plan, AGENTS_A_CLUSTER, pause);
+  const stage = new Stage(plan, AGENTS_PER_CLUSTER, pause);
   for (let i = 0; takesOver && i < SUCCESSIONS; i++)
     if (await stage.takeOver(i === 0 ? MANY : 1)) return stage.readyCount;
   await stage.succeed(CAST[0]);
@@ -96,7 +96,7 @@ class Stage {
   /** READY answers, summed over all operations. */
   readyCount = 0;
   readonly #plan: MeshPlan;
-  readonly #gathers: Gathers;
+  readonly #gathers: ScatterGather;
   readonly #pause: () => Promise<boolean>;
   readonly #everybody: Int32Array;
   readonly #main: Dispatcher;
@@ -119,7 +119,7 @@ class Stage {
     const [clock, random] = [this.#clock, seededRandom(1)];
     const ports = { clock, random, log: silent, sink: { ...deaf, onReport } };
     this.#main = new Dispatcher(this.#plan, viewMemory(this.#plan, 0, 1), ports);
-    this.#gathers = new Gathers(this.#main);
+    this.#gathers = new ScatterGather(this.#main);
   }
 
   /** Starts the worker's next incarnation and makes its agents ready. */
@@ -147,7 +147,7 @@ class Stage {
   async takeOver(told: number): Promise<boolean> {
     this.#tellAll(told);
     // Read the custody, as main does for a lost worker.
-    new Estate(this.#plan, this.#main.view.topology, 1).parts();
+    new CustodyReader(this.#plan, this.#main.view.topology, 1).parts();
     await this.succeed(CAST[this.#epoch % CAST.length]);
     // Make every other agent look long-running and slower than its baseline.
     const { registry } = this.#main.view;

@@ -4,7 +4,7 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { AgentDesk } from "../../api/mesh/agent-api.ts";
+import type { AdapterService } from "../../api/mesh/agent-api.ts";
 
 /** A request from a worker. */
 interface Call {
@@ -32,7 +32,7 @@ interface Waiter {
 }
 
 /** The worker's end. Pending calls are bounded by their callers: open turns and their stashes. */
-export class DeskLine {
+export class MainThreadRpc {
   readonly #port: MessagePort;
   readonly #waiting = new Map<number, Waiter>();
   #lastId = 0;
@@ -63,10 +63,10 @@ export class DeskLine {
 }
 
 /** Main's end: answers the calls of one incarnation of a thread, once the services are open. */
-export function serveDesks(
+export function serveAdapterServices(
   port: MessagePort,
-  desks: Promise<readonly AgentDesk[]>,
-  own: AgentDesk = {},
+  desks: Promise<readonly AdapterService[]>,
+  own: AdapterService = {},
 ): void {
   port.on("message", async ({ kind, id, module, request }: Call) => {
     if (kind !== "call") return;

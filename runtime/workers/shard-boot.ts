@@ -1,9 +1,9 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import type { Dispatcher } from "../dispatch/dispatcher.ts";
 import type { SavedState } from "../dispatch/control-handler.ts";
-import { type Death, succeed } from "../dispatch/crash-recovery.ts";
+import { type Death, recoverThread } from "../dispatch/crash-recovery.ts";
+import type { Dispatcher } from "../dispatch/dispatcher.ts";
 
 /**
  * Starts a shard on its dispatcher: recovers what a predecessor left, makes the agents ready and redelivers the
@@ -17,7 +17,7 @@ export async function bootShard(
 ): Promise<void> {
   const { view, plan, ports } = dispatcher;
   const { topology } = view;
-  const estate = succeed(dispatcher, death);
+  const estate = recoverThread(dispatcher, death);
   for (const state of states)
     dispatcher.agents.checkpoints.adoptStates(state[0], state[0] + 1, [state]);
   const sectors = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);

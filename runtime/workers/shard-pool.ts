@@ -3,6 +3,7 @@ import { Piscina } from "piscina";
 import { reviveError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {
@@ -16,14 +17,13 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import type { AgentDesk } from "../../api/mesh/agent-api.ts";
 import { warnOfConversion } from "../../platform/conversion-warning.ts";
 import type { LogOptions } from "../../platform/log.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
 import type { Session } from "../../trust/lanes/trust-plan.ts";
-import { serveDesks } from "./main-thread-rpc.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
+import { serveAdapterServices } from "./main-thread-rpc.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
 
 /**
@@ -48,7 +48,7 @@ export interface PoolListener {
   onLost(thread: number, reason: string): void;
   onBack(thread: number, afterMs: number): void;
   /** A shard failed to start several times in a row. It is retried in `retryMs`, or never when undefined. */
-  onHopeless(thread: number, error: Error, retryMs?: number): void;
+  onStartFailed(thread: number, error: Error, retryMs?: number): void;
 }
 
 /** Called with the thread of a lost worker and the reason. */
@@ -81,7 +81,7 @@ const FIRST_RETRY_MS = 2_000;
 const LONGEST_RETRY_MS = 10_000;
 
 /** Handles the requests that a thread's agents make to the mesh itself. */
-export type OwnDesk = (thread: number, request: unknown) => Promise<unknown>;
+export type OwnService = (thread: number, request: unknown) => Promise<unknown>;
 
 /**
  * Hosts the shards on a piscina pool, with one endless task per thread. A task that rejects (crash) or is aborted
@@ -96,7 +96,7 @@ export class ShardPool {
   readonly #logOptions: Omit<LogOptions, "thread">;
   readonly #listener: PoolListener;
   /** The main-thread services, by module. */
-  readonly #desks: Promise<readonly AgentDesk[]>;
+  readonly #desks: Promise<readonly AdapterService[]>;
   /** The module versions that a new worker starts with. */
   readonly #versions: ModuleVersions;
   /** Whether the threads warm up the JIT. */
@@ -104,7 +104,7 @@ export class ShardPool {
   readonly #shards: Shard[] = [];
   readonly #lossListeners = new Set<LossListener>();
   readonly #openSession: SessionOpener | undefined;
-  readonly #call: OwnDesk | undefined;
+  readonly #call: OwnService | undefined;
   #spare: NodeJS.Timeout | undefined;
   /** Resolves when the spare thread has loaded its modules. */
   #loading: Promise<unknown> = Promise.resolve();
@@ -117,10 +117,10 @@ export class ShardPool {
     logOptions: Omit<LogOptions, "thread">,
     log: Log,
     listener: PoolListener,
-    desks: Promise<readonly AgentDesk[]>,
+    desks: Promise<readonly AdapterService[]>,
     versions: ModuleVersions,
     openSession?: SessionOpener,
-    call?: OwnDesk,
+    call?: OwnService,
   ) {
     this.#call = call;
     this.#openSession = openSession;
@@ -278,7 +278,7 @@ export class ShardPool {
       await this.#versions.pinChanged();
       // A MeshError here was reported by the shard: its modules cannot be loaded.
       if (end instanceof MeshError) {
-        this.#listener.onHopeless(shard.thread, end);
+        this.#listener.onStartFailed(shard.thread, end);
         break;
       }
       // The agent that happened to be running is not to blame for a deliberate kill.
@@ -319,7 +319,7 @@ export class ShardPool {
       };
       const timer = setTimeout(retry, this.#stopping ? 0 : retryMs);
       shard.retryNow = retry;
-      this.#listener.onHopeless(shard.thread, error, retryMs);
+      this.#listener.onStartFailed(shard.thread, error, retryMs);
     });
   }
 
@@ -328,7 +328,11 @@ export class ShardPool {
     const { port1, port2 } = new MessageChannel();
     const exited = new Promise<void>((resolve) => port1.once("close", () => resolve()));
     const call = this.#call;
-    serveDesks(port1, this.#desks, call && { call: (asked) => call(shard.thread, asked) });
+    serveAdapterServices(
+      port1,
+      this.#desks,
+      call && { call: (asked) => call(shard.thread, asked) },
+    );
     port1.on("message", (said: { readonly kind: string; readonly text: string }) => {
       if (said.kind === "converted") warnOfConversion(this.#plan, said.text);
     });

@@ -3,6 +3,7 @@ import type { Behavior } from "../../api/actor/behavior.ts";
 import { describeError, type ErrorDetails } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
+import type { AgentHost } from "../../api/mesh/agent-api.ts";
 import {
   CONTROL_BOOTED,
   CONTROL_COMMAND,
@@ -11,23 +12,27 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import type { AgentHost } from "../../api/mesh/agent-api.ts";
-import { Dispatcher } from "../dispatch/dispatcher.ts";
-import type { SavedState } from "../dispatch/control-handler.ts";
-import type { Death } from "../dispatch/crash-recovery.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
-import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { createLog, type LogOptions } from "../../platform/log.ts";
+import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
 import { openTelemetry } from "../../platform/telemetry.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
 import type { Session } from "../../trust/lanes/trust-plan.ts";
-import { importAhead, loadBehavior, loadBehaviors, loadBreeds } from "../modules/behavior-modules.ts";
-import { DeskLine, MAIN_DESK } from "./main-thread-rpc.ts";
-import { runDuty } from "./duty.ts";
-import { rehearse } from "./jit-warmup.ts";
-import { bootShard } from "./shard-boot.ts";
+import type { SavedState } from "../dispatch/control-handler.ts";
+import type { Death } from "../dispatch/crash-recovery.ts";
+import { Dispatcher } from "../dispatch/dispatcher.ts";
+import {
+  importAhead,
+  loadBehavior,
+  loadBehaviors,
+  loadCatalog,
+} from "../modules/behavior-modules.ts";
 import { type Changed, serveVersions, type VersionOrder } from "../modules/reload-channel.ts";
+import { runDuty } from "./duty.ts";
+import { warmUp } from "./jit-warmup.ts";
+import { MAIN_DESK, MainThreadRpc } from "./main-thread-rpc.ts";
+import { bootShard } from "./shard-boot.ts";
 
 /** Limit on cycles after the agents have stopped; far more than needed to empty the lanes. */
 const LAST_CYCLES = 10_000;
@@ -104,7 +109,7 @@ function practise(plan: MeshPlan): void {
     isPractised = !isNeeded;
   };
   // A failed warm-up is retried when the thread gets its shard, and is logged then.
-  rehearse(plan, () => isNeeded, true).then(done, () => {});
+  warmUp(plan, () => isNeeded, true).then(done, () => {});
 }
 
 /**
@@ -124,7 +129,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   const { control } = view;
   const random = seededRandom(plan.seed + thread * 7919 + epoch * 104_729);
   const { session, lifeline } = task;
-  const line = new DeskLine(lifeline);
+  const line = new MainThreadRpc(lifeline);
   // Listen from the start, so that commands sent while the agents start are queued, not lost.
   const changeVersions = serveVersions(lifeline);
   const call = (request: unknown): Promise<unknown> => line.call(MAIN_DESK, request);
@@ -161,7 +166,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   let behaviors: readonly Behavior[];
   try {
     behaviors = await loadBehaviors({ ...plan, modules: task.sources }, hostOf);
-    dispatcher.belongings.breeds = await loadBreeds(task.sources);
+    dispatcher.belongings.catalog = await loadCatalog(task.sources);
     // After the modules, one of which may have registered it.
     dispatcher.spans.telemetry = await openTelemetry();
   } catch (error) {
@@ -178,7 +183,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   if (task.practises && !isPractised) {
     const isOver = (): boolean => dispatcher.operations.size > 0 || isStopped();
     const begin = (): void => {
-      rehearse(plan, isOver).catch((error) => log.warn({ error }, "the rehearsal failed"));
+      warmUp(plan, isOver).catch((error) => log.warn({ error }, "the rehearsal failed"));
     };
     setTimeout(begin, task.first ? 0 : SETTLED_MS);
   }
@@ -212,7 +217,7 @@ async function changeVersion(
   const { module, url } = order;
   const behavior = await loadBehavior(url, plan.moduleOptions[module], hostOf(module));
   const versions = sources.map((source, place) => (place === module ? url : source));
-  const { origins, behaviors } = await loadBreeds(versions);
+  const { origins, behaviors } = await loadCatalog(versions);
   // No await from here on, so that main gets the reply before the new version can crash this thread.
   const changed = agents.change(module, behavior, (own) =>
     order.step === "back"
@@ -222,7 +227,7 @@ async function changeVersion(
   const { unreadable } = agents.swap;
   sources[module] = url;
   // Live children keep the version that spawned them.
-  const known = belongings.breeds.origins;
-  belongings.breeds = { origins: new Map([...known, ...origins]), behaviors };
+  const known = belongings.catalog.origins;
+  belongings.catalog = { origins: new Map([...known, ...origins]), behaviors };
   return { agents: changed, unreadable };
 }

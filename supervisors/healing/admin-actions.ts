@@ -1,20 +1,20 @@
+import { resolve } from "../../actors/cell.ts";
+import { ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import { VACANT_SEAT } from "../../coordination/agent-state.ts";
-import type { CapabilityTable } from "../../coordination/capability.ts";
-import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
 import { BY_OPERATOR, type Incident } from "../../api/mesh/incident-api.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/mesh/restart-api.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "../../api/mesh/roles-api.ts";
-import { resolve } from "../../actors/cell.ts";
-import { MeshRoles } from "../mesh-roles.ts";
-import type { RestartReply } from "../operator-restarts.ts";
-import type { InspectReply, Request } from "../../runtime/dispatch/control-handler.ts";
-import { REQUEST_MS, ShardRequests } from "../../actors/messaging/control-sender.ts";
+import { addressOf, indexOfAddress } from "../../coordination/address.ts";
+import { VACANT_SEAT } from "../../coordination/agent-state.ts";
+import type { CapabilityTable } from "../../coordination/capability.ts";
+import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import type { StatusReader } from "../../inspection/status.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
+import type { InspectReply, Request } from "../../runtime/dispatch/control-handler.ts";
+import { MeshRoles } from "../mesh-roles.ts";
+import type { RestartReply } from "../operator-restarts.ts";
 import { Healer, type HealPorts } from "./healer.ts";
 
 /** How long `inspect` waits for the agent's shard to print its state, ms. */
@@ -30,17 +30,17 @@ export interface InterventionPorts extends Omit<HealPorts, "requests"> {
 }
 
 /** An operator's actions on individual actors and workers: inspect, restart, kill and heal. */
-export class Interventions {
+export class AdminActions {
   readonly #ports: InterventionPorts;
 
   readonly roles: Roles;
-  readonly #requests: ShardRequests;
+  readonly #requests: ControlSender;
   readonly #healer: Healer;
   #restarts = 0;
 
   constructor(ports: InterventionPorts) {
     this.#ports = ports;
-    this.#requests = new ShardRequests(ports.dispatcher, ports.isHalted);
+    this.#requests = new ControlSender(ports.dispatcher, ports.isHalted);
     this.roles = new MeshRoles(ports.dispatcher, this.#requests);
     this.#healer = new Healer({ ...ports, requests: this.#requests });
   }

@@ -1,8 +1,8 @@
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { ShardRequests } from "../../actors/messaging/control-sender.ts";
 import type { NoContext, SharedContext } from "./repair-handler.ts";
 
 /** Donors to ask before giving up. */
@@ -20,11 +20,11 @@ export interface Loan extends SharedContext {
  */
 export class ContextDonors {
   readonly #dispatcher: Dispatcher;
-  readonly #requests: ShardRequests;
+  readonly #requests: ControlSender;
   /** Contexts found during one heal, by sector and module. */
   readonly #found = new Map<string, Loan | undefined>();
 
-  constructor(dispatcher: Dispatcher, requests: ShardRequests) {
+  constructor(dispatcher: Dispatcher, requests: ControlSender) {
     this.#dispatcher = dispatcher;
     this.#requests = requests;
   }

@@ -1,4 +1,6 @@
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import type { HealFinding } from "../../api/mesh/heal-api.ts";
+import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import {
   ACTIVE,
@@ -9,10 +11,8 @@ import {
   VACANT_SEAT,
 } from "../../coordination/agent-state.ts";
 import { sectorOf } from "../../coordination/topology.ts";
-import type { HealFinding } from "../../api/mesh/heal-api.ts";
-import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 
 /** A turn that has run longer than this blocks its worker, and `heal` replaces the worker, ms. */
 const BLOCKED_MS = 1000;
@@ -69,7 +69,7 @@ export interface Diagnosis {
 }
 
 /** Diagnoses a part of the mesh from shared memory alone, without sending messages. */
-export class Examination {
+export class Diagnostics {
   readonly #ports: ExaminationPorts;
 
   constructor(ports: ExaminationPorts) {

@@ -1,19 +1,19 @@
+import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
+import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
 import { addressOf, clusterAddress } from "../../coordination/address.ts";
 import { clusterOf } from "../../coordination/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
-import { REQUEST_MS, type ShardRequests } from "../../actors/messaging/control-sender.ts";
-import type { Treated } from "./repair-handler.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
 import type { ShardPool } from "../../runtime/workers/shard-pool.ts";
 import { ContextDonors } from "./context-donors.ts";
 import {
   type Diagnosis,
-  Examination,
+  Diagnostics,
   type ExaminationPorts,
   type HealScope,
 } from "./diagnostics.ts";
+import type { Treated } from "./repair-handler.ts";
 
 /** Maximum findings, and maximum failures, listed in a result. */
 export const MAX_LISTED = 1000;
@@ -27,7 +27,7 @@ const LOOK_MS = 10;
 
 /** The parts of the mesh that healing uses. */
 export interface HealPorts extends ExaminationPorts {
-  readonly requests: ShardRequests;
+  readonly requests: ControlSender;
   readonly pool: Pick<ShardPool, "kill" | "replace" | "revive">;
   /** Records that a part of the mesh recovered after `ms`. */
   readonly recovered: (endedMs: number, ms: number, scope: "agent" | "cluster" | "sector") => void;
@@ -55,12 +55,12 @@ interface Course {
  */
 export class Healer {
   readonly #ports: HealPorts;
-  readonly #examination: Examination;
+  readonly #examination: Diagnostics;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(ports: HealPorts) {
     this.#ports = ports;
-    this.#examination = new Examination(ports);
+    this.#examination = new Diagnostics(ports);
   }
 
   heal(target: string, options: HealOptions = {}): Promise<HealResult> {

@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { serialize } from "node:v8";
+import type { AgentCell } from "../../actors/cell.ts";
+import { digestOf } from "../../actors/messaging/shared-payloads.ts";
 import {
   ACTIVE,
   DEGRADED,
@@ -8,9 +10,7 @@ import {
   VACANT_SEAT,
 } from "../../coordination/agent-state.ts";
 import { clusterOf } from "../../coordination/topology.ts";
-import type { AgentCell } from "../../actors/cell.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { digestOf } from "../../actors/messaging/shared-payloads.ts";
 
 /** A context copied from a healthy agent for agents that have lost theirs. */
 export interface SharedContext {
@@ -45,7 +45,7 @@ export interface Treated {
 type Places = Record<"restarted" | "replaced" | "informed" | "misinformed", number[]>;
 
 /** Repairs the agents of this thread that main names, and shares their contexts. */
-export class Treatments {
+export class RepairHandler {
   readonly #dispatcher: Dispatcher;
 
   constructor(dispatcher: Dispatcher) {

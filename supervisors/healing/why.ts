@@ -1,15 +1,15 @@
 import { UnknownActorError } from "../../api/actor/errors.ts";
+import type { Why } from "../../api/mesh/why-api.ts";
 import { addressOf, indexOfAddress } from "../../coordination/address.ts";
 import { operationalState } from "../../coordination/agent-state.ts";
 import { impedanceClassName } from "../../coordination/impedance-class.ts";
 import { kindOf } from "../../coordination/topology.ts";
+import type { StatusReader } from "../../inspection/status.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_THREAD_ID } from "../../mailbox/layout.ts";
-import type { Why } from "../../api/mesh/why-api.ts";
-import type { StatusReader } from "../../inspection/status.ts";
 import { stackOfThread } from "../../platform/worker-stack.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
-import type { Interventions } from "./admin-actions.ts";
+import type { AdminActions } from "./admin-actions.ts";
 
 /** Maximum length of a reported chain of waiting agents. */
 const MAX_CHAIN = 20;
@@ -24,14 +24,9 @@ export class WhyReader {
   readonly #plan: MeshPlan;
   readonly #view: ThreadView;
   readonly #status: StatusReader;
-  readonly #interventions: Interventions;
+  readonly #interventions: AdminActions;
 
-  constructor(
-    plan: MeshPlan,
-    view: ThreadView,
-    status: StatusReader,
-    interventions: Interventions,
-  ) {
+  constructor(plan: MeshPlan, view: ThreadView, status: StatusReader, interventions: AdminActions) {
     this.#plan = plan;
     this.#view = view;
     this.#status = status;

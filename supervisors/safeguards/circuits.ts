@@ -1,6 +1,9 @@
+import { isSilent } from "../../actors/messaging/silent-agents.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
 import type { Log } from "../../api/actor/ports.ts";
+import type { CircuitEvent, CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
+import type { CutCircuit } from "../../api/mesh/cut.ts";
 import {
   addressOf,
   clusterAddress,
@@ -19,10 +22,7 @@ import {
 import { FailingAgents } from "../../coordination/failing-agents.ts";
 import type { RouteTable } from "../../coordination/routes.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
-import type { CircuitEvent, CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
-import type { CutCircuit } from "../../api/mesh/cut.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { isSilent } from "../../actors/messaging/silent-agents.ts";
 
 /** Time that a probed agent has to answer, ms. */
 const PROBE_MS = 5_000;

@@ -1,4 +1,7 @@
 import type { Log } from "../../api/actor/ports.ts";
+import type { FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import { FailureGrowth } from "../../coordination/failure-growth.ts";
 import { isBeating } from "../../coordination/heartbeat.ts";
@@ -9,19 +12,12 @@ import { isPerson } from "../../coordination/timing-class.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
-import {
-  FAILURE_CLASSES,
-  type FailureClass,
-  failureClass,
-} from "../failure-classes.ts";
-import { ProgressMap } from "../../operations/sector/sector-progress.ts";
-import { Silences } from "../failure-detector.ts";
-import type { FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
-import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { ShardIncident } from "../supervision-tree.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
+import { ProgressMap } from "../../operations/sector/sector-progress.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { FAILURE_CLASSES, type FailureClass, failureClass } from "../failure-classes.ts";
+import { FailureDetector } from "../failure-detector.ts";
+import type { ShardIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
 
 /** A second failure of an agent within this time counts as consecutive, ms. */
@@ -47,12 +43,12 @@ export interface FailureWatchPorts {
  * Classifies failures, feeds them to the circuit breakers, and carries out main's response to each class: it routes
  * around impedance spikes, quarantines Byzantine agents and isolates a sector from which failures spread.
  */
-export class FailureWatch implements FailureReport {
+export class FailureClassifier implements FailureReport {
   readonly #ports: FailureWatchPorts;
   readonly #counts = new Map<FailureClass, { count: number; escalated: number; lastMs: number }>();
   /** By agent: the time of its last failure, and the number of consecutive failures. */
   readonly #crashes = new Map<number, { readonly atMs: number; readonly onEnd: number }>();
-  readonly #silences = new Silences();
+  readonly #silences = new FailureDetector();
   readonly #growth = new FailureGrowth();
   readonly #spikes: SpikeWatch;
   /** The sectors of recent failures, oldest first. */
@@ -90,7 +86,7 @@ export class FailureWatch implements FailureReport {
     const isAgent = subject < topology.agents || subject >= topology.spawnBase;
     const escalated =
       incident.escalated ??
-      (!isAgent || this.#failuresOnEnd(subject, atMs) >= failureClass(failure).escalateAt);
+      (!isAgent || this.#consecutiveFailures(subject, atMs) >= failureClass(failure).escalateAt);
     this.#count(failure, escalated, atMs);
     if (isAgent) this.#failed(subject, `${failure}: ${error}`, atMs, handled);
     return { ...whole, class: failure, ...(escalated && { escalated }) };
@@ -220,7 +216,7 @@ export class FailureWatch implements FailureReport {
   }
 
   /** Records a failure and returns the agent's number of consecutive failures, including this one. */
-  #failuresOnEnd(agent: number, atMs: number): number {
+  #consecutiveFailures(agent: number, atMs: number): number {
     const before = this.#crashes.get(agent);
     const onEnd = before !== undefined && atMs - before.atMs < REPLACED_MS ? before.onEnd + 1 : 1;
     this.#crashes.delete(agent);

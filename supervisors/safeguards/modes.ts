@@ -1,5 +1,7 @@
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../../api/mesh/mode-api.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import {
   MODES,
@@ -10,10 +12,8 @@ import {
 } from "../../coordination/operating-mode.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/summary.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
-import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../../api/mesh/mode-api.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { countFinished, countIsolated, isMember } from "../../inspection/agent-counts.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 
 /** Maximum operations waiting for a better mode; further ones are refused. */
 const MAX_QUEUED = 256;

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import type { Operator } from "../../trust/crypto/operator-watch.ts";
+import { OperatorBaselineFile } from "./operator-baseline-file.ts";
 import { OperatorGuard } from "./operator-guard.ts";
-import { ThreatBook } from "./threat-log.ts";
-import { UsualActsFile } from "./operator-baseline-file.ts";
+import { ThreatLog } from "./threat-log.ts";
 
 const dataDir = mkdtempSync(join(tmpdir(), "mesh-usual-"));
 afterAll(() => rmSync(dataDir, { recursive: true }));
@@ -18,13 +18,13 @@ function begin(at: { nowMs: number }): OperatorGuard {
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
   const nowMs = (): number => at.nowMs;
   return new OperatorGuard({
-    book: new ThreatBook({ log, nowMs, onIncident: ignore, onThreat: ignore }),
+    book: new ThreatLog({ log, nowMs, onIncident: ignore, onThreat: ignore }),
     later: () => ignore,
     nowMs,
     freeze: async () => {},
     standsStill: () => false,
     isRunning: () => true,
-    usual: new UsualActsFile(dataDir),
+    usual: new OperatorBaselineFile(dataDir),
   });
 }
 

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { KeptBaseline } from "../../trust/crypto/act-baseline.ts";
 import { replaceFile } from "../../platform/atomic-write.ts";
+import type { KeptBaseline } from "../../trust/crypto/act-baseline.ts";
 
 /** Minimum interval between writes, ms. */
 const WRITE_MS = 60_000;
@@ -10,7 +10,7 @@ const WRITE_MS = 60_000;
 export type UsualActs = readonly (readonly [name: string, usual: KeptBaseline])[];
 
 /** Stores the operators' baselines in the data directory, so that restarting the mesh does not reset them. */
-export class UsualActsFile {
+export class OperatorBaselineFile {
   readonly #path: string;
   #written = "";
   #writtenMs = Number.NEGATIVE_INFINITY;

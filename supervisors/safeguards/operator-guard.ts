@@ -1,4 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
+import type { CutGuards } from "../../api/mesh/cut.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import {
   type Enrolment,
   type Operator,
@@ -7,10 +9,8 @@ import {
   type OperatorSign,
   OperatorWatch,
 } from "../../trust/crypto/operator-watch.ts";
-import type { CutGuards } from "../../api/mesh/cut.ts";
-import type { Later } from "../../platform/scheduler.ts";
-import type { ThreatBook } from "./threat-log.ts";
-import type { UsualActsFile } from "./operator-baseline-file.ts";
+import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
+import type { ThreatLog } from "./threat-log.ts";
 
 /** Maximum suspended operators. Beyond it the earliest suspension is dropped, and the mesh stays frozen. */
 const MOST_SUSPENDED = 256;
@@ -19,8 +19,8 @@ const AGAIN_MS = 5;
 
 /** The parts of the mesh that the guard uses. */
 export interface OperatorGuardPorts {
-  readonly book: ThreatBook;
-  readonly later: Later;
+  readonly book: ThreatLog;
+  readonly later: Scheduler;
   readonly nowMs: () => number;
   /** Freezes the whole mesh and saves its state; rejects when that is not possible yet. */
   readonly freeze: () => Promise<unknown>;
@@ -28,7 +28,7 @@ export interface OperatorGuardPorts {
   /** Whether there is anything left to freeze. */
   readonly isRunning: () => boolean;
   /** Stores the operators' baseline behavior; without it, the baseline lasts only as long as the process. */
-  readonly usual?: UsualActsFile | undefined;
+  readonly usual?: OperatorBaselineFile | undefined;
 }
 
 /**

@@ -1,18 +1,18 @@
 import type { Log } from "../../api/actor/ports.ts";
-import type { BreakerSettings } from "../../coordination/breaker-tree.ts";
-import type { RouteTable } from "../../coordination/routes.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { OperatorOptions } from "../../api/mesh/mode-api.ts";
+import type { BreakerSettings } from "../../coordination/breaker-tree.ts";
+import type { RouteTable } from "../../coordination/routes.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
-import type { Later } from "../../platform/scheduler.ts";
 import { MeshCircuits } from "./circuits.ts";
-import { FailureWatch } from "./failure-classifier.ts";
+import { FailureClassifier } from "./failure-classifier.ts";
 import { MeshModes } from "./modes.ts";
-import { ThreatDesk, type Traffic } from "./threat-responder.ts";
-import type { UsualActsFile } from "./operator-baseline-file.ts";
+import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
+import { ThreatResponder, type Traffic } from "./threat-responder.ts";
 
 /** The parts of the mesh that the safeguards use. */
 export interface SafeguardPorts {
@@ -23,13 +23,13 @@ export interface SafeguardPorts {
   readonly onIncident: (incident: Incident) => void;
   readonly breakers: Partial<BreakerSettings>;
   readonly operators: OperatorOptions;
-  readonly later: Later;
+  readonly later: Scheduler;
   /** Freezes the whole mesh in response to a threat. */
   readonly freeze: () => Promise<unknown>;
   readonly standsStill: () => boolean;
   readonly isRunning: () => boolean;
   /** Stores the operators' baseline behavior. */
-  readonly usual?: UsualActsFile | undefined;
+  readonly usual?: OperatorBaselineFile | undefined;
   /** Terminates a worker; a successor takes over. */
   readonly replace: (thread: number, reason: string) => void;
 }
@@ -40,8 +40,8 @@ const NO_TRAFFIC: Traffic = Object.freeze({ sent: 0, shed: 0, dropped: 0 });
 export class Safeguards {
   readonly circuits: MeshCircuits;
   readonly modes: MeshModes;
-  readonly failures: FailureWatch;
-  readonly threats: ThreatDesk;
+  readonly failures: FailureClassifier;
+  readonly threats: ThreatResponder;
 
   constructor({ listeners, breakers, operators, ...ports }: SafeguardPorts) {
     this.circuits = new MeshCircuits({
@@ -54,8 +54,8 @@ export class Safeguards {
       operators,
       onEvent: (event) => listeners.emit("mode", event),
     });
-    this.failures = new FailureWatch({ ...ports, circuits: this.circuits });
-    this.threats = new ThreatDesk({
+    this.failures = new FailureClassifier({ ...ports, circuits: this.circuits });
+    this.threats = new ThreatResponder({
       ...ports,
       circuits: this.circuits,
       onThreat: (threat) => listeners.emit("threat", threat),

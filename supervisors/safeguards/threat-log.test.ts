@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import type { Threat } from "../../api/mesh/threat-api.ts";
-import { ThreatBook } from "./threat-log.ts";
+import { ThreatLog } from "./threat-log.ts";
 
 test("what the mesh is held for stays in the book, however many rogue agents are found", () => {
   const ignore = (): void => {};
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
-  const book = new ThreatBook({
+  const book = new ThreatLog({
     log,
     nowMs: () => 0,
     onIncident: ignore,

@@ -8,7 +8,7 @@ const KEPT = 256;
 const LINES = 16;
 
 /** The threat log's clock and outputs. */
-export interface ThreatBookPorts {
+export interface ThreatLogPorts {
   readonly log: Log;
   readonly nowMs: () => number;
   readonly onIncident: (incident: Incident) => void;
@@ -35,13 +35,13 @@ const NONE: Readonly<Record<ThreatKind, number>> = Object.freeze({
 });
 
 /** The threat log of a mesh, with one entry per ongoing threat. Every change of state is logged and emitted. */
-export class ThreatBook {
-  readonly #ports: ThreatBookPorts;
+export class ThreatLog {
+  readonly #ports: ThreatLogPorts;
   readonly #threats = new Map<string, Threat>();
   readonly #found: Record<ThreatKind, number> = { ...NONE };
   #serial = 0;
 
-  constructor(ports: ThreatBookPorts) {
+  constructor(ports: ThreatLogPorts) {
     this.#ports = ports;
   }
 

@@ -1,5 +1,9 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
+import type { CutGuards } from "../../api/mesh/cut.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { IsolatedPart } from "../../api/mesh/node-api.ts";
+import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
 import {
   addressOf,
   clusterAddress,
@@ -12,19 +16,15 @@ import { ImpedanceWatch } from "../../coordination/impedance-watch.ts";
 import { RateWatch } from "../../coordination/rate-watch.ts";
 import type { RouteTable } from "../../coordination/routes.ts";
 import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../../coordination/topology.ts";
-import type { Enrolment, OperatorAct, OperatorSign } from "../../trust/crypto/operator-watch.ts";
-import type { CutGuards } from "../../api/mesh/cut.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
-import type { IsolatedPart } from "../../api/mesh/node-api.ts";
-import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { ShardIncident } from "../supervision-tree.ts";
-import type { Later } from "../../platform/scheduler.ts";
 import type { Accused } from "../../trust/authority/forgery-detector.ts";
+import type { Enrolment, OperatorAct, OperatorSign } from "../../trust/crypto/operator-watch.ts";
+import type { ShardIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
+import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
 import { OperatorGuard } from "./operator-guard.ts";
-import { type Found, ThreatBook } from "./threat-log.ts";
-import type { UsualActsFile } from "./operator-baseline-file.ts";
+import { type Found, ThreatLog } from "./threat-log.ts";
 
 /** The threat kind for each level of the supervision tree. */
 const KIND_OF = {
@@ -38,19 +38,19 @@ const SHEDDING_LOOKS = 3;
 const MOST_REASON = 500;
 
 /** The parts of the mesh that threat response uses. */
-export interface ThreatDeskPorts {
+export interface ThreatResponderPorts {
   readonly dispatcher: Dispatcher;
   readonly circuits: MeshCircuits;
   readonly routes: RouteTable;
   readonly log: Log;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly onIncident: (incident: Incident) => void;
   readonly onThreat: (threat: Threat) => void;
   /** Freezes the whole mesh and saves its state. */
   readonly freeze: () => Promise<unknown>;
   readonly standsStill: () => boolean;
   readonly isRunning: () => boolean;
-  readonly usual?: UsualActsFile | undefined;
+  readonly usual?: OperatorBaselineFile | undefined;
   /** Terminates a worker; a successor takes over. */
   readonly replace: (thread: number, reason: string) => void;
 }
@@ -65,9 +65,9 @@ export interface Traffic {
 }
 
 /** Detects, responds to and reports the six kinds of threat (`ThreatKind`), on main. */
-export class ThreatDesk implements Threats {
-  readonly #ports: ThreatDeskPorts;
-  readonly #book: ThreatBook;
+export class ThreatResponder implements Threats {
+  readonly #ports: ThreatResponderPorts;
+  readonly #book: ThreatLog;
   readonly #operators: OperatorGuard;
   readonly #anomalies: AnomalyTree;
   readonly #impedance: ImpedanceWatch;
@@ -80,12 +80,12 @@ export class ThreatDesk implements Threats {
   /** Cumulative messages dropped, or shed for longer than a burst lasts. */
   #refused = 0;
 
-  constructor(ports: ThreatDeskPorts) {
+  constructor(ports: ThreatResponderPorts) {
     this.#ports = ports;
     const { topology } = ports.dispatcher.view;
     const nowMs = (): number => this.#nowMs();
     const { log, onIncident, onThreat } = ports;
-    const book = new ThreatBook({ log, nowMs, onIncident, onThreat });
+    const book = new ThreatLog({ log, nowMs, onIncident, onThreat });
     this.#book = book;
     const { later, freeze, standsStill, isRunning, usual } = ports;
     this.#operators = new OperatorGuard({

@@ -1,18 +1,18 @@
 import { beforeEach, expect, test } from "vitest";
-import { GradualEntry } from "./canary-ramp.ts";
+import { CanaryRamp } from "./canary-ramp.ts";
 import type { Population } from "./population.ts";
 
 const AGENTS = Array.from({ length: 100 }, (_, agent) => agent);
 let conflicted: Set<number>;
 let outside: Set<number>;
-let entry: GradualEntry;
+let entry: CanaryRamp;
 beforeEach(() => {
   conflicted = new Set();
   outside = new Set(AGENTS);
   const keepOutside = (agents: readonly number[], on: boolean): void => {
     for (const agent of agents) on ? outside.add(agent) : outside.delete(agent);
   };
-  entry = new GradualEntry({
+  entry = new CanaryRamp({
     population: { keepOutside } as Population,
     agentsPerCluster: 10,
     periodMs: 5,

@@ -17,7 +17,7 @@ export interface EntryPorts {
 }
 
 /** A canary ramp into the routing pool: admits a few agents first, and halts if they report conflicts. */
-export class GradualEntry {
+export class CanaryRamp {
   readonly #ports: EntryPorts;
   readonly #waiting: number[] = [];
   /** The agents considered so far, and those of them that are admitted. */

@@ -1,6 +1,6 @@
+import type { ScaleProgress } from "../../api/mesh/scale-api.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
-import type { ScaleProgress } from "../../api/mesh/scale-api.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Population } from "./population.ts";
 

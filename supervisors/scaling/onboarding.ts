@@ -1,11 +1,11 @@
-import { isBeating } from "../../coordination/heartbeat.ts";
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ScaleProgress } from "../../api/mesh/scale-api.ts";
+import { isBeating } from "../../coordination/heartbeat.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { ShardRequests } from "../../actors/messaging/control-sender.ts";
+import { CanaryRamp } from "./canary-ramp.ts";
 import { ClassPeers } from "./class-peers.ts";
-import { GradualEntry } from "./canary-ramp.ts";
 import type { Population } from "./population.ts";
-import { Steadiness } from "./stability-check.ts";
+import { StabilityCheck } from "./stability-check.ts";
 
 /** Stop waiting after this many times the required heartbeats pass with no further agent becoming stable. */
 const PATIENCE = 10;
@@ -17,7 +17,7 @@ const AT_ONCE = 256;
 export interface AdmissionPorts {
   readonly dispatcher: Dispatcher;
   readonly population: Population;
-  readonly requests: ShardRequests;
+  readonly requests: ControlSender;
   /** By new agent: the conflicts that it has reported since it started. */
   readonly conflictsOf: ReadonlyMap<number, number>;
   readonly tell: (progress: ScaleProgress) => void;
@@ -36,7 +36,7 @@ export interface Admitted {
  * Admits new agents to the routing pool as each becomes stable, starting with a few and watching for conflicts. An
  * agent that is not stable yet does not delay the others.
  */
-export class Admission {
+export class Onboarding {
   readonly #ports: AdmissionPorts;
   readonly #action: "add" | "admit";
   readonly #heldBack = new Map<number, string>();
@@ -55,8 +55,8 @@ export class Admission {
     const { heartbeatMs } = dispatcher.plan;
     const { registry, topology } = dispatcher.view;
     const lookMs = Math.min(1_000, Math.max(5, heartbeatMs / 4));
-    const steadiness = new Steadiness(registry, this.#peers(), agents, beats);
-    const entry = new GradualEntry({
+    const steadiness = new StabilityCheck(registry, this.#peers(), agents, beats);
+    const entry = new CanaryRamp({
       population,
       agentsPerCluster: topology.agentsPerCluster,
       periodMs: heartbeatMs,

@@ -3,9 +3,9 @@ import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
 import { runsOf } from "../../coordination/growth-plan.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { isSeatedAtStart, topologySize } from "../../coordination/topology.ts";
-import type { PopulationFile } from "./population-file.ts";
-import type { Later } from "../../platform/scheduler.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadView } from "../../thread/memory.ts";
+import type { PopulationFile } from "./population-file.ts";
 
 /** The dependencies of `Population`. */
 export interface PopulationPorts {
@@ -17,7 +17,7 @@ export interface PopulationPorts {
   readonly isOfCut: boolean;
   /** Called when the population has changed. */
   readonly changed: () => void;
-  readonly later: Later;
+  readonly later: Scheduler;
   readonly isRunning: () => boolean;
 }
 

@@ -1,13 +1,5 @@
+import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import { clusterAddress } from "../../coordination/address.ts";
-import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
-import {
-  type ClusterPlaces,
-  type PlacesView,
-  planGrowth,
-  planShrink,
-  runsOf,
-} from "../../coordination/growth-plan.ts";
 import type {
   GrowOptions,
   GrowResult,
@@ -18,12 +10,20 @@ import type {
   ShrinkOptions,
   ShrinkResult,
 } from "../../api/mesh/scale-api.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { REQUEST_MS, type ShardRequests } from "../../actors/messaging/control-sender.ts";
-import type { Later } from "../../platform/scheduler.ts";
+import { clusterAddress } from "../../coordination/address.ts";
+import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import {
+  type ClusterPlaces,
+  type PlacesView,
+  planGrowth,
+  planShrink,
+  runsOf,
+} from "../../coordination/growth-plan.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
-import { Admission } from "./onboarding.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { Draining } from "./draining.ts";
+import { Onboarding } from "./onboarding.ts";
 import type { Population } from "./population.ts";
 
 /** Limits on the lists in a result or status, and the number of example agents. */
@@ -42,8 +42,8 @@ const START_MS = 60_000;
 export interface ScalingPorts {
   readonly dispatcher: Dispatcher;
   readonly population: Population;
-  readonly requests: ShardRequests;
-  readonly later: Later;
+  readonly requests: ControlSender;
+  readonly later: Scheduler;
   /** Throws while the mesh is frozen. */
   readonly mustGo: (what: string) => void;
   readonly isFrozen: () => boolean;
@@ -223,7 +223,7 @@ export class Scaling implements Scale {
   ): Promise<GrowResult> {
     const { population } = this.#ports;
     this.#watched = new Set(agents);
-    const admission = new Admission(
+    const admission = new Onboarding(
       { ...this.#ports, conflictsOf: this.#conflictsOf, tell, wait: (ms) => this.#wait(ms) },
       action,
     );

@@ -7,7 +7,7 @@ import {
   registryBytes,
 } from "../../coordination/registry.ts";
 import { ClassPeers } from "./class-peers.ts";
-import { Steadiness } from "./stability-check.ts";
+import { StabilityCheck } from "./stability-check.ts";
 
 let registry: Registry;
 let nowMs: number;
@@ -29,7 +29,7 @@ function steadyAfter(
   scores: readonly (readonly [score: number, flags?: number])[],
   peers: readonly number[] = [],
 ): number {
-  const steadiness = new Steadiness(registry, new ClassPeers(registry, peers), [0], 3);
+  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, peers), [0], 3);
   for (const [i, [score, flags]] of scores.entries()) {
     beat(score, flags);
     steadiness.look();
@@ -50,7 +50,7 @@ test("a score that moves, an agent that is slow, one that is away begin again", 
   expect(steadyAfter([[100], [100], [100, FLAG_DEGRADED], [100], [100], [100]])).toBe(6);
   expect(steadyAfter([[100], [200], [400], [800]])).toBe(-1);
 
-  const steadiness = new Steadiness(registry, new ClassPeers(registry, []), [0], 2);
+  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0], 2);
   beat(10);
   steadiness.look();
   registry.state[0] = STARTING;
@@ -76,7 +76,7 @@ test("one that never stands still is taken as it is, unless it is clearly worse 
 });
 
 test("who is clearly worse than its class is decided on, with the reason", () => {
-  const steadiness = new Steadiness(registry, new ClassPeers(registry, []), [0], 1);
+  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0], 1);
   for (let i = 0; i < 3; i++) {
     beat(900, FLAG_DEGRADED);
     steadiness.look();
@@ -86,7 +86,7 @@ test("who is clearly worse than its class is decided on, with the reason", () =>
 
 test("a heartbeat from before does not count, and who is over is not waited for", () => {
   beat(10);
-  const steadiness = new Steadiness(registry, new ClassPeers(registry, []), [0, 1], 1);
+  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0, 1], 1);
   registry.state[1] = QUARANTINED;
   steadiness.look();
   expect([...steadiness.over.keys()]).toEqual([1]);

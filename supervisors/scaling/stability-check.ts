@@ -23,7 +23,7 @@ interface Seen {
  * and is normal for its class. If the score keeps moving, it needs three times as many, and must be normal at the last.
  * An agent that goes down in between starts over.
  */
-export class Steadiness {
+export class StabilityCheck {
   readonly #registry: Registry;
   readonly #peers: ClassPeers;
   readonly #beats: number;

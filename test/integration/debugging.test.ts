@@ -4,7 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { serveMesh } from "../../console/serve-mesh.ts";
-import { agentModule, call, createMesh, SMALL, settled, startMesh, until } from "../support/mesh.ts";
+import {
+  agentModule,
+  call,
+  createMesh,
+  SMALL,
+  settled,
+  startMesh,
+  until,
+} from "../support/mesh.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";
 const NEAR = "sector-1/cluster-1/agent-2";

@@ -1,9 +1,9 @@
 // A flood from outside: what is refused, in which order, and that control and memory do not notice.
 import { expect, test } from "vitest";
-import { ready } from "../../api/actor/result.ts";
-import { URGENT_A_SECOND } from "../../coordination/urgent-share.ts";
-import { Count } from "../../mailbox/layout.ts";
 import { openAsk } from "../../actors/cell.ts";
+import { ready } from "../../api/actor/result.ts";
+import { URGENT_PER_SECOND } from "../../coordination/urgent-share.ts";
+import { Count } from "../../mailbox/layout.ts";
 import { Guarded } from "../support/guarded.ts";
 import { twoThreads } from "../support/two-threads.ts";
 
@@ -126,8 +126,8 @@ test.each([1, 3] as const)(
     }
     expect(answered).toBe(10);
     const seconds = Math.ceil((clock.nowMs - beganMs) / 1000);
-    expect(handled[3]).toBeLessThanOrEqual(URGENT_A_SECOND * seconds);
-    expect(handled[Math.min(priority, 2)]).toBeGreaterThan(URGENT_A_SECOND);
+    expect(handled[3]).toBeLessThanOrEqual(URGENT_PER_SECOND * seconds);
+    expect(handled[Math.min(priority, 2)]).toBeGreaterThan(URGENT_PER_SECOND);
   },
   60_000,
 );

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Mesh } from "../../index.ts";
 import { IsolatedProcess } from "../../adapters/isolated/isolated-process.ts";
+import type { Mesh } from "../../index.ts";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
 
 const PUPPET = "sector-2/cluster-1/agent-1";
@@ -124,7 +124,9 @@ describe("an agent in a process of its own", () => {
   );
 
   test("ends with its mesh: no process is left", async () => {
-    const name = fileURLToPath(new URL("../../dist/adapters/isolated/isolated-host.js", import.meta.url));
+    const name = fileURLToPath(
+      new URL("../../dist/adapters/isolated/isolated-host.js", import.meta.url),
+    );
     const own = async (): Promise<number> => {
       const children = await readFile(`/proc/${process.pid}/task/${process.pid}/children`, "utf8");
       const lines = await Promise.all(

@@ -4,9 +4,9 @@ import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
+import type { ApprovalRequest } from "../../api/mesh/mode-api.ts";
 import { OFFLINE } from "../../coordination/agent-state.ts";
 import type { CascadeStrategy, Envelope, Mesh } from "../../index.ts";
-import type { ApprovalRequest } from "../../api/mesh/mode-api.ts";
 import { Guarded } from "../support/guarded.ts";
 import { call, startMesh } from "../support/mesh.ts";
 

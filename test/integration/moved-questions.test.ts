@@ -1,24 +1,24 @@
 // Questions to people while the agents that ask them move from node to node, and nodes come and go.
 import { assert, beforeEach, describe, test } from "vitest";
-import { MeshError } from "../../api/actor/errors.ts";
 import { attend } from "../../adapters/human/human-agent.ts";
-import type { AgentDesk } from "../../api/mesh/agent-api.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import { promised } from "../../api/mesh/conflict-log.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { ConflictRecorder } from "../../conflicts/conflict-recorder.ts";
 import { QuestionInbox } from "../../conflicts/human-inbox.ts";
 import { MemoryLog } from "../../conflicts/store/memory-log.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { systemLater } from "../../platform/scheduler.ts";
-import { createLog } from "../../platform/log.ts";
+import { DistributedInbox } from "../../nodes/services/inbox.ts";
 import type { OtherNodes } from "../../nodes/transport/node-rpc.ts";
-import { WholeInbox } from "../../nodes/services/inbox.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { createLog } from "../../platform/log.ts";
+import { systemLater } from "../../platform/scheduler.ts";
 import { until } from "../support/mesh.ts";
 
 interface Node {
-  readonly inbox: WholeInbox;
-  readonly desk: AgentDesk;
+  readonly inbox: DistributedInbox;
+  readonly desk: AdapterService;
 }
 
 /** Nodes that live, by name. */
@@ -43,7 +43,7 @@ function start(name: string): Node {
     },
   };
   const soon = (ms: number, act: () => void): (() => void) => systemLater(ms / 100, act);
-  const inbox = new WholeInbox(own, nodes as unknown as OtherNodes, soon);
+  const inbox = new DistributedInbox(own, nodes as unknown as OtherNodes, soon);
   const host = {
     module: 0,
     shared: new SharedArrayBuffer(0),

@@ -2,7 +2,16 @@
 import { describe, expect, test } from "vitest";
 import type { GatherResult, Operation } from "../../index.ts";
 import { call, pause, settled, startMesh } from "../support/mesh.ts";
-import { AGENTS, nowMs, onlyFast, type Seen, SLOW, seenBy, start, warm } from "../support/punctual.ts";
+import {
+  AGENTS,
+  nowMs,
+  onlyFast,
+  type Seen,
+  SLOW,
+  seenBy,
+  start,
+  warm,
+} from "../support/punctual.ts";
 
 describe("at a time", () => {
   test("agents are READY before T, hold, and act once and not before it", async () => {

@@ -8,8 +8,8 @@ import { connect } from "node:tls";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { COMMANDS } from "../../console/commands.ts";
 import { readTls } from "../../console/http/tls-files.ts";
-import { openHttpFace } from "../../console/http-front-end.ts";
-import { Gate } from "../../console/operator/authorizer.ts";
+import { openHttpFrontEnd } from "../../console/http-front-end.ts";
+import { Authorizer } from "../../console/operator/authorizer.ts";
 import { SoftwareAuthenticator } from "../support/authenticator.ts";
 import { selfSigned } from "../support/certificate.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
@@ -142,13 +142,13 @@ test("where a login is required the token opens nothing, unless it is said what"
 });
 
 test("behind a proxy that speaks TLS the cookie is for TLS alone, and pages of its name are ours", async () => {
-  const gate = new Gate({ requireLogin: true });
+  const gate = new Authorizer({ requireLogin: true });
   const address = { host: "0.0.0.0", port: 0 };
   const plan = { address, tokenFile: undefined, isNamed: true, name: "mesh.example.com" };
   const fake = new FakeMesh();
   await fake.threats.lift("threat-1", { by: "ada" });
   const mesh = Promise.resolve(fake.mesh);
-  const { server, sentence } = await openHttpFace(plan, COMMANDS, mesh, gate);
+  const { server, sentence } = await openHttpFrontEnd(plan, COMMANDS, mesh, gate);
   try {
     const url = new URL(/dashboard (\S+)/.exec(sentence)?.[1] ?? assert.fail(sentence));
     assert.equal(url.origin, "https://mesh.example.com");
@@ -199,7 +199,7 @@ test("a key that others can read is refused, and a renewed pair is taken when it
 
 test("a mesh whose list of operators was broken starts for nobody", () => {
   const dataDir = join(cwd, "data");
-  const gate = new Gate({ dataDir });
+  const gate = new Authorizer({ dataDir });
   gate.logins.operators.enrol("alice", "admin", {
     id: "a",
     publicKey: "b",
@@ -209,7 +209,7 @@ test("a mesh whose list of operators was broken starts for nobody", () => {
     isSynced: false,
     enrolledMs: 0,
   });
-  assert.isTrue(new Gate({ dataDir }).logins.isEnrolled);
+  assert.isTrue(new Authorizer({ dataDir }).logins.isEnrolled);
   writeFileSync(join(dataDir, "operators", "operators.json"), '{"operators": [{"name": 1}]}');
-  assert.throws(() => new Gate({ dataDir }), /expected operators, got something else/);
+  assert.throws(() => new Authorizer({ dataDir }), /expected operators, got something else/);
 });

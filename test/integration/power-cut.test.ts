@@ -2,8 +2,8 @@
 // durable-kills, conflict-kills and freeze-kill.
 import { describe, expect, test } from "vitest";
 import { conflictLog, durableSubjects, hastyLog } from "../proofs/durable-subjects.ts";
-import { printedSeed, randomOf } from "../support/mesh.ts";
 import { cutAgain, cutPower, whyNoDisks } from "../proofs/power-cut.ts";
+import { printedSeed, randomOf } from "../support/mesh.ts";
 
 const CUTS = 2;
 

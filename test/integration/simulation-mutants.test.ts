@@ -4,10 +4,10 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_PARKED } from "../../mailbox/layout.ts";
 import { REPORT_MAPS } from "../../mailbox/operation-frame.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { Headquarters } from "../../runtime/main-services.ts";
+import type { MainServices } from "../../runtime/main-services.ts";
 import type { FaultProfile } from "../../simulator/faults.ts";
-import type { Sabotage, SimulationOptions } from "../../simulator/simulation.ts";
 import type { Invariant } from "../../simulator/oracle.ts";
+import type { Sabotage, SimulationOptions } from "../../simulator/simulation.ts";
 import { failingCluster, profile, simulateSmall } from "../support/simulated.ts";
 
 /** Seeds that are tried until one finds the bug. */
@@ -29,8 +29,8 @@ function every(count: number): () => boolean {
 }
 
 /** Lets a part of main's house look at another clock than all others do. */
-function atAnotherTime(headquarters: Headquarters, timeOf: (nowMs: number) => number): void {
-  const { guards, dispatcher } = headquarters;
+function atAnotherTime(mainServices: MainServices, timeOf: (nowMs: number) => number): void {
+  const { guards, dispatcher } = mainServices;
   const { ports } = dispatcher;
   const wrong = { ...ports, clock: { nowMs: () => timeOf(ports.clock.nowMs()) } };
   for (const part of [guards.circuits, guards.modes]) {
@@ -79,7 +79,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "an ask whose deadline is forgotten, with its answer",
     found: ["settles"],
     sabotage: {
-      headquarters: ({ dispatcher: { asks } }) => {
+      mainServices: ({ dispatcher: { asks } }) => {
         asks.onTimer = () => {};
         asks.resolve = () => true;
       },
@@ -201,7 +201,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a report that counts an agent that has not answered",
     found: ["accounted", "sound"],
     sabotage: {
-      headquarters: ({ gathers }) => {
+      mainServices: ({ gathers }) => {
         const onReport = gathers.onReport.bind(gathers);
         gathers.onReport = (ring, word) => {
           ring.words[word + REPORT_MAPS] |= 1 << 3;
@@ -264,7 +264,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a breaker whose clock is half a minute ahead",
     found: ["circuits"],
     sabotage: {
-      headquarters: (headquarters) => atAnotherTime(headquarters, (nowMs) => nowMs + 30_000),
+      mainServices: (mainServices) => atAnotherTime(mainServices, (nowMs) => nowMs + 30_000),
     },
     faults: profile("none"),
     options: { forMs: 20_000, script: failingCluster(1000, 4000, 7000) },
@@ -273,7 +273,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a breaker that takes an answered probe for recovery",
     found: ["circuits"],
     sabotage: {
-      headquarters: ({ listeners, guards: { circuits } }) => {
+      mainServices: ({ listeners, guards: { circuits } }) => {
         listeners.on("circuit", ({ action, targetId }) => {
           if (action === "HALF_OPEN") circuits.reset(targetId);
         });
@@ -286,7 +286,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a mode that is taken without being due for long",
     found: ["modes"],
     sabotage: {
-      headquarters: (headquarters) => atAnotherTime(headquarters, (nowMs) => 5 * nowMs),
+      mainServices: (mainServices) => atAnotherTime(mainServices, (nowMs) => 5 * nowMs),
     },
     faults: ABSENT,
   },
@@ -294,7 +294,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a mode that counts every second agent",
     found: ["modes"],
     sabotage: {
-      headquarters: ({ guards: { modes } }) => {
+      mainServices: ({ guards: { modes } }) => {
         const tick = modes.tick.bind(modes);
         modes.tick = (active, total) => tick(active / 2, total);
       },
@@ -304,7 +304,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a mode that nobody hears of",
     found: ["modes"],
     sabotage: {
-      headquarters: ({ listeners, dispatcher: { view } }) => {
+      mainServices: ({ listeners, dispatcher: { view } }) => {
         listeners.on("mode", () => {
           view.routes.words.fill(0);
         });

@@ -1,17 +1,17 @@
 // The six threats of spec 9.2 in the simulator, in virtual time: found and answered within the bounds of the design.
 import { expect, test } from "vitest";
+import { loadTraceMix } from "../../adapters/trace/traces.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
 import type { Mesh, Threat } from "../../index.ts";
-import { loadTraceMix } from "../../adapters/trace/traces.ts";
 import { QUESTION } from "../../simulator/remote-agent.ts";
 import { shapeOf } from "../../simulator/shape.ts";
 import { type MeshInUse, simulate } from "../../simulator/simulation.ts";
+import { PLAYBOOKS } from "../proofs/operator-trials.ts";
+import { attackTiming } from "../proofs/timing-trials.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
 import { ADA, stepAct } from "../support/operator-playbooks.ts";
-import { PLAYBOOKS } from "../proofs/operator-trials.ts";
 import { profile } from "../support/simulated.ts";
-import { attackTiming } from "../proofs/timing-trials.ts";
 
 const seed = printedSeed();
 const traces = await loadTraceMix();
@@ -48,16 +48,16 @@ function only(threats: readonly Threat[], kind: Threat["kind"]): readonly Threat
 
 test("a compromised operator: twelve playbooks at their own pace, each frozen within a second", async () => {
   await quiet(12, async (mesh) => {
-    const { headquarters, pause } = mesh;
-    const { guards, freezer, dispatcher } = headquarters;
+    const { mainServices, pause } = mesh;
+    const { guards, freezer, dispatcher } = mainServices;
     const { threats, modes } = guards;
     const { topology } = dispatcher.view;
     const seen = {
       topology,
       mode: modes,
-      status: () => headquarters.status(),
-      sectors: () => headquarters.reader.sectors(),
-      clusters: (sector: string) => headquarters.reader.clusters(sector),
+      status: () => mainServices.status(),
+      sectors: () => mainServices.reader.sectors(),
+      clusters: (sector: string) => mainServices.reader.clusters(sector),
       circuits: guards.circuits,
       select: () => [],
     } as unknown as Mesh;
@@ -79,7 +79,7 @@ test("a compromised operator: twelve playbooks at their own pace, each frozen wi
         }
         if (threats.status().held) break;
       }
-      await until(mesh, () => headquarters.state === "frozen", 1000);
+      await until(mesh, () => mainServices.state === "frozen", 1000);
       const [threat] = threats.list();
       expect(threat).toMatchObject({ kind: "orchestrator_compromise", rule });
       await until(mesh, () => threats.show(threat.id)?.answeredMs !== undefined, 1000);
@@ -92,8 +92,8 @@ test("a compromised operator: twelve playbooks at their own pace, each frozen wi
 
 test("rogue agents: one is found within a second, three with their cluster within two", async () => {
   await quiet(600, async (mesh) => {
-    const { headquarters, inflict, pause } = mesh;
-    const { guards, entrance, dispatcher } = headquarters;
+    const { mainServices, inflict, pause } = mesh;
+    const { guards, entrance, dispatcher } = mainServices;
     const { topology } = dispatcher.view;
     // Three of a cluster of five.
     const all = Array.from({ length: topology.agents }, (_, agent) => agent);
@@ -127,8 +127,8 @@ test("rogue agents: one is found within a second, three with their cluster withi
 test("a sector with three compromised clusters is cut off within 5 s, and gets another coordinator", async () => {
   const places = { sectors: 4, clustersPerSector: 5, agentsPerCluster: 10, spawnCapacity: 0 };
   const cutOff = async (mesh: MeshInUse): Promise<void> => {
-    const { headquarters, inflict } = mesh;
-    const { guards, entrance, dispatcher, interventions } = headquarters;
+    const { mainServices, inflict } = mesh;
+    const { guards, entrance, dispatcher, interventions } = mainServices;
     const { roles } = interventions;
     const { topology } = dispatcher.view;
     const sector = 2;
@@ -153,8 +153,8 @@ test("a sector with three compromised clusters is cut off within 5 s, and gets a
 
 test("a flood is told within a second, and that it is over", async () => {
   await quiet(60, async (mesh) => {
-    const { headquarters, inflict, pause } = mesh;
-    const { threats } = headquarters.guards;
+    const { mainServices, inflict, pause } = mesh;
+    const { threats } = mainServices.guards;
     await pause(5000);
     inflict({ kind: "flood", agent: 7, messages: 6000 });
     await until(mesh, () => only(threats.list(), "denial_of_service").length === 1, 1100);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
-import { Gate } from "../../console/operator/authorizer.ts";
+import { Authorizer } from "../../console/operator/authorizer.ts";
 import { type Caller, operatorOf, ownerOf } from "../../console/operator/role.ts";
 import type { Mesh, Operator, Threat } from "../../index.ts";
 import { createMesh, printedSeed, randomOf, SMALL, startMesh, until } from "../support/mesh.ts";
@@ -18,7 +18,7 @@ const LIKE_THOSE = { ...PLACES, clustersPerSector: 4 };
 /** Spec: what a compromised operator does is over within a second. */
 const FROZEN_MS = 1000;
 
-const gate = new Gate();
+const gate = new Authorizer();
 const OWNER = operatorOf(ownerOf("repl"));
 
 /** As that operator's command comes from a face that has let them in. */

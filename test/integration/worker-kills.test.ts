@@ -1,7 +1,7 @@
 // Real deaths of workers under load: none lost, none torn, none out of order, no effect twice.
 import { expect, test } from "vitest";
-import { printedSeed } from "../support/mesh.ts";
 import { killWorkers } from "../proofs/worker-kills.ts";
+import { printedSeed } from "../support/mesh.ts";
 
 const KILLS = 100;
 

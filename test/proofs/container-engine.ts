@@ -4,9 +4,9 @@ import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_proces
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { makeImages } from "./container-images.ts";
 import { until } from "../support/mesh.ts";
 import { BIN } from "../support/program.ts";
+import { makeImages } from "./container-images.ts";
 
 const NEEDED = ["podman", "crun", "debootstrap", "docker-compose", "unshare"];
 

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { ContainerEngine } from "./container-engine.ts";
 import { until } from "../support/mesh.ts";
-import { count, type Proof, type Row } from "./proof.ts";
 import { blocksOf, consoleOf } from "../support/snippets.ts";
+import { ContainerEngine } from "./container-engine.ts";
+import { count, type Proof, type Row } from "./proof.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGE = "docs/deployment.md";

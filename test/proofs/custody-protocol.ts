@@ -3,13 +3,14 @@
 //
 //   lane, filled before ──▶ worker (thread 1) ──replies──▶ reader (thread 0)      monitor: reads the counts
 //
-// Run for real are `Custody`, `Ledger`, `Lanes`, `Checkpoints`, `Inbox.accept` and `acceptLocal`, `succeed`, and of
+// Run for real are `Custody`, `CycleCounters`, `Lanes`, `Checkpoints`, `Inbox.accept` and `acceptLocal`, `recoverThread`, and of
 // the dispatcher `drainLanes`, `onFrame`, `takeIntoCustody`, `finish`, `giveBack`, `busy` and `commit`. A turn is
 // the one below.
 // Steps are all accesses to the words by which lanes, doorbells and counts are shared, and of custody the writes of
 // all but message bodies: of these only the last word is one, for a slot is looked at when its stamp says so.
-import type { Operation, Protocol, Role } from "./explorer.ts";
+
 import { freezeOperator, THAWED } from "../support/freeze-operator.ts";
+import type { Operation, Protocol, Role } from "./explorer.ts";
 import { type Edit, type Module, steppedCode } from "./stepped-code.ts";
 import { READ_IS_STEP, Stepper, WRITE_IS_STEP } from "./stepper.ts";
 
@@ -191,7 +192,7 @@ function dispatcherOf(parts: Parts): Module {
       flags: column(),
     },
   };
-  dispatcher.ledger = new code.Ledger(dispatcher.view.controlDoubles);
+  dispatcher.ledger = new code.CycleCounters(dispatcher.view.controlDoubles);
   dispatcher.plan = { maxDeliveries: 3, maxPayloadBytes: 1024 };
   dispatcher.outbox = { dirty: false, retry: () => 0, hold() {}, letGo() {}, adopt() {} };
   // Nothing comes from other nodes.
@@ -209,7 +210,7 @@ function dispatcherOf(parts: Parts): Module {
   dispatcher.releases = dispatcher.wheel;
   dispatcher.runQueue = { length: 0 };
   dispatcher.operations = { hasNewsFromGates: false };
-  dispatcher.burials = {};
+  dispatcher.deadLetterRouter = {};
   dispatcher.ports = { log: { error: () => {}, warn: () => {} } };
   dispatcher.nowMs = 0;
   dispatcher.lamport = 0;
@@ -231,7 +232,7 @@ function dispatcherOf(parts: Parts): Module {
   dispatcher.inbox = new code.Inbox(dispatcher);
   // Its one agent has neither timers nor children.
   dispatcher.belongings = { adopt() {}, brings: () => false, keep() {}, letGo() {} };
-  dispatcher.standstill = new code.Standstill(dispatcher);
+  dispatcher.freezeBarrier = new code.FreezeBarrier(dispatcher);
   dispatcher.queue = [];
   dispatcher.suspended = [];
   dispatcher.inbox.deliver = (slot: number) => dispatcher.queue.push(slot);
@@ -279,9 +280,9 @@ function worker(parts: Parts): Role {
   const create = (): { state: object; run: Operation[] } => {
     const dispatcher = dispatcherOf(parts);
     const me = { dispatcher, turns: 0 };
-    const { view, cell, queue, suspended, agents, standstill } = dispatcher;
+    const { view, cell, queue, suspended, agents, freezeBarrier } = dispatcher;
     const succeed = (): number => {
-      const estate = code.succeed(dispatcher, { blameless: true, current: 0 });
+      const estate = code.recoverThread(dispatcher, { blameless: true, current: 0 });
       if (agents.checkpoints.has(AGENT)) cell.state = agents.checkpoints.restore(cell);
       estate.redeliver();
       return 4;
@@ -292,7 +293,7 @@ function worker(parts: Parts): Role {
         code.CONTROL_CYCLES,
         parts.stepper.read(view.control, code.CONTROL_CYCLES) + 1,
       );
-      if (standstill.obey()) return standstill.cycle() ? 1 : 3;
+      if (freezeBarrier.obey()) return freezeBarrier.cycle() ? 1 : 3;
       dispatcher.drainLanes();
       if (queue.length > 0) return 2;
       return dispatcher._touched ? 4 : 3;

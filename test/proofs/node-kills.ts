@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { NatsServer } from "../../bench/nats-server.ts";
-import type { FrameWay } from "../../index.ts";
+import type { FrameTransport } from "../../index.ts";
 import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
 import { pause } from "../support/mesh.ts";
 
@@ -30,7 +30,7 @@ interface Options {
   readonly leaseMs: number;
   /** 30,000 agents, not 40. */
   readonly isFullSize?: boolean;
-  readonly frames?: FrameWay;
+  readonly frames?: FrameTransport;
   readonly random: () => number;
   readonly tell?: (line: string) => void;
 }

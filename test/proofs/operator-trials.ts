@@ -3,7 +3,13 @@ import { type OperatorAlarm, OperatorWatch } from "../../trust/crypto/operator-w
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { randomOf } from "../support/mesh.ts";
 import { OperatorDays } from "../support/operator-days.ts";
-import { ADA, type Playbook, playbooksFor, type Step, stepAct } from "../support/operator-playbooks.ts";
+import {
+  ADA,
+  type Playbook,
+  playbooksFor,
+  type Step,
+  stepAct,
+} from "../support/operator-playbooks.ts";
 
 const WHOLE = { sectors: 100, clustersPerSector: 10, agentsPerCluster: 30 };
 /** Before an attack its victim has worked for a month. */

@@ -112,7 +112,7 @@ function viewOf({ code, control, lanes, sizes }: Parts, thread: number, epoch: n
 function dispatcherOf({ code }: Parts, view: Module): Module {
   const dispatcher = Object.create(code.Dispatcher.prototype);
   dispatcher.view = view;
-  dispatcher.ledger = new code.Ledger(view.controlDoubles);
+  dispatcher.ledger = new code.CycleCounters(view.controlDoubles);
   dispatcher.ports = {};
   dispatcher.lamport = 0;
   dispatcher.outbox = { dirty: false };

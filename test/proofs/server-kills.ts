@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { NatsServer } from "../../bench/nats-server.ts";
-import type { FrameWay, Incident, MeshStatus } from "../../index.ts";
+import type { FrameTransport, Incident, MeshStatus } from "../../index.ts";
 import { DEFAULT_LEASE_MS } from "../../nodes/leases/lease-records.ts";
 import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
 import { pause, until } from "../support/mesh.ts";
@@ -69,7 +69,7 @@ async function isSettled(fleet: LoadedFleet): Promise<boolean> {
 export async function killServers(
   which: "one" | "all",
   outageMs: number,
-  frames?: FrameWay,
+  frames?: FrameTransport,
 ): Promise<ServerKills> {
   const folder = mkdtempSync(join(tmpdir(), "mesh-server-kills-"));
   const servers = await NatsServer.cluster(3);

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FRAME_WAYS, type FrameWay } from "../../api/mesh/node-api.ts";
+import { FRAME_WAYS, type FrameTransport } from "../../api/mesh/node-api.ts";
 import { randomOf, startMesh } from "../support/mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { count, type Proof, type Row } from "./proof.ts";
@@ -29,7 +29,11 @@ export const serverKills: Proof = {
   },
 };
 
-async function natsRow(which: "one" | "all", outageMs: number, frames: FrameWay): Promise<Row> {
+async function natsRow(
+  which: "one" | "all",
+  outageMs: number,
+  frames: FrameTransport,
+): Promise<Row> {
   const { promised, lost, twice, answered, backMs, faults } = await killServers(
     which,
     outageMs,

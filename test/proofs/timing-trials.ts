@@ -29,7 +29,7 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
   let liars = 0;
   const shares: number[] = [];
   const use = async (mesh: MeshInUse): Promise<void> => {
-    const { headquarters, pause, elapsedMs, inflict, misleads } = mesh;
+    const { mainServices, pause, elapsedMs, inflict, misleads } = mesh;
     const phase = async (): Promise<number> => {
       const sum = { ready: 0, all: 0 };
       for (let nth = 0; nth < OPERATIONS; nth++) {
@@ -39,7 +39,7 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
       return sum.ready / sum.all;
     };
     let beganMs = Number.POSITIVE_INFINITY;
-    headquarters.listeners.on("threat", ({ kind }) => {
+    mainServices.listeners.on("threat", ({ kind }) => {
       // What is found before there are lies is found too early: −Infinity.
       if (kind === "timing_attack") lockedMs ??= elapsedMs() - beganMs;
     });
@@ -48,7 +48,7 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
     shares.push(await phase());
     beganMs = elapsedMs();
     inflict({ kind: "timing-attack", share: LIARS, factor });
-    const { agents } = headquarters.dispatcher.view.topology;
+    const { agents } = mainServices.dispatcher.view.topology;
     for (let agent = 0; agent < agents; agent++) if (misleads(agent)) liars++;
     shares.push(await phase());
   };
@@ -66,12 +66,12 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
 }
 
 async function operate(
-  { headquarters }: MeshInUse,
+  { mainServices }: MeshInUse,
   misleads: (agent: number) => boolean,
   sum: { ready: number; all: number },
 ): Promise<void> {
   const operation = { payload: { go: 1 }, at: "earliest-quorum" };
-  const result = await headquarters.entrance.scatterGather(operation, { quorum: 0.95 });
+  const result = await mainServices.ingress.scatterGather(operation, { quorum: 0.95 });
   let agent = 0;
   for (const { readyErrorMs } of result.outcomes()) {
     if (misleads(agent++)) continue;

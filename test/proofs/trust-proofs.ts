@@ -2,8 +2,8 @@
 import { FORGERIES, tryForgery } from "../support/forgeries.ts";
 import { rewriteDuringVerification } from "../support/hostile-memory.ts";
 import { readMalformed } from "../support/malformed.ts";
-import { count, type Proof, type Row } from "./proof.ts";
 import { renewUnderLoad } from "../support/renewed-keys.ts";
+import { count, type Proof, type Row } from "./proof.ts";
 
 /** What may be in use more at the end of a reader's cases than after the first tenth, bytes: compiled code. */
 const FLAT_BYTES = 16 * 1024 * 1024;

@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
+import { ChainAnchor } from "../../conflicts/store/chain-anchor.ts";
 import { checkAudit, readAudit } from "../../console/operator/audit-check.ts";
 import {
   ANCHORED,
@@ -26,11 +27,10 @@ import {
 } from "../../console/operator/audit-file.ts";
 import { AuditLog } from "../../console/operator/audit-log.ts";
 import { EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
-import { ChainAnchor } from "../../conflicts/store/chain-anchor.ts";
 import { seededRandom, systemSeed } from "../../platform/clock.ts";
-import { logSigner } from "../../trust/keys/log-signer.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { Signer } from "../../trust/crypto/signatures.ts";
+import { logSigner } from "../../trust/keys/log-signer.ts";
 import { until } from "../support/mesh.ts";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));

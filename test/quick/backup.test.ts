@@ -6,7 +6,15 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Backup } from "../../console/reports/backup-folder.ts";
 import type { Mesh } from "../../index.ts";
 import { readCut } from "../../persistence/freeze/cut-file.ts";
-import { agentModule, call, createMesh, SMALL, settled, startMesh, until } from "../support/mesh.ts";
+import {
+  agentModule,
+  call,
+  createMesh,
+  SMALL,
+  settled,
+  startMesh,
+  until,
+} from "../support/mesh.ts";
 import { Person } from "../support/person.ts";
 
 const { COMMANDS } = await built("console/commands.js");

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Answer, Mesh, ReadToken, TokenWish } from "../../index.ts";
+import type { Answer, Mesh, ReadToken, TokenRequest } from "../../index.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
 
 const CLERK = "sector-1/cluster-1/agent-1";
@@ -35,7 +35,7 @@ afterAll(async () => {
   await rm(dataDir, { recursive: true });
 });
 
-function granted(wish: Partial<TokenWish> = {}): Uint8Array {
+function granted(wish: Partial<TokenRequest> = {}): Uint8Array {
   const all = { to: CLERK, capabilities: ["refund"], audience: "sector-4", ...wish };
   return mesh.trust?.grant(all) as Uint8Array;
 }
@@ -93,7 +93,7 @@ describe("what an agent guards", () => {
 
   test("is passed on in part, and never more", async () => {
     const token = granted({ capabilities: ["refund", "look"], ttlMs: MINUTE_MS });
-    const pass = (from: string, wish: TokenWish, held = token): Promise<unknown> =>
+    const pass = (from: string, wish: TokenRequest, held = token): Promise<unknown> =>
       call(mesh, from, { do: "pass on", token: held, wish });
     const part = (await pass(CLERK, {
       to: OTHER,

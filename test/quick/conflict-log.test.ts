@@ -3,15 +3,11 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
-import { EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
-import {
-  type LogExpectation,
-  promised,
-  type Verification,
-} from "../../api/mesh/conflict-log.ts";
+import { type LogExpectation, promised, type Verification } from "../../api/mesh/conflict-log.ts";
 import { ChainAnchor } from "../../conflicts/store/chain-anchor.ts";
 import { MemoryLog } from "../../conflicts/store/memory-log.ts";
 import { adoptLog, logFiles, SqliteLog } from "../../conflicts/store/sqlite-log.ts";
+import { EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
 import { openSqlite } from "../../platform/sqlite.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { signHead } from "../../trust/crypto/signed-head.ts";

@@ -1,7 +1,7 @@
 // A turn that waits for room for what it sends, and what of it a commit makes true.
 import { expect, test } from "vitest";
-import { Count } from "../../mailbox/layout.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
+import { Count } from "../../mailbox/layout.ts";
 import { twoThreads } from "../support/two-threads.ts";
 
 const SENDER = 0;

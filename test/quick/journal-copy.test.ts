@@ -5,17 +5,21 @@ import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
 import { JOURNAL_BATCHES, JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import { encodeWord, JournalCopy, wordOf } from "../../nodes/replication/journal-replicator.ts";
-import { JournalEstates } from "../../nodes/replication/orphaned-journals.ts";
-import { OrderBook } from "../../nodes/replication/shared-config-store.ts";
+import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
 import type { SectorLeases } from "../../nodes/leases/sector-leases.ts";
+import {
+  encodeWord,
+  JournalReplicator,
+  wordOf,
+} from "../../nodes/replication/journal-replicator.ts";
+import { OrphanedJournals } from "../../nodes/replication/orphaned-journals.ts";
 import { SectorStates } from "../../nodes/replication/sector-states.ts";
+import { SharedConfigStore } from "../../nodes/replication/shared-config-store.ts";
 import { openJournalFiles } from "../../persistence/journal/journal-files.ts";
 import { segmentName } from "../../persistence/journal/journal-segments.ts";
 import { isCopied, JournalTail } from "../../persistence/journal/journal-tail.ts";
-import type { NodeSide } from "../../nodes/gateway/node-endpoint.ts";
-import { Chance } from "../../simulator/random.ts";
 import { type NodeLine, NodeServer } from "../../simulator/node-network.ts";
+import { SeededRandom } from "../../simulator/random.ts";
 import { VirtualTime } from "../../simulator/virtual-time.ts";
 import { JournalDesk } from "../support/journal-desk.ts";
 
@@ -36,7 +40,7 @@ let server: NodeServer;
 let line: NodeLine;
 let control: Int32Array;
 let tail: JournalTail;
-let copy: JournalCopy;
+let copy: JournalReplicator;
 let batches: number;
 let events: string[];
 let registered: Set<string>;
@@ -44,7 +48,7 @@ let registered: Set<string>;
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), "journal-copy-"));
   time = new VirtualTime();
-  server = new NodeServer(time, new Chance(1, "network"));
+  server = new NodeServer(time, new SeededRandom(1, "network"));
   line = server.line((act) => act());
   control = new Int32Array(new SharedArrayBuffer(JOURNAL_CONTROL_WORDS * 4));
   const files = openJournalFiles(folder);
@@ -52,7 +56,7 @@ beforeEach(async () => {
   batches = 0;
   events = [];
   registered = new Set();
-  copy = new JournalCopy({
+  copy = new JournalReplicator({
     bus: line,
     tail,
     clock: time,
@@ -71,8 +75,8 @@ beforeEach(async () => {
 
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-function estatesOf(isOwed = (): boolean => false): JournalEstates {
-  return new JournalEstates({ bus: line, clock: time, later: time.later, isOwed });
+function estatesOf(isOwed = (): boolean => false): OrphanedJournals {
+  return new OrphanedJournals({ bus: line, clock: time, later: time.later, isOwed });
 }
 
 /** Lets virtual time pass. */
@@ -194,7 +198,11 @@ describe("the copy of a journal", () => {
     assert.equal(copied(), 2);
     assert.deepEqual([...registered], ["j", "j-1"]);
     const ports = { bus: line, tail, clock: time, later: time.later, log: LOG };
-    assert.equal(new JournalCopy({ ...ports, ...DEAF }).name, "j-1", "also for the next start");
+    assert.equal(
+      new JournalReplicator({ ...ports, ...DEAF }).name,
+      "j-1",
+      "also for the next start",
+    );
   });
 
   test("goes on behind what an earlier start has copied", async () => {
@@ -204,7 +212,7 @@ describe("the copy of a journal", () => {
     const files = openJournalFiles(folder);
     const again = new JournalTail("j", files, control, { segment: 1, offset: 4 });
     const ports = { bus: line, tail: again, clock: time, later: time.later, log: LOG };
-    const next = new JournalCopy({ ...ports, ...DEAF });
+    const next = new JournalReplicator({ ...ports, ...DEAF });
     next.go();
     await pass(10);
     assert.equal(server.logs.get("j")?.length, entries);
@@ -352,9 +360,9 @@ test("a node that was cut off until its log had gone tells what it has done sinc
       disown() {},
       discard() {},
       flushed: async () => {},
-      inherit: async (...[handled]: Parameters<NodeSide["inherit"]>) =>
+      inherit: async (...[handled]: Parameters<NodeEndpoint["inherit"]>) =>
         told.push(...handled.map(({ sequence }) => sequence)) > 0,
-    } as unknown as NodeSide,
+    } as unknown as NodeEndpoint,
     leases: {
       name: "own",
       incarnation: "own",
@@ -365,7 +373,7 @@ test("a node that was cut off until its log had gone tells what it has done sinc
       holds: () => false,
       statesOf: () => 1,
     } as unknown as SectorLeases,
-    orders: new OrderBook(
+    orders: new SharedConfigStore(
       line,
       async () => {},
       () => {},

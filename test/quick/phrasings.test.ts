@@ -1,12 +1,5 @@
 /** Model-written, model-labelled sentences: understood as labelled, and never misread as a change. */
 import { assert, describe, test } from "vitest";
-import { BROAD } from "../support/sentences/model-written-broad.ts";
-import { BROAD_IDLE } from "../support/sentences/model-written-broad-idle.ts";
-import { EVERYDAY, EVERYDAY_IDLE } from "../support/sentences/model-written-everyday.ts";
-import { FORMAL, FORMAL_IDLE } from "../support/sentences/model-written-formal.ts";
-import { HELD_OUT, HELD_OUT_IDLE } from "../support/sentences/model-written-held-out.ts";
-import { ON_CALL, ON_CALL_IDLE } from "../support/sentences/model-written-on-call.ts";
-import { SMALL_TALK } from "../support/sentences/model-written-small-talk.ts";
 import {
   expected,
   listed,
@@ -15,6 +8,13 @@ import {
   shown,
   understood,
 } from "../support/phrasing-judge.ts";
+import { BROAD } from "../support/sentences/model-written-broad.ts";
+import { BROAD_IDLE } from "../support/sentences/model-written-broad-idle.ts";
+import { EVERYDAY, EVERYDAY_IDLE } from "../support/sentences/model-written-everyday.ts";
+import { FORMAL, FORMAL_IDLE } from "../support/sentences/model-written-formal.ts";
+import { HELD_OUT, HELD_OUT_IDLE } from "../support/sentences/model-written-held-out.ts";
+import { ON_CALL, ON_CALL_IDLE } from "../support/sentences/model-written-on-call.ts";
+import { SMALL_TALK } from "../support/sentences/model-written-small-talk.ts";
 
 interface Table {
   readonly name: string;

@@ -1,10 +1,10 @@
 // A payload of an operation that did not arrive as it was sent is held, and sent again.
 import { expect, test } from "vitest";
+import type { Case, Finding } from "../../conflicts/strategies/conflict-resolver.ts";
+import { strategyHold } from "../../conflicts/strategies/strategy-hold.ts";
 import { conflictPriority, suggestStrategy } from "../../coordination/conflict.ts";
 import { FRAME_DATA } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { Case, Finding } from "../../conflicts/strategies/conflict-resolver.ts";
-import { strategyHold } from "../../conflicts/strategies/strategy-hold.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
 import { Resends } from "../../operations/orchestrator/resends.ts";
 import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threads.ts";

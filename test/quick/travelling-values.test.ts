@@ -1,9 +1,9 @@
 // Whatever can travel between agents may be in a conflict, in quarantine, or an answer that is held against others.
 import fc from "fast-check";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import type { Conflict } from "../../api/mesh/conflict-log.ts";
 import type { Mesh } from "../../index.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Conflict } from "../../api/mesh/conflict-log.ts";
 import { startMesh, until } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";

@@ -1,7 +1,7 @@
 // Three NATS servers are one cluster; they are killed, one and all of them, and lose their disks.
 import { expect } from "vitest";
-import { testWith } from "../support/programs.ts";
 import { killServers } from "../proofs/server-kills.ts";
+import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 

@@ -1,7 +1,7 @@
 // Nodes of one mesh that end under load and come back: their sectors go on elsewhere, with all that was promised, once.
 import { expect } from "vitest";
-import { printedSeed, randomOf } from "../support/mesh.ts";
 import { killNodes } from "../proofs/node-kills.ts";
+import { printedSeed, randomOf } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");

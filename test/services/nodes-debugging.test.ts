@@ -20,8 +20,8 @@ test("errors and aborts cross nodes", async () => {
   const addresses = [1, 2, 3, 4].map((sector) => `sector-${sector}/cluster-1/agent-1`);
   const on = (node) => until(node, () => addresses.find((each) => a.nodes.hostOf(each) === node));
   const [near, far] = [await on("a"), await on("b")];
-  const witness = far.replace("agent-1", "agent-2");
-  const begun = (name) => until(name, () => call(b, witness, { do: "isAt", name }));
+  const oracle = far.replace("agent-1", "agent-2");
+  const begun = (name) => until(name, () => call(b, oracle, { do: "isAt", name }));
   const ask = (to, message, { signal }) =>
     a.ask(to, message, { timeoutMs: 60_000, signal }).catch((error) => error);
 

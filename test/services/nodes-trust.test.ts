@@ -8,10 +8,10 @@ import { passingConductor } from "../../trust/authority/session-issuer.ts";
 import { verifyEvidence } from "../../trust/crypto/evidence.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { signWord } from "../../trust/crypto/signed-message.ts";
+import { RevokedNodes } from "../proofs/revoked-nodes.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";
 import { testWith } from "../support/programs.ts";
-import { RevokedNodes } from "../proofs/revoked-nodes.ts";
 
 const test = testWith("nats-server");
 

@@ -8,12 +8,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import {
-  type LogExpectation,
-  promised,
-  type Verification,
-} from "../../api/mesh/conflict-log.ts";
-import { PostgresLink } from "../../conflicts/store/postgres-connections.ts";
+import { type LogExpectation, promised, type Verification } from "../../api/mesh/conflict-log.ts";
+import { PostgresConnections } from "../../conflicts/store/postgres-connections.ts";
 import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
 import { SCHEMA_VERSION, schemaSql } from "../../conflicts/store/postgres-schema.ts";
 import { SqliteLog } from "../../conflicts/store/sqlite-log.ts";
@@ -399,7 +395,7 @@ describe("nodes that share a store", () => {
   test("a session that would not wait for the disk is told to", async () => {
     const name = database();
     server.sql(`ALTER DATABASE ${name} SET synchronous_commit = off`);
-    const link = new PostgresLink(planOf(name), "node-a");
+    const link = new PostgresConnections(planOf(name), "node-a");
     const { rows } = await (await link.connect()).query("SHOW synchronous_commit");
     assert.deepEqual(rows, [{ synchronous_commit: "on" }]);
     await link.close();

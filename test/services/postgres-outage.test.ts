@@ -3,18 +3,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll } from "vitest";
-import { Gate } from "../../console/operator/authorizer.ts";
+import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
+import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
+import { Authorizer } from "../../console/operator/authorizer.ts";
 import { healthOf } from "../../console/reports/health.ts";
 import { metricsOf } from "../../console/reports/metrics.ts";
 import type { Mesh } from "../../index.ts";
-import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
-import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
 import { TierCertificates } from "../../trust/keys/tier-certificates.ts";
+import { CONFLICTING, killStore } from "../proofs/store-kills.ts";
 import { createMesh, printedSeed, randomOf, startMesh, until } from "../support/mesh.ts";
 import { Person } from "../support/person.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
-import { CONFLICTING, killStore } from "../proofs/store-kills.ts";
 
 const test = testWith("postgresql");
 
@@ -107,7 +107,7 @@ test("two meshes share it: each resolves its own conflicts, both tell of all, ea
     [a, "alice"],
     [b, "bob"],
   ] as const) {
-    const gate = new Gate();
+    const gate = new Authorizer();
     gate.access("login", who, {});
     gate.shareWith(mesh.audits);
     await until("its entry", async () => (await mesh.audits?.list(9, true))?.length === 1);

@@ -1,8 +1,8 @@
 // What every log of conflicts promises, whatever it is kept in; the tests of each run it.
 import { assert, describe, test } from "vitest";
+import type { Append, ConflictLog } from "../../api/mesh/conflict-log.ts";
 import { suggestStrategy } from "../../coordination/conflict.ts";
 import type { ConflictRecord, Resolution } from "../../coordination/conflict-entry.ts";
-import type { Append, ConflictLog } from "../../api/mesh/conflict-log.ts";
 
 export function recordOf(n: number, about: Partial<ConflictRecord> = {}): ConflictRecord {
   return {

@@ -1,7 +1,8 @@
 // What the tests of starting from a cut share: a cut made by hand, of the small mesh.
+
+import { CUT_VERSION, type Cut, type CutMessage, type CutSnapshot } from "../../api/mesh/cut.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import { CUT_VERSION, type Cut, type CutMessage, type CutSnapshot } from "../../api/mesh/cut.ts";
 import { SMALL } from "./mesh.ts";
 
 const codec = new PayloadCodec();

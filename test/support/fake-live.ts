@@ -1,6 +1,5 @@
 // The picture of a mesh without agents: what a test has put into it, and what was read of it.
-import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
-import type { Topology } from "../../coordination/topology.ts";
+
 import type {
   AgentOperations,
   CellColumn,
@@ -10,6 +9,8 @@ import type {
   Live,
   LiveOperation,
 } from "../../api/mesh/live-api.ts";
+import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
+import type { Topology } from "../../coordination/topology.ts";
 
 /** What a test may set of `mesh.live`. */
 export class FakeLive implements Live {

@@ -1,12 +1,12 @@
 // A mesh without agents, for tests of the console: it answers as the contract says, remembers what it was
 // asked to do, and does it only when the test wants it to.
-import { InvalidOptionError, UndeliverableError, UnknownActorError } from "../../api/actor/errors.ts";
+import {
+  InvalidOptionError,
+  UndeliverableError,
+  UnknownActorError,
+} from "../../api/actor/errors.ts";
 import { ACCEPTED } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import { impedanceClassName } from "../../coordination/impedance-class.ts";
-import { KpiBook, type Kpis } from "../../coordination/kpis.ts";
-import { createTopology, type Topology } from "../../coordination/topology.ts";
 import type { Circuits } from "../../api/mesh/circuit-api.ts";
 import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
 import type {
@@ -38,6 +38,10 @@ import type {
 import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
 import type { Tasks } from "../../api/mesh/task-api.ts";
 import type { Threats } from "../../api/mesh/threat-api.ts";
+import { addressOf, indexOfAddress } from "../../coordination/address.ts";
+import { impedanceClassName } from "../../coordination/impedance-class.ts";
+import { KpiStats, type Kpis } from "../../coordination/kpis.ts";
+import { createTopology, type Topology } from "../../coordination/topology.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
 import { gatherOf } from "./fake-gather.ts";
 import { nothingHealed } from "./fake-healing.ts";
@@ -343,7 +347,7 @@ export class FakeMesh {
 
   /** Of 200 operations, of which one missed its quorum. */
   kpis(): Kpis {
-    const book = new KpiBook();
+    const book = new KpiStats();
     for (let i = 0; i < 200; i++)
       book.addOperation(
         {

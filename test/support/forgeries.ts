@@ -1,8 +1,8 @@
 // Messages that nobody may believe, from generators: forged, bit-flipped, replayed, expired, re-targeted and
 // over-capable ones, between honest ones, through the very guard and the very check that a mesh has.
 import { BATCH_EPOCH_F64, BATCH_SEQUENCE_F64 } from "../../mailbox/batch.ts";
+import { passingConductor, SessionIssuer } from "../../trust/authority/session-issuer.ts";
 import { LaneSigner } from "../../trust/lanes/lane-signer.ts";
-import { passingConductor, SessionOffice } from "../../trust/authority/session-issuer.ts";
 import { randomOf } from "./mesh.ts";
 import { OverCapable } from "./over-capable.ts";
 import { captured, NOW_MS, replay, TrustLanes } from "./trust-lanes.ts";
@@ -230,7 +230,7 @@ class Attack {
     if (who === "another's row") lanes.send(["of a row elsewhere"], 10 + this.#pick(10));
     else {
       const { number } = lanes.office.open(1, 1, lanes.nowMs);
-      const foreign = new SessionOffice(lanes.memory, passingConductor(lanes.nowMs));
+      const foreign = new SessionIssuer(lanes.memory, passingConductor(lanes.nowMs));
       const seed = Uint8Array.from({ length: 32 }, () => this.#pick(256));
       const session = who === "another key" ? { number, seed } : foreign.open(1, 1, lanes.nowMs);
       lanes.sender.signer = new LaneSigner(lanes.plan, lanes.memory, 1, session);

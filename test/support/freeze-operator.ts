@@ -1,5 +1,5 @@
 // Main's side of a freeze as an explorer sees it, beside the worker of `custody-protocol.ts`, which obeys with the real
-// `Standstill`. The order of its steps is that of `persistence/freeze/freezer.ts`: the order, the wait for FROZEN, two
+// `FreezeBarrier`. The order of its steps is that of `persistence/freeze/freezer.ts`: the order, the wait for FROZEN, two
 // cycles and QUIET, the cut, and the thaw. The cut is read twice: what stands still does not change.
 import type { Operation, Role } from "../proofs/explorer.ts";
 import type { Module } from "../proofs/stepped-code.ts";

@@ -1,6 +1,7 @@
 // A journal's writer without its thread, over files in memory, with rings that a test fills by hand; and a model of
 // what a reader must find.
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { writeHeader } from "../../mailbox/header.ts";
 import {
   DEAD_BYTES,
   ENTRY_BYTES,
@@ -12,9 +13,11 @@ import {
 } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
-import { writeHeader } from "../../mailbox/header.ts";
 import { LiveEntries } from "../../persistence/journal/journal-live.ts";
-import { type RecoveredJournal, recoverJournal } from "../../persistence/journal/journal-recovery.ts";
+import {
+  type RecoveredJournal,
+  recoverJournal,
+} from "../../persistence/journal/journal-recovery.ts";
 import { JournalWriter } from "../../persistence/journal/journal-writer.ts";
 import { MemoryJournal } from "./memory-journal.ts";
 

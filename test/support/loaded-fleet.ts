@@ -2,7 +2,7 @@
 // to have accepted is looked for afterwards.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Answer, FrameWay, MeshStatus } from "../../index.ts";
+import type { Answer, FrameTransport, MeshStatus } from "../../index.ts";
 import { pause, until } from "./mesh.ts";
 import { NodeProcess } from "./mesh-node.ts";
 
@@ -41,7 +41,7 @@ interface FleetOptions {
   readonly leaseMs: number;
   /** Between a message that was accepted and the next of its stream, ms. Default 0. */
   readonly restMs?: number;
-  readonly frames?: FrameWay | undefined;
+  readonly frames?: FrameTransport | undefined;
   /** 30,000 agents, not 40. */
   readonly isFullSize?: boolean;
 }

@@ -20,17 +20,22 @@ import { exitCodeOf } from "../../console/terminal/exit.ts";
 import { FRAME_BYTES, frameFault } from "../../mailbox/frame.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { decodeCut, encodeCut } from "../../persistence/freeze/cut-codec.ts";
-import { readIdentities, writeIdentities } from "../../trust/keys/identity-file.ts";
-import { seal, unseal } from "../../trust/keys/sealed-file.ts";
 import { readTokenLink } from "../../trust/crypto/capability-token.ts";
 import { readCertificate } from "../../trust/crypto/certificate.ts";
 import { checkChain } from "../../trust/crypto/certificate-chain.ts";
 import { verifyEvidence } from "../../trust/crypto/evidence.ts";
 import { issueAgent, issueRoot, issueSector } from "../../trust/crypto/identity.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
-import { NOTHING_REVOKED, readRevocations, revoke, writeRevocations } from "../../trust/crypto/revocation.ts";
+import {
+  NOTHING_REVOKED,
+  readRevocations,
+  revoke,
+  writeRevocations,
+} from "../../trust/crypto/revocation.ts";
 import type { Signer, Verifier } from "../../trust/crypto/signatures.ts";
 import { checkToken, issueToken } from "../../trust/crypto/token-chain.ts";
+import { readIdentities, writeIdentities } from "../../trust/keys/identity-file.ts";
+import { seal, unseal } from "../../trust/keys/sealed-file.ts";
 import { cutOf, messageTo, snapshotOf } from "./cut.ts";
 import { bentBytes, bentText, bentValue, type Pick } from "./mutation.ts";
 

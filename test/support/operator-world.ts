@@ -4,16 +4,16 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Secret, TOTP } from "otpauth";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { OperatorAct, OperatorSign, ThreatStatus } from "../../api/mesh/threat-api.ts";
 import { meshCommand } from "../../console/command/command.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { type Control, openControl } from "../../console/control/control.ts";
 import { HttpServer } from "../../console/http-server.ts";
 import { readAudit } from "../../console/operator/audit-check.ts";
 import type { NumberedEntry } from "../../console/operator/audit-entry.ts";
-import { Gate, type GateOptions } from "../../console/operator/authorizer.ts";
+import { Authorizer, type GateOptions } from "../../console/operator/authorizer.ts";
 import type { Role } from "../../console/operator/role.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { OperatorAct, OperatorSign, ThreatStatus } from "../../api/mesh/threat-api.ts";
 import { SoftwareAuthenticator } from "./authenticator.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 
@@ -57,7 +57,7 @@ export interface Asking {
 export class OperatorWorld {
   readonly fake: FakeMesh = new FakeMesh();
   readonly dataDir: string = mkdtempSync(join(tmpdir(), "mesh-operator-"));
-  readonly gate: Gate;
+  readonly gate: Authorizer;
   readonly token: string = TOKEN;
   /** What those who watch operators were told. */
   readonly signs: OperatorSign[] = [];
@@ -70,7 +70,7 @@ export class OperatorWorld {
 
   private constructor(options: GateOptions) {
     const clocks = { nowMs: () => this.nowMs, wallMs: () => this.nowMs };
-    this.gate = new Gate({ dataDir: this.dataDir, env: {}, ...clocks, ...options });
+    this.gate = new Authorizer({ dataDir: this.dataDir, env: {}, ...clocks, ...options });
     this.gate.open();
   }
 

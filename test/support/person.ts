@@ -2,10 +2,10 @@
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
-import type { Face } from "../../console/command/front-end.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { FrontEnd } from "../../console/command/front-end.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { main } from "../../console/main.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 
 /** What a person has around them. */
@@ -15,7 +15,7 @@ export interface Surroundings {
   /** Both ends are terminals. */
   readonly terminal?: boolean;
   readonly stdinEnds?: boolean;
-  readonly createMesh?: Face["createMesh"];
+  readonly createMesh?: FrontEnd["createMesh"];
 }
 
 /** One person, good for one command line. */
@@ -26,7 +26,7 @@ export class Person {
   readonly signals: EventEmitter = new EventEmitter();
   readonly exits: number[] = [];
   readonly meshes: FakeMesh[] = [];
-  readonly face: Face;
+  readonly face: FrontEnd;
   #out = "";
   #talk = "";
 
@@ -85,7 +85,7 @@ export class Person {
     }
   }
 
-  #make(options: Parameters<Face["createMesh"]>[0]): Mesh {
+  #make(options: Parameters<FrontEnd["createMesh"]>[0]): Mesh {
     const made = new FakeMesh(options);
     this.meshes.push(made);
     const total = made.topology.agents;

@@ -14,17 +14,17 @@ import {
 import { type InLane, Lanes, lanesBytes, type OutLane } from "../../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../../mailbox/layout.ts";
 import type { FrameMemory, Ring } from "../../mailbox/ring.ts";
+import {
+  passingConductor,
+  SessionIssuer,
+  type SessionSigner,
+} from "../../trust/authority/session-issuer.ts";
+import { issueConductor, issueRoot } from "../../trust/crypto/identity.ts";
+import type { Signer } from "../../trust/crypto/signatures.ts";
 import { EvidenceTap } from "../../trust/lanes/evidence-tap.ts";
 import { LaneGuard } from "../../trust/lanes/lane-guard.ts";
 import { LaneSigner, nextFrame } from "../../trust/lanes/lane-signer.ts";
-import {
-  type Conductor,
-  passingConductor,
-  SessionOffice,
-} from "../../trust/authority/session-issuer.ts";
 import { TrustMemory, type TrustPlan } from "../../trust/lanes/trust-plan.ts";
-import { issueConductor, issueRoot } from "../../trust/crypto/identity.ts";
-import type { Signer } from "../../trust/crypto/signatures.ts";
 
 export { EvidenceTap };
 
@@ -43,9 +43,9 @@ export interface Delivered {
 }
 
 export class TrustLanes {
-  readonly conductor: Conductor;
+  readonly conductor: SessionSigner;
   readonly memory: TrustMemory;
-  readonly office: SessionOffice;
+  readonly office: SessionIssuer;
   readonly plan: TrustPlan;
   readonly tap: SharedArrayBuffer = new SharedArrayBuffer(EvidenceTap.bytes);
   readonly sender: Lanes;
@@ -62,7 +62,7 @@ export class TrustLanes {
     this.conductor = known === undefined ? passingConductor(NOW_MS - 1_000) : conductorOf(known);
     const memory = new SharedArrayBuffer(TrustMemory.bytes(THREADS, ROWS));
     this.memory = new TrustMemory(memory, THREADS, ROWS);
-    this.office = new SessionOffice(this.memory, this.conductor);
+    this.office = new SessionIssuer(this.memory, this.conductor);
     const { meshId, chain } = this.conductor;
     this.plan = { level: "all", meshId, root: chain[0], memory, tap: this.tap };
     this.sender = this.open(1, 1);
@@ -146,7 +146,7 @@ function conductorOf({
   meshId: Uint8Array;
   signer: Signer;
   root: Signer;
-}): Conductor {
+}): SessionSigner {
   const issue = { meshId, serial: 1, nowMs: NOW_MS - 1_000 };
   const chain = [issueRoot(root, issue), issueConductor(signer.publicKey, root, issue)];
   return { meshId, signer, chain };

@@ -1,17 +1,18 @@
 // Main and a shard (or more) as dispatchers on one thread, none of which runs but by `cycle`: for what no test can
 // do to real threads in time, such as changing their memory between two steps.
+
+import type { MainSink } from "../../actors/messaging/main-sink.ts";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
+import type { ConflictNewsItem } from "../../conflicts/conflict-reporter.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import { createTopology, type TopologyOptions } from "../../coordination/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { ConflictNewsItem } from "../../conflicts/conflict-reporter.ts";
-import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { MainSink } from "../../actors/messaging/main-sink.ts";
-import { seededRandom } from "../../platform/clock.ts";
 import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
-import { Gathers } from "../../operations/orchestrator/scatter-gather.ts";
+import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
+import { seededRandom } from "../../platform/clock.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
+import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { type JournalPlan, type MeshPlan, viewMemory } from "../../thread/memory.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
@@ -21,7 +22,7 @@ export interface TwoThreads {
   /** The first shard, and all of them. */
   readonly shard: Dispatcher;
   readonly shards: readonly Dispatcher[];
-  readonly gathers: Gathers;
+  readonly gathers: ScatterGather;
   /** What main was told of turns that ended in conflict, in the order of coming. */
   readonly conflicts: readonly { readonly agent: number; readonly news: ConflictNewsItem }[];
   /** The mesh clock; each reading moves it by a tenth of a millisecond. */
@@ -94,7 +95,7 @@ export async function twoThreads(
   });
   const topology = createTopology(options);
   const clock = { nowMs: 1_000_000 };
-  let gathers: Gathers | undefined;
+  let gathers: ScatterGather | undefined;
   const conflicts: { agent: number; news: ConflictNewsItem }[] = [];
   const dispatcherOf = (thread: number): Dispatcher => {
     const view = viewMemory(plan, thread, 1);
@@ -116,7 +117,7 @@ export async function twoThreads(
   };
   const main = dispatcherOf(0);
   const shards = Array.from({ length: workers }, (_, i) => dispatcherOf(i + 1));
-  gathers = new Gathers(main);
+  gathers = new ScatterGather(main);
   const whole = defineAgent({ init: () => ({}), receive() {}, ...behavior } as Behavior);
   for (const [i, shard] of shards.entries()) {
     const { from, to } = sectorsOfShard(topology.sectors, workers, i + 1);

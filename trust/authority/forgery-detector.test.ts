@@ -1,10 +1,10 @@
 import { assert, test } from "vitest";
-import { AccusedThreads } from "./forgery-detector.ts";
 import { TrustMemory } from "../lanes/trust-plan.ts";
+import { ForgeryDetector } from "./forgery-detector.ts";
 
 test("three that do not hold within a minute accuse a thread, once a minute, and what is older does not count", () => {
   const memory = new TrustMemory(new SharedArrayBuffer(TrustMemory.bytes(3, 10)), 3, 10);
-  const threads = new AccusedThreads(memory, 3, 0);
+  const threads = new ForgeryDetector(memory, 3, 0);
   const accuse = (thread: number, times: number): void => {
     for (let i = 0; i < times; i++) memory.accuse(thread);
   };

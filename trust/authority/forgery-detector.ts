@@ -12,7 +12,7 @@ export interface Accused {
 }
 
 /** Detects threads that forge batches, from their readers' failure counts. Reports each at most once a minute. */
-export class AccusedThreads {
+export class ForgeryDetector {
   readonly #memory: TrustMemory;
   readonly #windows: { from: number; sinceMs: number; toldMs: number }[];
 

@@ -5,9 +5,9 @@ import { assert, expect, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { KeyStore } from "../keys/key-store.ts";
-import { MeshTrust } from "./mesh-trust.ts";
 import { SessionKeys } from "../lanes/session-keys.ts";
 import { SESSION_SLOTS, type Session, TrustMemory } from "../lanes/trust-plan.ts";
+import { MeshTrust } from "./mesh-trust.ts";
 
 const START_MS = 1_800_000_000_000;
 const HOUR_MS = 3_600_000;

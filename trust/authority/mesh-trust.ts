@@ -1,6 +1,7 @@
-import type { TokenWish } from "../../api/actor/context.ts";
+import type { TokenRequest } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
+import type { ReadToken, TrustStatus } from "../../api/mesh/trust-api.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import { FRAME_BYTES, FRAME_SOURCE, FRAME_TYPE } from "../../mailbox/frame.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
@@ -9,25 +10,12 @@ import { EVIDENCE_FORMAT, type Evidence } from "../crypto/evidence.ts";
 import { fingerprintOf, issueSession } from "../crypto/identity.ts";
 import { hasKeyOrders, type KeyOrder } from "../crypto/key-orders.ts";
 import { lastLinkOf, type TrustedToken } from "../crypto/token-chain.ts";
-import type { ReadToken, TrustStatus } from "../../api/mesh/trust-api.ts";
-import { type Accused, AccusedThreads } from "./forgery-detector.ts";
-import { EvidenceTap, type Testimony } from "../lanes/evidence-tap.ts";
 import { certificateOf } from "../keys/identity-file.ts";
 import { hasKeys, type KeyEnvironment, keyPaths, keysVersion } from "../keys/key-files.ts";
 import { KeyStore } from "../keys/key-store.ts";
-import { NodeTrust } from "./node-trust.ts";
-import { RevokedRows } from "./revoked-rows.ts";
 import { SealKeys } from "../keys/seal-keys.ts";
-import {
-  type Conductor,
-  type PassingRoot,
-  passingConductor,
-  passingRoot,
-  RENEW_SESSION_MS,
-  SessionOffice,
-} from "./session-issuer.ts";
+import { type EvidenceRecord, EvidenceTap } from "../lanes/evidence-tap.ts";
 import { TokenChecks } from "../lanes/token-checks.ts";
-import { type PassOnRequest, TokenOffice } from "./token-issuer.ts";
 import {
   COUNT_REFUSED,
   COUNT_SIGNED,
@@ -39,6 +27,18 @@ import {
   TrustMemory,
   type TrustPlan,
 } from "../lanes/trust-plan.ts";
+import { type Accused, ForgeryDetector } from "./forgery-detector.ts";
+import { NodeTrust } from "./node-trust.ts";
+import { RevokedRows } from "./revoked-rows.ts";
+import {
+  type PassingRoot,
+  passingConductor,
+  passingRoot,
+  RENEW_SESSION_MS,
+  SessionIssuer,
+  type SessionSigner,
+} from "./session-issuer.ts";
+import { type PassOnRequest, TokenIssuer } from "./token-issuer.ts";
 
 /** How often main polls the evidence tap while it waits for a message, ms. */
 const LOOK_MS = 5;
@@ -80,19 +80,19 @@ interface Open {
 export class MeshTrust {
   readonly plan: TrustPlan;
   readonly #memory: TrustMemory;
-  readonly #office: SessionOffice;
+  readonly #office: SessionIssuer;
   readonly #options: MeshTrustOptions;
   readonly #kept: boolean;
   readonly #tap: EvidenceTap;
   readonly #open = new Map<number, Open>();
-  readonly #tokens: TokenOffice;
+  readonly #tokens: TokenIssuer;
   /** Signs this node's messages to other nodes and verifies theirs. */
   readonly nodes: NodeTrust;
   readonly #revoked: RevokedRows;
   /** Set only when there is no key store. */
   readonly #root: PassingRoot | undefined;
   #conductorMs: number;
-  readonly #accused: AccusedThreads;
+  readonly #accused: ForgeryDetector;
   #checks: TokenChecks | undefined;
   readonly #sealKeys = new SealKeys();
   /** The key store cached for tokens, and the version of its files when it was read. */
@@ -113,7 +113,7 @@ export class MeshTrust {
   constructor(options: MeshTrustOptions) {
     const { level, topology, threads, dataDir } = options;
     this.#options = options;
-    this.#tokens = new TokenOffice(
+    this.#tokens = new TokenIssuer(
       topology,
       () => this.#granting(),
       (token, nowMs) => this.#verify(token, nowMs),
@@ -121,7 +121,7 @@ export class MeshTrust {
     const { rows } = topology;
     const memory = new SharedArrayBuffer(TrustMemory.bytes(threads, rows));
     this.#memory = new TrustMemory(memory, threads, rows);
-    this.#accused = new AccusedThreads(this.#memory, threads, options.nowMs);
+    this.#accused = new ForgeryDetector(this.#memory, threads, options.nowMs);
     this.#kept = dataDir !== undefined && hasKeys(dataDir);
     if (this.#kept) this.#toldVersion = keysVersion(dataDir as string);
     const store = this.#kept ? this.#store() : undefined;
@@ -132,9 +132,9 @@ export class MeshTrust {
     const tap = new SharedArrayBuffer(EvidenceTap.bytes);
     this.#tap = new EvidenceTap(tap);
     this.plan = { level, meshId: conductor.meshId, root: conductor.chain[0], memory, tap };
-    this.#office = new SessionOffice(this.#memory, conductor);
+    this.#office = new SessionIssuer(this.#memory, conductor);
     this.#revoked = new RevokedRows(this.#memory, topology.agents, topology.agentsPerSector);
-    const conducts = (): Conductor => this.#office.conductor;
+    const conducts = (): SessionSigner => this.#office.conductor;
     this.nodes = new NodeTrust(this.plan, this.#memory, conducts, this.#revoked);
     if (store !== undefined) this.#mark(store, nowMs);
   }
@@ -250,7 +250,7 @@ export class MeshTrust {
    * Switches to a new conductor and gives the threads new sessions. A thread keeps its session if a new one would evict
    * a session that readers may still need, unless the old conductor expires within a session lifetime.
    */
-  #succeed(conductor: Conductor, nowMs: number, hand: SessionHand): void {
+  #succeed(conductor: SessionSigner, nowMs: number, hand: SessionHand): void {
     const { notAfterMs } = certificateOf(this.#office.conductor.chain[1]);
     this.#office.succeed(conductor);
     const isEnding = notAfterMs < nowMs + LIFETIME_MS.session;
@@ -260,7 +260,7 @@ export class MeshTrust {
   }
 
   /** Issues a token to an agent; see `Trust.grant`. */
-  grant(wish: TokenWish, nowMs: number): Uint8Array {
+  grant(wish: TokenRequest, nowMs: number): Uint8Array {
     return this.#tokens.grant(wish, nowMs);
   }
 
@@ -270,7 +270,7 @@ export class MeshTrust {
   }
 
   /** Delegates part of a token on behalf of its holder. Main has the keys of all agents. */
-  narrow(token: Uint8Array, wish: TokenWish, nowMs: number): Uint8Array {
+  narrow(token: Uint8Array, wish: TokenRequest, nowMs: number): Uint8Array {
     const holder = lastLinkOf(token)?.holderRow ?? -1;
     return this.#tokens.passOn({ kind: "pass-on", holder, token, wish }, () => true, nowMs);
   }
@@ -325,7 +325,7 @@ export class MeshTrust {
     }
   }
 
-  #write({ thread, index, target, urgent, header, frame, levels }: Testimony): Evidence {
+  #write({ thread, index, target, urgent, header, frame, levels }: EvidenceRecord): Evidence {
     const words = new Int32Array(header.buffer);
     const number = words[FRAME_TYPE] >>> 16;
     const posted = this.#memory.find(thread, number);
@@ -409,7 +409,7 @@ export class MeshTrust {
   }
 }
 
-function conductorOf(store: KeyStore): Conductor {
+function conductorOf(store: KeyStore): SessionSigner {
   return { meshId: store.identities.meshId, ...store.conductor() };
 }
 

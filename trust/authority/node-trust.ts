@@ -5,9 +5,7 @@ import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { NOTHING_REVOKED } from "../crypto/revocation.ts";
 import type { Verifier } from "../crypto/signatures.ts";
 import type { WordKey } from "../crypto/signed-message.ts";
-import type { RevokedRows } from "./revoked-rows.ts";
 import { randomSecret } from "../keys/sealed-file.ts";
-import { type Conductor, RENEW_SESSION_MS } from "./session-issuer.ts";
 import {
   COUNT_REFUSED,
   COUNT_SIGNED,
@@ -17,6 +15,8 @@ import {
   type TrustMemory,
   type TrustPlan,
 } from "../lanes/trust-plan.ts";
+import type { RevokedRows } from "./revoked-rows.ts";
+import { RENEW_SESSION_MS, type SessionSigner } from "./session-issuer.ts";
 
 /** How far another node's clock may be ahead, ms. Its new certificates start that far in this node's future. */
 const CLOCKS_APART_MS = 600_000;
@@ -31,17 +31,17 @@ export interface BelievedKey {
 export class NodeTrust {
   readonly #plan: TrustPlan;
   readonly #memory: TrustMemory;
-  readonly #conductor: () => Conductor;
+  readonly #conductor: () => SessionSigner;
   readonly revoked: RevokedRows;
   #session: WordKey | undefined;
-  #sessionOf: Conductor | undefined;
+  #sessionOf: SessionSigner | undefined;
   #sessionMs = 0;
   #epoch = 0;
 
   constructor(
     plan: TrustPlan,
     memory: TrustMemory,
-    conductor: () => Conductor,
+    conductor: () => SessionSigner,
     revoked: RevokedRows,
   ) {
     this.revoked = revoked;

@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
-import type { KeyOrder } from "../crypto/key-orders.ts";
 import { systemClock } from "../../platform/clock.ts";
+import type { KeyOrder } from "../crypto/key-orders.ts";
 import { keyPaths } from "../keys/key-files.ts";
 import { KeyStore } from "../keys/key-store.ts";
-import { MeshTrust } from "./mesh-trust.ts";
 import { TrustMemory } from "../lanes/trust-plan.ts";
+import { MeshTrust } from "./mesh-trust.ts";
 
 const SHAPE = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
 const X = { from: 0, to: 1 };

@@ -1,20 +1,19 @@
 import { randomBytes } from "node:crypto";
 import { MESH_ID_BYTES } from "../crypto/certificate.ts";
 import { LIFETIME_MS } from "../crypto/certificate-chain.ts";
-import {
-  ALL_ROWS,
-  issueConductor,
-  issueRoot,
-  issueSession,
-  signerOf,
-} from "../crypto/identity.ts";
+import { ALL_ROWS, issueConductor, issueRoot, issueSession, signerOf } from "../crypto/identity.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import type { Signer } from "../crypto/signatures.ts";
 import { randomSecret } from "../keys/sealed-file.ts";
-import { SESSION_NUMBERS, SESSION_SLOTS, type Session, type TrustMemory } from "../lanes/trust-plan.ts";
+import {
+  SESSION_NUMBERS,
+  SESSION_SLOTS,
+  type Session,
+  type TrustMemory,
+} from "../lanes/trust-plan.ts";
 
 /** The key that delegates to threads: a key store's conductor, or an ephemeral one. */
-export interface Conductor {
+export interface SessionSigner {
   readonly meshId: Uint8Array;
   readonly signer: Signer;
   /** The root's certificate and the conductor's. */
@@ -37,7 +36,7 @@ export function passingRoot(): PassingRoot {
 export function passingConductor(
   nowMs: number,
   { meshId, signer: root }: PassingRoot = passingRoot(),
-): Conductor {
+): SessionSigner {
   const signer = signerOf(nativeSignatures, randomSecret());
   const issue = { meshId, serial: 1, nowMs };
   const chain = [issueRoot(root, issue), issueConductor(signer.publicKey, root, issue)];
@@ -48,25 +47,25 @@ export function passingConductor(
  * Issues thread sessions. Each is a random key that the conductor certifies for at most an hour. The certificates are
  * published in shared memory for verifiers, and the secret goes only to the session's thread.
  */
-export class SessionOffice {
+export class SessionIssuer {
   readonly #memory: TrustMemory;
-  #conductor: Conductor;
+  #conductor: SessionSigner;
   #serial = 0;
   readonly #numbers = new Map<number, number>();
   /** By thread and shared-memory slot, when that slot's session expires, ms since 1970. */
   readonly #endsMs = new Map<number, Float64Array>();
 
-  constructor(memory: TrustMemory, conductor: Conductor) {
+  constructor(memory: TrustMemory, conductor: SessionSigner) {
     this.#memory = memory;
     this.#conductor = conductor;
   }
 
-  get conductor(): Conductor {
+  get conductor(): SessionSigner {
     return this.#conductor;
   }
 
   /** Switches to another conductor of the same root. */
-  succeed(conductor: Conductor): void {
+  succeed(conductor: SessionSigner): void {
     this.#conductor = conductor;
   }
 

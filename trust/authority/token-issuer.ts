@@ -1,5 +1,6 @@
-import type { TokenWish } from "../../api/actor/context.ts";
+import type { TokenRequest } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { ReadToken } from "../../api/mesh/trust-api.ts";
 import { addressOf, indexOfAddress } from "../../coordination/address.ts";
 import type { IndexRange } from "../../coordination/placement.ts";
 import { kindOf, type Topology } from "../../coordination/topology.ts";
@@ -13,7 +14,6 @@ import {
   type TokenGrant,
   type TrustedToken,
 } from "../crypto/token-chain.ts";
-import type { ReadToken } from "../../api/mesh/trust-api.ts";
 import { certificateOf } from "../keys/identity-file.ts";
 import type { KeyStore } from "../keys/key-store.ts";
 
@@ -25,14 +25,14 @@ export interface PassOnRequest {
   /** The holder's row, as claimed by its thread. */
   readonly holder: number;
   readonly token: Uint8Array;
-  readonly wish: TokenWish;
+  readonly wish: TokenRequest;
 }
 
 /** Returns what a token grants at a given time, or why it is invalid. */
 type VerifyToken = (token: Uint8Array, nowMs: number) => TrustedToken | string;
 
 /** Issues tokens on the main thread with the key store's keys, and signs delegations on behalf of agents. */
-export class TokenOffice {
+export class TokenIssuer {
   readonly #topology: Topology;
   readonly #store: () => KeyStore;
   readonly #verify: VerifyToken;
@@ -45,7 +45,7 @@ export class TokenOffice {
   }
 
   /** Issues a token, signed by the audience's sector, or by the root if the audience spans several sectors. */
-  grant(wish: TokenWish, nowMs: number): Uint8Array {
+  grant(wish: TokenRequest, nowMs: number): Uint8Array {
     const rows = this.#audienceOf(wish.audience ?? "all");
     const store = this.#store();
     const { signer, certificates } = store.granter(rows);
@@ -136,7 +136,7 @@ export class TokenOffice {
 
   #grantOf(
     store: KeyStore,
-    { to, capabilities }: TokenWish,
+    { to, capabilities }: TokenRequest,
     nowMs: number,
   ): Omit<TokenGrant, "from" | "to" | "notBeforeMs" | "notAfterMs"> {
     const row = typeof to === "string" ? indexOfAddress(this.#topology, to) : to;
@@ -172,7 +172,7 @@ export class TokenOffice {
   }
 }
 
-function ttlOf({ ttlMs }: TokenWish): number | undefined {
+function ttlOf({ ttlMs }: TokenRequest): number | undefined {
   if (ttlMs === undefined) return undefined;
   if (ttlMs >= 1 && ttlMs <= TOKEN_LIFETIME_MS) return Math.floor(ttlMs);
   throw new InvalidOptionError("ttlMs", ttlMs, `ms from 1 to ${TOKEN_LIFETIME_MS}`);

@@ -4,18 +4,18 @@ import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import type { Trust } from "../../api/mesh/trust-api.ts";
+import type { Session, TrustPlan } from "../lanes/trust-plan.ts";
 import type { Accused } from "./forgery-detector.ts";
 import { joinedRoot } from "./join-secret.ts";
 import { MeshTrust, type MeshTrustOptions, type SessionHand } from "./mesh-trust.ts";
 import type { NodeTrust } from "./node-trust.ts";
 import type { PassOnRequest } from "./token-issuer.ts";
-import type { Session, TrustPlan } from "../lanes/trust-plan.ts";
 
 /** Poll interval, ms. Another process may revoke keys without notice, and that must take effect within a second. */
 const TICK_MS = 500;
 
 /** What the trust service needs from the mesh. */
-export interface TrustDeskPorts {
+export interface TrustServicePorts {
   readonly clock: Clock;
   /** Gives a thread, 0 for main, its new session. */
   readonly hand: SessionHand;
@@ -27,15 +27,19 @@ export interface TrustDeskPorts {
 }
 
 /** Handles an agent's request to delegate a token. Throws MESH_TOKEN if trust is off. */
-export function passOn(desk: TrustDesk | undefined, thread: number, request: unknown): Uint8Array {
+export function passOn(
+  desk: TrustService | undefined,
+  thread: number,
+  request: unknown,
+): Uint8Array {
   if (desk === undefined) throw new MeshError("MESH_TOKEN", "tokens need trust: all, got off");
   return desk.passOn(thread, request as PassOnRequest);
 }
 
 /** The trust service of a mesh whose trust level is not `off`. */
-export class TrustDesk {
+export class TrustService {
   readonly #trust: MeshTrust;
-  readonly #ports: TrustDeskPorts;
+  readonly #ports: TrustServicePorts;
   /** The public API. */
   readonly trust: Trust;
   #ticks: NodeJS.Timeout | undefined;
@@ -44,7 +48,7 @@ export class TrustDesk {
   constructor(
     options: Omit<MeshTrustOptions, "nowMs" | "root">,
     nodes: NodeOptions | undefined,
-    ports: TrustDeskPorts,
+    ports: TrustServicePorts,
   ) {
     const { clock, hand } = ports;
     const root = nodes && (() => joinedRoot(nodes, options.env));

@@ -34,7 +34,7 @@ export interface Word {
 }
 
 /** A parsed message. Only its form has been checked, not its signature. */
-export interface SignedWord extends Word {
+export interface SignedMessage extends Word {
   readonly certificates: readonly Uint8Array[];
   readonly signature: Uint8Array;
 }
@@ -61,7 +61,7 @@ export function signWord(
 }
 
 /** Parses a message received under the subject or name `about`; undefined if it is malformed. */
-export function readWord(signed: Uint8Array, about: string): SignedWord | undefined {
+export function readWord(signed: Uint8Array, about: string): SignedMessage | undefined {
   if (signed.length < CERTIFICATES_AT) return undefined;
   const view = new DataView(signed.buffer, signed.byteOffset, signed.byteLength);
   if (view.getUint32(0) !== MAGIC || view.getUint8(4) !== VERSION || view.getUint16(6) !== 0)
@@ -77,7 +77,7 @@ export function readWord(signed: Uint8Array, about: string): SignedWord | undefi
 }
 
 /** Whether `key` signed this message for this mesh. */
-export function isSignedBy(key: Verifier, meshId: Uint8Array, word: SignedWord): boolean {
+export function isSignedBy(key: Verifier, meshId: Uint8Array, word: SignedMessage): boolean {
   return key.verify(statementOf(meshId, word), word.signature);
 }
 

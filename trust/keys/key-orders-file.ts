@@ -1,14 +1,14 @@
 /** A node's on-disk record of key revocations and renewals, so that it enforces them even as the last node left. */
 import { existsSync } from "node:fs";
 import { MeshError } from "../../api/actor/errors.ts";
+import { replaceFile } from "../../platform/atomic-write.ts";
+import { lockFolder } from "../../platform/directory-lock.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";
 import { joinKeyOrders, type KeyOrder } from "../crypto/key-orders.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { NOTHING_REVOKED } from "../crypto/revocation.ts";
 import { isSignedBy, readWord, signWord, type WordKey } from "../crypto/signed-message.ts";
-import { lockFolder } from "../../platform/directory-lock.ts";
-import { replaceFile } from "../../platform/atomic-write.ts";
 import type { Identities } from "./identity-file.ts";
 import { type KeyPaths, readKeys } from "./key-files.ts";
 

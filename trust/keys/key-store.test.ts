@@ -12,13 +12,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { MeshTrust } from "../authority/mesh-trust.ts";
 import { CERTIFICATE_BYTES } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
-import { systemClock } from "../../platform/clock.ts";
 import { keyPaths } from "./key-files.ts";
 import { KeyStore } from "./key-store.ts";
-import { MeshTrust } from "../authority/mesh-trust.ts";
 import { SealKeys } from "./seal-keys.ts";
 import { type SealSecret, seal, sealKeyOf, unseal } from "./sealed-file.ts";
 

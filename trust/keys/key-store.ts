@@ -2,6 +2,10 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { IndexRange } from "../../coordination/placement.ts";
+import { replaceFile } from "../../platform/atomic-write.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { lockFolder } from "../../platform/directory-lock.ts";
+import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { type Certificate, MESH_ID_BYTES } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";
 import {
@@ -24,10 +28,6 @@ import {
 } from "../crypto/revocation.ts";
 import type { Signer } from "../crypto/signatures.ts";
 import type { TokenGranter } from "../crypto/token-chain.ts";
-import { systemClock } from "../../platform/clock.ts";
-import { lockFolder } from "../../platform/directory-lock.ts";
-import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import { replaceFile } from "../../platform/atomic-write.ts";
 import {
   agentsOf,
   certificateOf,
@@ -59,7 +59,7 @@ import { SealKeys } from "./seal-keys.ts";
 import { randomSecret, seal } from "./sealed-file.ts";
 
 /** Keys generated per turn of the event loop, which blocks the loop for about two milliseconds. */
-const KEYS_A_TURN = 24;
+const KEYS_PER_TURN = 24;
 /** The purpose for which the root's seed is sealed. */
 export const ROOT = "root.sealed";
 
@@ -392,7 +392,7 @@ export class KeyStore {
           row,
           issue,
         );
-        if ((row - rows.from) % KEYS_A_TURN !== KEYS_A_TURN - 1) continue;
+        if ((row - rows.from) % KEYS_PER_TURN !== KEYS_PER_TURN - 1) continue;
         progress?.(row + 1 - rows.from, total);
         await turnOfEventLoop();
       }

@@ -2,10 +2,10 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
+import { makeFile, replaceFile } from "../../platform/atomic-write.ts";
 import { fingerprintOf, signerOf } from "../crypto/identity.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { PUBLIC_KEY_BYTES, type Signer } from "../crypto/signatures.ts";
-import { makeFile, replaceFile } from "../../platform/atomic-write.ts";
 import {
   AUDIT_ALONE,
   CONFLICTS_TOO,

@@ -23,7 +23,7 @@ const CAPACITY_BYTES = 256 * 1024;
 const State = { IDLE: 0, WANTED: 1, CLAIMED: 2, READY: 3 } as const;
 
 /** A copy of a message and its proof. */
-export interface Testimony {
+export interface EvidenceRecord {
   /** Thread that sent it. */
   readonly thread: number;
   readonly index: number;
@@ -62,7 +62,7 @@ export class EvidenceTap {
   }
 
   /** Stores the requested message. Does nothing if another thread was first or the message is too long. */
-  leave({ thread, index, target, urgent, header, frame, levels }: Testimony): void {
+  leave({ thread, index, target, urgent, header, frame, levels }: EvidenceRecord): void {
     const proof = levels.reduce((sum, level) => sum + 4 + level.length, 0);
     if (BATCH_BYTES + rounded(frame.length) + proof > CAPACITY_BYTES) return;
     const words = this.#words;
@@ -85,7 +85,7 @@ export class EvidenceTap {
   }
 
   /** Takes the stored message out of the tap; undefined if there is none yet. */
-  take(): Testimony | undefined {
+  take(): EvidenceRecord | undefined {
     const words = this.#words;
     if (Atomics.load(words, STATE) !== State.READY) return undefined;
     const levels: Uint8Array[] = [];

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { assert, describe, test } from "vitest";
 import { BATCH_BYTES } from "../../mailbox/batch.ts";
 import { FRAME_TYPE, FrameKind, frameType } from "../../mailbox/frame.ts";
+import { seededRandom } from "../../platform/clock.ts";
 import {
   captured,
   EvidenceTap,
@@ -10,9 +11,8 @@ import {
   replay,
   TrustLanes,
 } from "../../test/support/trust-lanes.ts";
-import { seededRandom } from "../../platform/clock.ts";
+import { passingConductor, SessionIssuer } from "../authority/session-issuer.ts";
 import { LaneSigner } from "./lane-signer.ts";
-import { passingConductor, SessionOffice } from "../authority/session-issuer.ts";
 import {
   COUNT_REFUSED,
   COUNT_VERIFIED,
@@ -174,7 +174,7 @@ describe("a guarded lane", () => {
 
   test("a key is good for its own thread and incarnation, and from the mesh's own root", () => {
     const lanes = new TrustLanes();
-    const foreign = new SessionOffice(lanes.memory, passingConductor(NOW_MS));
+    const foreign = new SessionIssuer(lanes.memory, passingConductor(NOW_MS));
     const tries: readonly (readonly [string, () => Session])[] = [
       ["unknown-key", () => lanes.office.open(1, 2, NOW_MS)],
       [

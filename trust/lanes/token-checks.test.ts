@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createTopology } from "../../coordination/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { KeyStore } from "../keys/key-store.ts";
 import { MeshTrust } from "../authority/mesh-trust.ts";
+import { KeyStore } from "../keys/key-store.ts";
 import { TokenChecks } from "./token-checks.ts";
 import { TrustMemory } from "./trust-plan.ts";
 

@@ -1,5 +1,5 @@
-import { CERTIFICATE_BYTES } from "../crypto/certificate.ts";
 import type { Refusal, TrustLevel } from "../../api/mesh/trust-api.ts";
+import { CERTIFICATE_BYTES } from "../crypto/certificate.ts";
 
 export type { Refusal, TrustLevel };
 
