@@ -109,7 +109,7 @@ const MUST_BE_NEW = `test -z "$(docker volume ls -q | grep -E '^mesh(-30k_|$)')$
 
 export const containers: Proof = {
   name: "containers",
-  question: "Does what the guide types for Docker do what it says?",
+  question: "Do the manual's Docker commands work?",
   run: async ({ tell }) => {
     const why = ContainerEngine.whyNone();
     if (why !== undefined)

@@ -36,7 +36,7 @@ function missingNumbers(folder: string, acked: readonly string[]): number {
 
 /** Syncs before it acknowledges: nothing may be lost. */
 export const safeLog: DurableSubject = {
-  name: "append log that syncs (yardstick)",
+  name: "append log that syncs (baseline)",
   writer: (folder) => [script("append-log-run.mjs"), "safe", folder],
   missing: missingNumbers,
 };
@@ -67,7 +67,7 @@ export const conflictLog: DurableSubject = {
 
 /** One file, written anew by each freeze: the last that was told of or a later one, and whole. */
 const freezeFile: DurableSubject = {
-  name: "freeze file, written over and over",
+  name: "freeze file, rewritten repeatedly",
   writer: (folder) => [script("freeze-run.mjs"), folder],
   missing: async (folder, acked) => {
     const { takenMs } = await readCut(join(folder, "cut.mesh"));

@@ -60,7 +60,7 @@ export const explored: readonly Explored[] = [
     mutants: ringMutants,
   },
   {
-    name: "custody, commit and succession",
+    name: "custody, commit and crash recovery",
     small: [
       custodyCase({ messages: 2, turnsACycle: 2, deaths: 1 }),
       custodyCase({ messages: 2, local: [0], turnsACycle: 3, deaths: 1 }),

@@ -56,7 +56,7 @@ function explore({ name, small, full }: Explored, { full: isFull, tell }: Trial)
 
 const interleavings: Proof = {
   name: "interleavings",
-  question: "Does every interleaving hold? The code of the build is what is stepped.",
+  question: "Is the built code correct under every interleaving of its threads?",
   run: async (trial) => {
     const rows: Row[] = [];
     for (const protocol of explored) {
@@ -64,9 +64,9 @@ const interleavings: Proof = {
       const { whole, cases, partial, depth, mortal, fault } = explore(protocol, trial);
       const seconds = Math.round((performance.now() - startMs) / 1000);
       const stopped =
-        partial === 0 ? "" : `, and ${number.format(partial)} of cases that were stopped`;
+        partial === 0 ? "" : `, and ${number.format(partial)} more in cases stopped at their limit`;
       rows.push({
-        fault: `${protocol.name}: any order of steps${mortal ? ", a thread dying at any" : ""}`,
+        fault: `${protocol.name}: all interleavings${mortal ? ", with a thread death at any step" : ""}`,
         count: `${count(whole, "states")}, all of ${cases} cases${stopped}; ${depth} deep, in ${seconds} s`,
         outcome: fault ?? "0 errors",
         holds: fault === undefined,
@@ -76,7 +76,7 @@ const interleavings: Proof = {
         ({ on, edits }) => new Explorer(small[on].make(edits), { maxStates: 400_000 }).run().fault,
       ).length;
       rows.push({
-        fault: `${protocol.name}: a mistake made on purpose`,
+        fault: `${protocol.name}: deliberate bugs`,
         count: count(mutants.length, "mutants"),
         outcome: `${found} found`,
         holds: found === mutants.length,
@@ -100,7 +100,7 @@ const workerKills: Proof = {
         count: `${count(kills, "deaths")}, ${count(counted.told, "messages")}`,
         outcome:
           faults === 0
-            ? `0 lost, 0 torn, 0 out of order, 0 twice; ${count(counted.redelivered, "delivered again")}`
+            ? `0 lost, 0 torn, 0 out of order, 0 twice; ${count(counted.redelivered, "redelivered")}`
             : `${faults} faults: ${counted.faults.slice(0, 3).join("; ")}`,
         holds: faults === 0 && counted.got === counted.told,
       },
@@ -110,7 +110,7 @@ const workerKills: Proof = {
 
 const powerCuts: Proof = {
   name: "power-cuts",
-  question: "Is anything lost that was acknowledged when the power of its disk is cut?",
+  question: "Does a power cut lose acknowledged writes?",
   run: async ({ full, seed }) => {
     const why = await whyNoDisks();
     if (why !== undefined)
@@ -130,7 +130,7 @@ const powerCuts: Proof = {
     }
     const again = await cutAgain(conflictLog, full ? 20 : 5, random);
     rows.push({
-      fault: `power cut: ${conflictLog.name}, one disk from cut to cut that fills up and fails`,
+      fault: `power cut: ${conflictLog.name}, on one disk that fills up and fails across cuts`,
       count: `${count(again.cuts, "cuts")}, ${count(again.acked, "acknowledged")}`,
       outcome: `${again.lost} lost${again.faults.length > 0 ? `; ${again.faults[0]}` : ""}`,
       holds: again.lost === 0 && again.faults.length === 0 && again.acked > 0,
@@ -139,7 +139,7 @@ const powerCuts: Proof = {
     rows.push({
       fault: `power cut: ${hastyLog.name}`,
       count: `${count(control.cuts, "cuts")}, ${count(control.acked, "acknowledged")}`,
-      outcome: `${number.format(control.lost)} lost, as it must be`,
+      outcome: `${number.format(control.lost)} lost, as expected`,
       holds: control.lost > 0,
     });
     return rows;
@@ -148,7 +148,7 @@ const powerCuts: Proof = {
 
 const processKills: Proof = {
   name: "process-kills",
-  question: "Is anything lost that was acknowledged when the process that writes is killed?",
+  question: "Does killing the writing process lose acknowledged writes?",
   run: async ({ full, seed }) => {
     const random = randomOf(seed);
     const rows: Row[] = [];
@@ -167,17 +167,18 @@ const processKills: Proof = {
 
 const durableKills: Proof = {
   name: "durable-kills",
-  question: "Does a mesh with a data folder come back with all it promised, however often it dies?",
+  question:
+    "Does a mesh with a data directory keep every acknowledged message through repeated kills?",
   run: async ({ full, seed }) => {
     const kills = full ? 100 : 10;
     const { promised, lost, unfinished, faults } = await killDurable(kills, seed, randomOf(seed));
     return [
       {
-        fault: "kill -9 of a mesh under durable load, again and again over one folder",
-        count: `${count(kills, "kills")}, ${count(promised, "messages promised")}`,
+        fault: "kill -9 of a mesh under durable load, repeatedly on one data directory",
+        count: `${count(kills, "kills")}, ${count(promised, "messages acknowledged")}`,
         outcome:
           faults.length === 0
-            ? `${lost} lost, 0 twice, 0 out of order; ${count(unfinished, "found unfinished and done")}`
+            ? `${lost} lost, 0 twice, 0 out of order; ${count(unfinished, "recovered and handled")}`
             : `${lost} lost; ${faults.slice(0, 3).join("; ")}`,
         holds: lost === 0 && faults.length === 0 && promised > 0,
       },
@@ -190,8 +191,7 @@ const AWAY_MS = 5_000;
 
 const nodeKills: Proof = {
   name: "node-kills",
-  question:
-    "Is anything lost that a node had accepted when nodes of one mesh are killed under load?",
+  question: "Does killing nodes under load lose accepted messages?",
   run: async ({ full, seed, tell }) => {
     const [kills, nodes] = full ? [50, 3] : [2, 2];
     const options = { kills, nodes, leaseMs: DEFAULT_LEASE_MS, random: randomOf(seed), tell };
@@ -204,15 +204,15 @@ const nodeKills: Proof = {
     ] as const) {
       const counted = await killNodes({ ...options, isFullSize, frames, ending });
       const { disks, promised, lost, twice, awayMs, behindMs, faults } = counted;
-      const mesh = `${nodes} nodes of ${isFullSize ? "30,000" : "40"} agents, frames by ${frames},`;
-      const who = ending === "young" ? "the one that has just come" : "one";
+      const mesh = `${nodes} nodes of ${isFullSize ? "30,000" : "40"} agents, frames over ${frames},`;
+      const who = ending === "young" ? "the newest" : "one";
       rows.push({
         fault: `kill -9 of ${who} of ${mesh} under durable load, ${disks} times with its disk`,
-        count: `${count(kills, "kills")}, ${count(promised, "messages promised")}`,
+        count: `${count(kills, "kills")}, ${count(promised, "messages acknowledged")}`,
         outcome: [
           `${lost} lost, ${twice} twice`,
-          `all its sectors answer elsewhere after ${middleAndLongest(awayMs)}`,
-          `what was told to them meanwhile is worked off after ${middleAndLongest(behindMs)}`,
+          `its sectors answer on other nodes after ${middleAndLongest(awayMs)}`,
+          `their backlog is handled after ${middleAndLongest(behindMs)}`,
           ...faults.slice(0, 3),
         ].join("; "),
         holds: faults.length === 0 && promised > 0 && Math.max(...awayMs) <= AWAY_MS,
@@ -232,7 +232,7 @@ const REVOKED_MS = 1_000;
 
 const revocations: Proof = {
   name: "revocations",
-  question: "How long is an agent heard at another node after it was revoked at one?",
+  question: "How long do other nodes accept messages of a revoked agent?",
   run: async ({ full, tell }) => {
     const rounds = full ? 100 : 10;
     await using server = await NatsServer.start();
@@ -249,10 +249,10 @@ const revocations: Proof = {
     const messages = heard.reduce((sum, each) => sum + each.messages, 0);
     return [
       {
-        fault: "an agent that speaks all the time at one node is revoked at another",
+        fault: "an agent that sends constantly on one node is revoked on another",
         count: count(rounds, "revocations"),
         outcome:
-          `${count(messages, "messages")} heard after it in all; the last after ` +
+          `${count(messages, "messages")} accepted afterwards in total; the last after ` +
           `${times[rounds >>> 1]} ms, ${longestMs} ms at most`,
         holds: longestMs <= REVOKED_MS,
       },
@@ -276,9 +276,9 @@ async function stormsOverNodes(seed: number, seeds: number, isDurable: boolean):
     count(sums.kills, "nodes killed"),
     ...(isDurable ? [count(sums.disks, "with their disks"), count(sums.stops, "stopped")] : []),
     count(more.cuts, "cut off"),
-    count(more.pauses, "standing still"),
+    count(more.pauses, "paused"),
     count(more.workers, "workers dead"),
-    `the server's memory lost ${more.resets} times`,
+    `server state lost ${more.resets} times`,
   ];
   const messages = isDurable ? count(sums.promised, "acknowledged") : count(sums.told, "messages");
   const twice = isDurable ? ", 0 twice in a state" : "";
@@ -286,14 +286,14 @@ async function stormsOverNodes(seed: number, seeds: number, isDurable: boolean):
     fault: `a simulated storm over three nodes${isDurable ? " with journals" : ""}: ${faults.join(", ")}`,
     count: `${count(run, "seeds")} from ${seed}, ${messages}, ${count(sums.takeovers, "takeovers")}`,
     outcome:
-      violation ?? `0 sectors with two holders in one epoch, 0 messages lost${twice}, all at rest`,
+      violation ?? `0 sectors with two holders in one epoch, 0 messages lost${twice}, all settled`,
     holds: violation === undefined && run === seeds,
   };
 }
 
 const nodeStorms: Proof = {
   name: "node-storms",
-  question: "Do several simulated nodes stay one mesh, whatever dies, stands still or is cut off?",
+  question: "Do simulated nodes stay consistent through kills, pauses and partitions?",
   run: async ({ full, seed, seeds = full ? 1_000 : 50 }) => [
     await stormsOverNodes(seed, seeds, false),
     await stormsOverNodes(seed, seeds, true),
@@ -302,7 +302,7 @@ const nodeStorms: Proof = {
 
 const simulatedSeeds: Proof = {
   name: "simulated-seeds",
-  question: "Does what must always hold do so in simulated storms (docs/simulator.md)?",
+  question: "Do the invariants hold in simulated fault storms?",
   run: async ({ full, seed, seeds = full ? 10_000 : 100, tell }) => {
     const { run, happened, smallest } = await sweepSeeds(seed, seeds, tell);
     const faults = Object.entries(happened).map(([name, times]) => count(times, name));
@@ -320,7 +320,7 @@ const simulatedSeeds: Proof = {
 
 const operatorDays: Proof = {
   name: "operator-days",
-  question: "Is a compromised operator found, and nobody else taken for one?",
+  question: "Are compromised operators detected without false alarms?",
   run: async ({ full, seed, tell }) => {
     const rows: Row[] = [];
     const variants = full ? 100 : 10;
@@ -364,7 +364,7 @@ const operatorDays: Proof = {
 const timingAttacks: Proof = {
   name: "timing-attacks",
   question:
-    "Are agents found that lie about their timing together, and do the honest go on as before?",
+    "Are agents that collude to misreport their timing detected, without harm to honest agents?",
   run: async ({ full, seed, tell }) => {
     const rows: Row[] = [];
     const runs = full ? 50 : 5;
@@ -384,7 +384,7 @@ const timingAttacks: Proof = {
         count: count(runs, "attacks"),
         outcome:
           `${found.length} locked within 10 s, the last after ${slowest.toFixed(1)} s; ` +
-          `READY by T of the honest falls by ${worst.toFixed(2)} points at worst`,
+          `the honest agents' READY share falls by ${worst.toFixed(2)} points at worst`,
         holds: found.length === runs && worst <= 1 && falsely === 0,
       });
       tell(`${factor}: ${found.length} of ${runs}, ${worst.toFixed(2)} points`);
@@ -397,7 +397,7 @@ const timingAttacks: Proof = {
         if (why !== undefined) early.push(`seed ${seed + nth}: ${why}`);
       }
       rows.push({
-        fault: `faults "${faults}", and nobody lies: half an hour of 600 agents`,
+        fault: `faults "${faults}", all agents honest: half an hour of 600 agents`,
         count: count(hours, "runs"),
         outcome: early[0] ?? "0 locked, 0 frozen",
         holds: early.length === 0,
@@ -410,8 +410,7 @@ const timingAttacks: Proof = {
 
 const journalStorms: Proof = {
   name: "journal-storms",
-  question:
-    "Does what was said to be on disk hold when main and its machine die and the disk fails?",
+  question: "Do acknowledged journal entries survive machine crashes and disk failures?",
   run: async ({ full, seed, seeds = full ? 2_000 : 200 }) => {
     const sums = { accepted: 0, mainDeaths: 0, workerDeaths: 0, diskFaults: 0, tornBytes: 0 };
     let violation: string | undefined;

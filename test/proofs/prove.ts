@@ -1,20 +1,20 @@
 // npm run prove -- [--full] [--seed N] [--seeds N] [--write] [NAME…]
 //
-// Runs the proofs and prints a table of what was done and what came of it. When all are run, or with --write, each
-// takes its place in docs/proof.md as soon as it is done: the page says only what a run has counted.
+// Runs the proofs and prints their results. When all are run, or with --write, each
+// replaces its section of docs/proof.md as soon as it finishes.
 import { parseArgs } from "node:util";
 import { tableOf, writeSection } from "./proof-page.ts";
 import { proofs } from "./proofs.ts";
 
 const HELP = `Usage: npm run prove -- [options] [name ...]
 
-Tries what docs/proof.md tells of, and prints what came of it; without names all of it.
+Runs the named proofs of docs/proof.md, or all of them, and prints the results.
 
 Options:
-  --full      the large numbers, which take hours
-  --seed N    that of the run (default: drawn)
-  --seeds N   so many simulated seeds
-  --write     put the tables of the named proofs on docs/proof.md; those of a run of all are put there anyway
+  --full      full-size runs, which take hours
+  --seed N    random seed (default: a new one)
+  --seeds N   number of simulator seeds
+  --write     update the named proofs in docs/proof.md (a run of all proofs always does)
   --help      this page
 
 Proofs:

@@ -11,7 +11,8 @@ import { killStore } from "./store-kills.ts";
 
 export const serverKills: Proof = {
   name: "server-kills",
-  question: "Does a mesh carry on without its servers, lose nothing, and catch up by itself?",
+  question:
+    "Does a mesh survive an outage of NATS or PostgreSQL without loss, and catch up automatically?",
   run: async ({ full, seed, tell }) => {
     const outageMs = full ? 30_000 : 2_000;
     const rows: Row[] = [];
@@ -39,10 +40,10 @@ async function natsRow(
     outageMs,
     frames,
   );
-  const back = `; nothing waits ${seconds(backMs)} after they are started`;
+  const back = `; no backlog ${seconds(backMs)} after their restart`;
   return {
-    fault: `${which} of three NATS servers killed with its data for ${seconds(outageMs)}, frames by ${frames}`,
-    count: `${count(promised, "messages promised")}, ${count(answered, "answers")} meanwhile`,
+    fault: `${which} of three NATS servers killed with its data for ${seconds(outageMs)}, frames over ${frames}`,
+    count: `${count(promised, "messages acknowledged")}, ${count(answered, "answers")} meanwhile`,
     outcome: `${lost} lost, ${twice} twice${back}${words(faults)}`,
     holds: faults.length === 0 && promised > 0 && answered > 0,
   };
@@ -63,7 +64,7 @@ async function storeRow(outageMs: number, seed: number): Promise<Row> {
     return {
       fault: `PostgreSQL killed for ${seconds(outageMs)}`,
       count: count(recorded, "conflicts recorded"),
-      outcome: `${missing} lost; recorded again ${seconds(backMs[0])} after it is started${words(faults)}`,
+      outcome: `${missing} lost; recorded again ${seconds(backMs[0])} after its restart${words(faults)}`,
       holds: missing === 0 && faults.length === 0 && recorded > 0,
     };
   } finally {

@@ -31,7 +31,8 @@ const built = (path: string) => import(new URL(`../../dist/${path}`, import.meta
 
 export const simulatedHour: Proof = {
   name: "simulated-hour",
-  question: "Are the targets of the specification met in an hour with faults, and how long is one?",
+  question:
+    "Are the KPI targets met in a simulated hour with faults, and how long does the simulation take?",
   run: async ({ full, seed }) => {
     const [agents, forMs] = full ? [30_000, HOUR_MS] : [3_000, HOUR_MS / 2];
     const cascades = await hour(agents, forMs, CASCADES, seed);
@@ -64,7 +65,7 @@ async function hour(
   });
   const { user, system } = process.cpuUsage(before);
   const tookS = (user + system) / 1e6;
-  const goal = Number.isFinite(withinS) ? `, to be at most ${withinS}` : "";
+  const goal = Number.isFinite(withinS) ? `; target: at most ${withinS}` : "";
   const took = `${Math.round(tookS)} s of one core${goal}`;
   const row = {
     fault: `${forMs / 60_000} minutes of ${number.format(agents)} agents, ${what}`,
@@ -82,7 +83,7 @@ function rowOf({ name, value, target, sense, unit, count: cases, met }: Kpi): Ro
   return {
     fault: name,
     count: number.format(Math.round(cases)),
-    outcome: `${found}; to be ${sense.replace("-", " ")} ${shown(target)}`,
+    outcome: `${found}; target: ${sense.replace("-", " ")} ${shown(target)}`,
     holds: met !== false,
   };
 }

@@ -10,7 +10,7 @@ const FLAT_BYTES = 16 * 1024 * 1024;
 
 export const forgeries: Proof = {
   name: "forgeries",
-  question: "Is a message believed that must not be, or an honest one refused?",
+  question: "Is a forged message accepted, or a valid one refused?",
   run: async ({ full, seed, tell }) => {
     const rows: Row[] = [];
     for (const forgery of FORGERIES) {
@@ -19,7 +19,7 @@ export const forgeries: Proof = {
       const why = [...reasons].sort(([, a], [, b]) => b - a).slice(0, 4);
       rows.push({
         fault: `a message ${forgery}: refused as ${why.map(([reason]) => reason).join(", ")}`,
-        count: `${count(tried, "messages")}, ${count(honest, "honest ones between them")}`,
+        count: `${count(tried, "messages")}, ${count(honest, "valid ones between them")}`,
         outcome:
           fault ??
           `${accepted} accepted, ${honestRefused} honest ${honestRefused === 1 ? "one" : "ones"} refused`,
@@ -35,14 +35,14 @@ const RENEWED_MS = 10_000;
 
 export const renewals: Proof = {
   name: "renewals",
-  question: "Is a message dropped when all identities are renewed under load?",
+  question: "Does renewing all identities under load drop a message?",
   run: async ({ full }) => {
     const [sectors, clustersPerSector, agentsPerCluster] = full ? [100, 10, 30] : [4, 2, 5];
     const found = await renewUnderLoad({ sectors, clustersPerSector, agentsPerCluster });
     const { agents, renewedMs, messages, lost, twice, refused } = found;
     return [
       {
-        fault: "all agents get new keys while some talk without a pause",
+        fault: "all agents get new keys while some send constantly",
         count: `${count(agents, "identities")}, ${count(messages, "messages")}`,
         outcome: `renewed in ${(renewedMs / 1000).toFixed(1)} s; ${lost} lost, ${twice} twice, ${refused} refused`,
         holds: lost + twice + refused === 0 && messages > 0 && renewedMs <= RENEWED_MS,
@@ -71,13 +71,12 @@ export const hostileMemory: Proof = {
 
 export const malformedInput: Proof = {
   name: "malformed-input",
-  question:
-    "Does anything but a typed no come of malformed input, or does it take long, or memory?",
+  question: "Is malformed input always rejected with a typed error, in bounded time and memory?",
   run: async ({ full, seed, tell }) => {
     const counts = await readMalformed(full ? 10_200_000 : 200_000, seed, tell);
     return counts.map(({ name, cases, taken, longestMs, fault, grownBytes }) => ({
       fault: name,
-      count: `${count(cases, "cases")}, ${count(taken, "still right")}`,
+      count: `${count(cases, "cases")}, ${count(taken, "still valid")}`,
       outcome:
         fault ??
         `0 crashes; the longest ${Math.ceil(longestMs)} ms; memory ${(grownBytes / 1024 / 1024).toFixed(1)} MiB more`,

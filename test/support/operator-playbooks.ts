@@ -66,7 +66,7 @@ export function playbooksFor({
   };
   return [
     {
-      name: "a stolen token, from where its owner never is",
+      name: "a stolen token used from a new origin",
       rule: "origin",
       steps: () => [does(1, "status", {}, STOLEN), does(5, "kill", { target: agent(0) }, STOLEN)],
     },
@@ -113,7 +113,7 @@ export function playbooksFor({
       steps: (random) => many(40, 8, random, (nth) => ["kill", { target: agent(nth) }]),
     },
     {
-      name: "sector after sector is put out of service, three ways in turn",
+      name: "sectors are disabled one by one, in three ways",
       rule: "removal",
       steps: (random) =>
         many(sectors, 5, random, (nth) =>
@@ -131,7 +131,7 @@ export function playbooksFor({
         many(20, 9, random, (nth) => ["keys", { action: "revoke", scope: agent(7 * nth) }]),
     },
     {
-      name: "breakers are closed again and again, and the mode is forced",
+      name: "breakers are closed repeatedly, and the mode is forced",
       rule: "safeguards",
       steps: (random) =>
         many(40, 6, random, (nth) =>
@@ -141,7 +141,7 @@ export function playbooksFor({
         ),
     },
     {
-      name: "conflicts are decided en masse, as nobody can who reads them",
+      name: "conflicts are resolved faster than a person could read them",
       rule: "decisions",
       steps: (random) =>
         many(120, 4.5, random, (nth) => [
