@@ -37,10 +37,10 @@ import {
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import type { FrameMemory } from "../mailbox/ring.ts";
-import { noteActs } from "../operations/sector/pending-acts.ts";
 import { ControlHandler } from "../runtime/dispatch/control-handler.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { SupervisionTree } from "../supervisors/supervision-tree.ts";
+import { noteActs } from "./act-flag.ts";
 import { BehaviorSwap } from "./behavior-swap.ts";
 import { AgentCell } from "./cell.ts";
 import { Checkpoints } from "./checkpoints.ts";

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { setCapabilities } from "../coordination/capability.ts";
-import { noteActs } from "../operations/sector/pending-acts.ts";
-import type { SavedState } from "../runtime/dispatch/control-handler.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { SavedState } from "../thread/control-requests.ts";
+import { noteActs } from "./act-flag.ts";
 import type { AgentCell } from "./cell.ts";
 
 /** An agent as it was before its module was reloaded. */

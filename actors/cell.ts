@@ -23,12 +23,11 @@ import { seededRandom } from "../platform/clock.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
-import { isAtMessage } from "./current-message.ts";
+import { deadlineOf, isAtMessage } from "./current-message.ts";
 import { SlotEnvelope } from "./envelope.ts";
 import { bytesOfToken, isEnclosing } from "./messaging/capability-guard.ts";
-import type { TurnSends } from "./messaging/send-deduplicator.ts";
 import { checkAskOptions, deadlineAfter } from "./messaging/send-options.ts";
-import { deadlineOf } from "./turn-guards.ts";
+import type { TurnSends } from "./messaging/turn-sends.ts";
 
 /** Default of `ask`'s timeout, ms. */
 export const DEFAULT_ASK_MS = 5000;

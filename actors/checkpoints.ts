@@ -4,8 +4,8 @@ import { addressOf } from "../coordination/address.ts";
 import { FRAME_BYTES, FRAME_DATA } from "../mailbox/frame.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
-import type { SavedState } from "../runtime/dispatch/control-handler.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { SavedState } from "../thread/control-requests.ts";
 import type { AgentCell } from "./cell.ts";
 
 /** A snapshot could not be saved. It fails one turn, and is no crash of the agent. */

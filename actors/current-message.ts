@@ -1,7 +1,16 @@
-import { FRAME_SEQUENCE_F64 } from "../mailbox/frame.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DEADLINE_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_TYPE,
+  FrameKind,
+  frameKind,
+} from "../mailbox/frame.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, SLOT_FRAME } from "../mailbox/layout.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { extendedDeadline } from "../thread/debugger-pauses.ts";
+import type { ThreadView } from "../thread/memory.ts";
 
 /** Whether an agent on any thread is handling the message `sequence` now. Reads shared memory only. */
 export function isAtMessage({ view, plan }: Dispatcher, agent: number, sequence: number): boolean {
@@ -14,4 +23,16 @@ export function isAtMessage({ view, plan }: Dispatcher, agent: number, sequence:
   const frame = control[CONTROL_CURRENT_SLOT] + SLOT_FRAME;
   const custody = new Float64Array(plan.memory.custody[thread]);
   return custody[(frame >>> 1) + FRAME_SEQUENCE_F64] === sequence;
+}
+
+/**
+ * The deadline of the message in `slot`, ms of the mesh clock; Infinity when it has none. A debugger's pause extends
+ * it, except for an operation, which is due at one moment everywhere.
+ */
+export function deadlineOf({ custody, threadDoubles }: ThreadView, slot: number): number {
+  const { words, doubles } = custody;
+  const at = slot + SLOT_FRAME;
+  const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
+  if (frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION) return deadlineMs;
+  return extendedDeadline(threadDoubles[0], doubles[(at >>> 1) + FRAME_CREATED_F64], deadlineMs);
 }

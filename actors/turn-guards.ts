@@ -11,9 +11,8 @@ import {
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { extendedDeadline } from "../thread/debugger-pauses.ts";
-import type { ThreadView } from "../thread/memory.ts";
 import type { AgentCell } from "./cell.ts";
+import { deadlineOf } from "./current-message.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
 
 /** The flag of a liveness probe, shifted to its position in a frame's type word. */
@@ -43,18 +42,6 @@ export function skipReason(dispatcher: Dispatcher, cell: AgentCell, slot: number
   if (!trust.isVoid(view.routes.homeOf(sender), saidMs)) return NO_BAR;
   trust.refusedRevoked();
   return DeadLetterCode.UNTRUSTED;
-}
-
-/**
- * The deadline of the message in `slot`, ms of the mesh clock; Infinity when it has none. A debugger's pause extends
- * it, except for an operation, which is due at one moment everywhere.
- */
-export function deadlineOf({ custody, threadDoubles }: ThreadView, slot: number): number {
-  const { words, doubles } = custody;
-  const at = slot + SLOT_FRAME;
-  const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
-  if (frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION) return deadlineMs;
-  return extendedDeadline(threadDoubles[0], doubles[(at >>> 1) + FRAME_CREATED_F64], deadlineMs);
 }
 
 /** Whether the agent's keys are revoked, so that it may neither get nor answer a message of this type. */

@@ -230,3 +230,9 @@ export function entryFault(words: Int32Array, word: number, room: number): strin
       return `unknown kind ${kind}`;
   }
 }
+
+/** The permanent id of a durable message. */
+export interface MessageName {
+  readonly origin: number;
+  readonly sequence: number;
+}

@@ -1,9 +1,9 @@
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
+import { topologyFrom } from "../persistence/freeze/cut-topology.ts";
 import { openJournal } from "../persistence/journal/journal.ts";
 import { systemClock } from "../platform/clock.ts";
 import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
-import { topologyFrom } from "./config/mesh-plan.ts";
 import { readOptions } from "./config/options.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
 import { ThreadedMesh } from "./mesh.ts";

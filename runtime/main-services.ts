@@ -1,7 +1,6 @@
 import { resolve } from "../actors/cell.ts";
 import { isEnclosing } from "../actors/messaging/capability-guard.ts";
 import { ControlSender } from "../actors/messaging/control-sender.ts";
-import type { MainSink } from "../actors/messaging/main-sink.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { TellOptions } from "../api/actor/context.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
@@ -63,6 +62,7 @@ import { Population } from "../supervisors/scaling/population.ts";
 import { Scaling } from "../supervisors/scaling/scaling.ts";
 import type { ShardIncident } from "../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
+import type { MainSink } from "../thread/main-sink.ts";
 import { type MeshPlan, viewMemory } from "../thread/memory.ts";
 import type { Session } from "../trust/lanes/trust-plan.ts";
 import { approvalFrom, preserverIn } from "./approvals.ts";

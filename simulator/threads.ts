@@ -15,7 +15,7 @@ import type { Death } from "../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher, type Failpoint } from "../runtime/dispatch/dispatcher.ts";
 import type { WorkerHost } from "../runtime/main-services.ts";
 import { bootShard } from "../runtime/workers/shard-boot.ts";
-import type { PoolListener } from "../runtime/workers/shard-pool.ts";
+import type { PoolListener } from "../supervisors/worker-host.ts";
 import { type MeshPlan, viewMemory } from "../thread/memory.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { Oracle } from "./oracle.ts";

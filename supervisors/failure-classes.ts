@@ -1,24 +1,6 @@
 /** The classes of failure that the mesh detects and recovers from. */
 
-/** The name of a failure class. */
-export type FailureClass =
-  | "TRANSIENT_NETWORK"
-  | "AGENT_CRASH"
-  | "IMPEDANCE_SPIKE"
-  | "CONTEXT_CORRUPTION"
-  | "BYZANTINE_BEHAVIOR"
-  | "CASCADE_FAILURE";
-
-/** A failure class with its detection, recovery and escalation rules. */
-export interface FailureClassEntry {
-  readonly class: FailureClass;
-  readonly description: string;
-  readonly detection: string;
-  readonly recovery: string;
-  readonly escalation: string;
-  /** Number of occurrences at which the failure is escalated; 1 means immediately. */
-  readonly escalateAt: number;
-}
+import type { FailureClass, FailureClassEntry } from "../api/mesh/failure-api.ts";
 
 export const FAILURE_CLASSES: readonly FailureClassEntry[] = Object.freeze([
   {

@@ -1,20 +1,9 @@
-/**
- * Failure detection for TRANSIENT_NETWORK: counts each agent's consecutive unanswered requests and computes the retry
- * delay. Any message that the agent handles in between resets the count, so callers need not report successes.
- */
-
-import type { Registry } from "../coordination/registry.ts";
-import { isPerson } from "../coordination/timing-class.ts";
 import { failureClass } from "./failure-classes.ts";
 
 /** Most agents tracked at once. Beyond this, the least recently updated is dropped. */
 const COUNTED = 10_000;
-/** A timeout shorter than this says nothing about the agent, ms. */
-const LEAST_SILENCE_MS = 100;
 const FIRST_WAIT_MS = 250;
 const LONGEST_WAIT_MS = 10_000;
-/** An agent with no sign of life for this long is considered crashed, ms. */
-export const CRASHED_AFTER_MS = 30_000;
 
 /** The verdict on an unanswered request: `retry` below the threshold, `escalated` at it, `known` above it. */
 export type SilenceVerdict = "retry" | "escalated" | "known";
@@ -55,16 +44,4 @@ export class FailureDetector {
 export function retryWaitMs(tried: number, chance: number): number {
   const fullMs = Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** Math.max(0, tried - 1));
   return fullMs * (1 - chance / 2);
-}
-
-/** Whether `waitedMs` is too long for this agent, rather than the caller being impatient. Never true of a human. */
-export function isTooLong(registry: Registry, agent: number, waitedMs: number): boolean {
-  if (isPerson(registry, agent)) return false;
-  const processingMs = registry.processingMs[agent];
-  const queuedMs = Math.max(
-    registry.queuedWorkMs[agent],
-    registry.queueDepth[agent] * processingMs,
-  );
-  const needsMs = 2 * registry.latencyMs[agent] + queuedMs + processingMs;
-  return waitedMs >= Math.min(CRASHED_AFTER_MS, Math.max(LEAST_SILENCE_MS, 2 * needsMs));
 }

@@ -1,16 +1,6 @@
 import { VACANT_SEAT } from "../coordination/agent-state.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-
-/** Restart the agents [from, to). Copies of the stored states that it deletes or replaces are kept under `resetId`. */
-export type RestartRequest = {
-  readonly from: number;
-  readonly to: number;
-  readonly resetId: string;
-  // Separate verbs: a node of an older release must reject these, not ignore an option and reset.
-} & (
-  | { readonly verb: "restart" | "restart-keeping-state" }
-  | { readonly verb: "undo-restart"; readonly restore: string }
-);
+import type { RestartRequest } from "../thread/control-requests.ts";
 
 /** The answer to a {@link RestartRequest}. */
 export interface RestartReply {

@@ -1,9 +1,10 @@
+import { CRASHED_AFTER_MS } from "../actors/messaging/silent-agents.ts";
 import { MODES } from "../coordination/operating-mode.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { longestStallMs } from "../thread/stalls.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import { failureClass } from "./failure-classes.ts";
-import { CRASHED_AFTER_MS, retryWaitMs } from "./failure-detector.ts";
+import { retryWaitMs } from "./failure-detector.ts";
 
 interface Silence {
   readonly sinceMs: number;

@@ -2,7 +2,7 @@
  * Each child's recent restart times. Most children never fail and cost no memory. A child that has failed stores at
  * most `maxRestarts` timestamps.
  */
-import type { RestartIntensity } from "./restart.ts";
+import type { RestartIntensity } from "../api/mesh/supervision.ts";
 
 /** Restart times by child. A child is identified by any integer, such as its registry index. */
 export class RestartHistory {

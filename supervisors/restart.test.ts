@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import type { SupervisionOptions } from "../api/mesh/supervision.ts";
 import {
   backoffMs,
   completeSupervision,
   DEFAULT_SUPERVISION,
   restartGroup,
-  type SupervisionOptions,
   wantsRestart,
 } from "./restart.ts";
 import { RestartHistory } from "./restart-history.ts";

@@ -6,52 +6,17 @@
  * loop must not take down its twenty-nine siblings.
  */
 import type { Random } from "../api/actor/ports.ts";
-
-/** Which children restart when one fails: that child, all children, or that child and those started after it. */
-export type RestartStrategy = "one-for-one" | "one-for-all" | "rest-for-one";
-
-/** Always restarted; restarted only after a failure; never restarted. */
-export type RestartType = "permanent" | "transient" | "temporary";
+import type {
+  Backoff,
+  ExceededAction,
+  RestartStrategy,
+  RestartType,
+  Supervision,
+  SupervisionOptions,
+} from "../api/mesh/supervision.ts";
 
 /** How a child ended: it finished, it was told to stop, or it failed (threw, was killed, lost its thread). */
 export type ExitReason = "normal" | "shutdown" | "failed";
-
-/** The restart limit: at most `maxRestarts` (0–1,000) restarts of one child within `withinMs` (above 0). */
-export interface RestartIntensity {
-  readonly maxRestarts: number;
-  readonly withinMs: number;
-}
-
-/**
- * Delay before a restart. The first restart in the intensity window is immediate. The second waits `firstMs`, and each
- * further one `factor` (≥ 1) times as long, up to `maxMs`. Each delay is shortened by a random share of up to `jitter`
- * (0–1), so that children that failed together do not restart together.
- */
-export interface Backoff {
-  readonly firstMs: number;
-  readonly factor: number;
-  readonly maxMs: number;
-  readonly jitter: number;
-}
-
-/** What happens when a child exceeds its restart limit: it is quarantined, or the supervisor itself fails. */
-export type ExceededAction = "quarantine" | "escalate";
-
-/** A complete supervision policy. */
-export interface Supervision {
-  readonly strategy: RestartStrategy;
-  readonly intensity: RestartIntensity;
-  readonly backoff: Backoff;
-  readonly whenExceeded: ExceededAction;
-}
-
-/** A partial supervision policy. Omitted fields default to {@link DEFAULT_SUPERVISION}. */
-export interface SupervisionOptions {
-  readonly strategy?: RestartStrategy;
-  readonly intensity?: Partial<RestartIntensity>;
-  readonly backoff?: Partial<Backoff>;
-  readonly whenExceeded?: ExceededAction;
-}
 
 /** Allows five restarts a minute, the first immediately, then quarantines only the failing child. */
 export const DEFAULT_SUPERVISION: Supervision = Object.freeze({

@@ -1,13 +1,14 @@
 import type { EndReason } from "../actors/actor-lifecycle.ts";
 import type { AgentCell } from "../actors/cell.ts";
 import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
+import type { FailureClass } from "../api/mesh/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/mesh/incident-api.ts";
+import type { Supervision } from "../api/mesh/supervision.ts";
 import { isOver, OFFLINE, STARTING } from "../coordination/agent-state.ts";
 import { clusterOf, leadOf } from "../coordination/topology.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import type { FailureClass } from "./failure-classes.ts";
 import { FailureDetector } from "./failure-detector.ts";
-import type { ExitReason, Supervision } from "./restart.ts";
+import type { ExitReason } from "./restart.ts";
 import { type ChildSpec, type RestartDecision, Supervisor } from "./supervisor.ts";
 
 /** An incident as a shard reports it. Main formats the subject's address, to keep that off the restart path. */

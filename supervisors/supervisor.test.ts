@@ -1,12 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import {
-  completeSupervision,
-  type ExitReason,
-  type RestartStrategy,
-  type RestartType,
-  type SupervisionOptions,
-} from "./restart.ts";
+import type { RestartStrategy, RestartType, SupervisionOptions } from "../api/mesh/supervision.ts";
+import { completeSupervision, type ExitReason } from "./restart.ts";
 import { type ChildSpec, Supervisor } from "./supervisor.ts";
 
 const noJitter = { next: () => 0 };

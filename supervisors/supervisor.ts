@@ -4,14 +4,8 @@
  * because later ones may depend on earlier ones.
  */
 import type { Random } from "../api/actor/ports.ts";
-import {
-  backoffMs,
-  type ExitReason,
-  type RestartType,
-  restartGroup,
-  type Supervision,
-  wantsRestart,
-} from "./restart.ts";
+import type { RestartType, Supervision } from "../api/mesh/supervision.ts";
+import { backoffMs, type ExitReason, restartGroup, wantsRestart } from "./restart.ts";
 import { RestartHistory } from "./restart-history.ts";
 
 /** A child to be supervised. */

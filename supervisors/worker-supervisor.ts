@@ -6,10 +6,10 @@ import type { Incidents } from "../inspection/incidents.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../mailbox/layout.ts";
 import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import type { PoolListener } from "../runtime/workers/shard-pool.ts";
 import { CoordinatorFailover } from "./coordinator-failover.ts";
 import { hungAgentOf } from "./hung-agent.ts";
 import type { Hang } from "./watchdog.ts";
+import type { PoolListener } from "./worker-host.ts";
 
 /** What main needs to handle lost workers. */
 export interface LossPorts {

@@ -1,3 +1,4 @@
+import type { RestartType, Supervision } from "../api/mesh/supervision.ts";
 import { VACANT_SEAT } from "../coordination/agent-state.ts";
 import { type PlacedChild, placeIndices, sectorsOfShard } from "../coordination/placement.ts";
 import { type PredictorKind, predictorBytes } from "../coordination/prediction.ts";
@@ -39,7 +40,6 @@ import { MessageTrace, TRACE_BYTES } from "../mailbox/message-trace.ts";
 import type { MailboxBounds } from "../mailbox/overflow.ts";
 import { ShapeTable, shapesBytes } from "../mailbox/shapes.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
-import type { RestartType, Supervision } from "../supervisors/restart.ts";
 import type { TrustPlan } from "../trust/lanes/trust-plan.ts";
 import { RoleTable, seatsBytes } from "./role-table.ts";
 import { gatesBytes, WaveGates } from "./wave-gate.ts";

@@ -4,14 +4,8 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { AbortRequest } from "../../thread/control-requests.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
-
-/** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
-export interface AbortRequest {
-  readonly verb: "abort";
-  readonly sequence: number;
-  readonly createdMs: number;
-}
 
 /** An abort may overtake its ask, so it is remembered for at least this long, ms. */
 const EXPECTED_MS = 60_000;

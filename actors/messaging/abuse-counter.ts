@@ -1,5 +1,5 @@
+import type { FailureClass } from "../../api/mesh/failure-api.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { FailureClass } from "../../supervisors/failure-classes.ts";
 
 /** Refusals of one sender within the window that make one anomaly: an honest agent may try a bad token a few times. */
 const REFUSALS_AN_ANOMALY = 10;

@@ -1,8 +1,8 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { addressOf } from "../../coordination/address.ts";
-import type { Request } from "../../runtime/dispatch/control-handler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { Request } from "../../thread/control-requests.ts";
 
 /** Timeout of a control request, ms. */
 export const REQUEST_MS = 10_000;

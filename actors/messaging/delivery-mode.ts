@@ -7,8 +7,8 @@ import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts"
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { AgentCell } from "../cell.ts";
 import type { WaitingSend } from "./send-backlog.ts";
-import type { TurnSends } from "./send-deduplicator.ts";
 import { checkTellOptions } from "./send-options.ts";
+import type { TurnSends } from "./turn-sends.ts";
 
 /** Carries a message's delivery mode, durable or volatile, from its send options through to its receipt. */
 export class DeliveryMode {

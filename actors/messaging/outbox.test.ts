@@ -7,8 +7,8 @@ import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
 import { framesPerCommit } from "../../thread/commit-size.ts";
+import type { MainSink } from "../../thread/main-sink.ts";
 import { viewMemory } from "../../thread/memory.ts";
-import type { MainSink } from "./main-sink.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 

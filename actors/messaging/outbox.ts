@@ -5,7 +5,6 @@ import { addressOf } from "../../coordination/address.ts";
 import { answerPriority, FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
-import { ttlPausesWhenFrozen } from "../../persistence/freeze/freeze-barrier.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { framesPerCommit } from "../../thread/commit-size.ts";
 import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
@@ -18,10 +17,10 @@ import { DeliveryMode, isDurable } from "./delivery-mode.ts";
 import { FrameRouter } from "./frame-router.ts";
 import { LoadShedder } from "./load-shedder.ts";
 import { MAX_WAITING, MAX_WAITING_BYTES, SendBacklog, type WaitingSend } from "./send-backlog.ts";
-import type { TurnSends } from "./send-deduplicator.ts";
-import { deadlineAfter, SEQUENCES_AN_EPOCH } from "./send-options.ts";
+import { deadlineAfter, SEQUENCES_AN_EPOCH, ttlPausesWhenFrozen } from "./send-options.ts";
 import { traceSend } from "./send-trace.ts";
 import { isLastWord, StagedSends } from "./staged-sends.ts";
+import type { TurnSends } from "./turn-sends.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
 /** The outcome of one attempt to send. */

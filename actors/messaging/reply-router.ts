@@ -18,11 +18,10 @@ import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { isTooLong } from "../../supervisors/failure-detector.ts";
 import { extendedDeadline } from "../../thread/debugger-pauses.ts";
 import { failureError } from "./failure-text.ts";
 import type { AskEnd } from "./pending-asks.ts";
-import { isSilent } from "./silent-agents.ts";
+import { isSilent, isTooLong } from "./silent-agents.ts";
 
 /** Routes the answers of finished turns to their askers, on this thread or another. */
 export class ReplyRouter implements AskEnd {

@@ -1,7 +1,7 @@
 import type { WaitingReceipt } from "../../api/actor/receipt.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { AgentCell } from "../cell.ts";
-import type { TurnSends } from "./send-deduplicator.ts";
+import type { TurnSends } from "./turn-sends.ts";
 import type { Replaced, WriteAheadState } from "./write-ahead.ts";
 
 /** Limit on a thread's waiting messages; beyond it a send is rejected immediately. */

@@ -1,5 +1,6 @@
 import type { AskOptions, SendOptions, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
 
 /** Throws InvalidOptionError, naming the field, for an invalid priority or time. */
 export function checkSendOptions(options: AskOptions | SendOptions | undefined): void {
@@ -60,3 +61,11 @@ export function deadlineAfter(nowMs: number, ms: number | undefined): number {
 
 /** Distance between the first sequence numbers of a thread's incarnations, so that no number repeats. */
 export const SEQUENCES_AN_EPOCH: number = 2 ** 36;
+
+/**
+ * Whether a message's TTL pauses while the mesh is frozen. It does not for asks from outside or for operations, which
+ * end at the caller's timeout or at a wall-clock T.
+ */
+export function ttlPausesWhenFrozen(kind: number, source: number, outside: number): boolean {
+  return kind !== FrameKind.OPERATION && !(kind === FrameKind.ASK && source === outside);
+}

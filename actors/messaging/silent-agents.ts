@@ -1,8 +1,9 @@
+import type { Registry } from "../../coordination/registry.ts";
 import { RouteMark } from "../../coordination/routes.ts";
+import { isPerson } from "../../coordination/timing-class.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_SINCE_F64 } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { CRASHED_AFTER_MS, isTooLong } from "../../supervisors/failure-detector.ts";
 import { stalledMs } from "../../thread/stalls.ts";
 
 /**
@@ -33,4 +34,22 @@ function ownTurnMs({ view, plan, ports }: Dispatcher, agent: number, withinMs: n
   // Bounded, so that a turn that never ends is also found on a worker that never catches up.
   const backlogMs = Math.min(stalledMs(worker, sinceMs, nowMs), CRASHED_AFTER_MS);
   return nowMs - sinceMs - Math.max(backlogMs, stalledMs(threadDoubles[0], sinceMs, nowMs));
+}
+
+/** A timeout shorter than this says nothing about the agent, ms. */
+const LEAST_SILENCE_MS = 100;
+
+/** An agent with no sign of life for this long is considered crashed, ms. */
+export const CRASHED_AFTER_MS = 30_000;
+
+/** Whether `waitedMs` is too long for this agent, rather than the caller being impatient. Never true of a human. */
+export function isTooLong(registry: Registry, agent: number, waitedMs: number): boolean {
+  if (isPerson(registry, agent)) return false;
+  const processingMs = registry.processingMs[agent];
+  const queuedMs = Math.max(
+    registry.queuedWorkMs[agent],
+    registry.queueDepth[agent] * processingMs,
+  );
+  const needsMs = 2 * registry.latencyMs[agent] + queuedMs + processingMs;
+  return waitedMs >= Math.min(CRASHED_AFTER_MS, Math.max(LEAST_SILENCE_MS, 2 * needsMs));
 }

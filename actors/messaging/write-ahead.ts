@@ -1,6 +1,7 @@
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
-import type { MessageName, ThreadJournal } from "../../persistence/journal/thread-journal.ts";
+import type { MessageName } from "../../mailbox/journal-entry.ts";
+import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 

@@ -1,7 +1,3 @@
-import type { FailureClass, FailureClassEntry } from "../../supervisors/failure-classes.ts";
-
-export type { FailureClass };
-
 /** How often a failure class has occurred since the start. */
 export interface FailureCount extends FailureClassEntry {
   readonly count: number;
@@ -15,4 +11,24 @@ export interface FailureCount extends FailureClassEntry {
 export interface FailureReport {
   /** All six classes, always in the same order. */
   classes(): readonly FailureCount[];
+}
+
+/** The name of a failure class. */
+export type FailureClass =
+  | "TRANSIENT_NETWORK"
+  | "AGENT_CRASH"
+  | "IMPEDANCE_SPIKE"
+  | "CONTEXT_CORRUPTION"
+  | "BYZANTINE_BEHAVIOR"
+  | "CASCADE_FAILURE";
+
+/** A failure class with its detection, recovery and escalation rules. */
+export interface FailureClassEntry {
+  readonly class: FailureClass;
+  readonly description: string;
+  readonly detection: string;
+  readonly recovery: string;
+  readonly escalation: string;
+  /** Number of occurrences at which the failure is escalated; 1 means immediately. */
+  readonly escalateAt: number;
 }

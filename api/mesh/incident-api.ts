@@ -1,5 +1,5 @@
-import type { FailureClass } from "../../supervisors/failure-classes.ts";
 import type { ErrorDetails } from "../actor/error-details.ts";
+import type { FailureClass } from "./failure-api.ts";
 
 /** The `error` of a kill that an operator requested, which does not count as a failure. */
 export const BY_OPERATOR = "killed by the operator";

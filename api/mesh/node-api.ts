@@ -1,12 +1,12 @@
 import type { OperatingMode } from "../../coordination/operating-mode.ts";
 import type { TopologySize } from "../../coordination/topology.ts";
-import type { KeyOrder } from "../../trust/crypto/key-orders.ts";
 import type { CircuitStatus } from "./circuit-api.ts";
 import type { Frozen } from "./freeze-api.ts";
 import type { MeshStatus, WorkerStatus } from "./mesh-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
 import type { ToldTasks } from "./task-api.ts";
 import type { Threat } from "./threat-api.ts";
+import type { KeyOrder } from "./trust-types.ts";
 
 /** Options for joining other nodes through a NATS server with JetStream. */
 export interface NodeOptions {

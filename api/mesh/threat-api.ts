@@ -6,7 +6,7 @@ import type {
   OperatorSign,
 } from "../../trust/crypto/operator-watch.ts";
 
-export type { ActKind } from "../../trust/crypto/operator-watch.ts";
+export type { ActKind } from "./trust-types.ts";
 export type { Enrolment, Operator, OperatorAct, OperatorRule, OperatorSign };
 
 /** The kinds of threat that the mesh detects. */

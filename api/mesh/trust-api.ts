@@ -1,5 +1,5 @@
-import type { Evidence } from "../../trust/crypto/evidence.ts";
 import type { TokenRequest } from "../actor/context.ts";
+import type { Evidence } from "./trust-types.ts";
 
 export type { Evidence };
 

@@ -14,11 +14,12 @@ import type {
   ResolutionStep,
 } from "../../coordination/conflict-entry.ts";
 import { readValue } from "../../coordination/written-value.ts";
-import type { Look, Request } from "../../runtime/dispatch/control-handler.ts";
+import type { Resend } from "../../operations/orchestrator/resends.ts";
+import type { Look, Request } from "../../thread/control-requests.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { strategyBranch } from "./strategy-branch.ts";
 import { strategyClock } from "./strategy-clock.ts";
-import { type Resend, strategyHold } from "./strategy-hold.ts";
+import { strategyHold } from "./strategy-hold.ts";
 import { strategyProvenance } from "./strategy-provenance.ts";
 import { strategyReroute } from "./strategy-reroute.ts";
 

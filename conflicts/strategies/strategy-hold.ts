@@ -2,15 +2,6 @@ import { createHash } from "node:crypto";
 import { writeValue } from "../../coordination/written-value.ts";
 import type { Case, Finding } from "./conflict-resolver.ts";
 
-/** The result of resending an operation's payload. */
-export type Resend =
-  /** It was sent. `state` is the agent's outcome: READY, CONFLICT, or unknown at the deadline. */
-  | { readonly kind: "sent"; readonly state: -1 | 0 | 1; readonly agents: number }
-  /** The payload now has a different hash. */
-  | { readonly kind: "changed"; readonly hash: string }
-  /** The operation has expired, is no longer known, or was already resent once. */
-  | { readonly kind: "over" | "forgotten" | "damaged-again" };
-
 /** The id that the runtime gives an operation whose payload is unreadable. */
 const OPERATION = /^operation (\d+)$/;
 

@@ -2,10 +2,11 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Evidence } from "../../api/mesh/trust-types.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { type Certificate, readCertificate } from "../../trust/crypto/certificate.ts";
-import { type Evidence, type Proven, verifyEvidence } from "../../trust/crypto/evidence.ts";
+import { type Proven, verifyEvidence } from "../../trust/crypto/evidence.ts";
 import { fingerprintOf } from "../../trust/crypto/identity.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { RevocationList } from "../../trust/crypto/revocation.ts";

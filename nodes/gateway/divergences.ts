@@ -2,8 +2,8 @@ import { isDeepStrictEqual } from "node:util";
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { clusterOf, leadOf } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { SavedState } from "../../thread/control-requests.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 
 /**

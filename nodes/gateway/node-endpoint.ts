@@ -8,8 +8,8 @@ import type { ScatterGather } from "../../operations/orchestrator/scatter-gather
 import type { RunningJournal } from "../../persistence/journal/journal.ts";
 import type { LeftMessage, OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { SavedState } from "../../thread/control-requests.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
 import { Divergences } from "./divergences.ts";

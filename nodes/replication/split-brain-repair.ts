@@ -5,7 +5,7 @@ import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
 import { OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
+import type { SavedState } from "../../thread/control-requests.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
 import { isSentAgain, lostAgents } from "./fenced-turns.ts";

@@ -1,7 +1,6 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { EndedOperation, Live } from "../../api/mesh/live-api.ts";
 import type { RecordedOperation } from "../../api/mesh/trace-api.ts";
-import type { ConflictFacade } from "../../conflicts/conflict-facade.ts";
 import type { OperationEntry } from "../../coordination/conflict-entry.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";
@@ -12,18 +11,27 @@ export const MOST_OPERATIONS = 10_000;
 /** With this many entries waiting for the store, the rest of the buffer is reserved for conflicts. */
 const MOST_WAITING = 10_000;
 
+/** The store that the nodes share. */
+export interface OperationStore {
+  /** `waiting` is the number of entries that are not written yet. */
+  storeStatus(): { readonly waiting: number };
+  recordOperation(operation: OperationEntry): void;
+  /** Newest first. */
+  operations(limit: number): Promise<readonly RecordedOperation[]>;
+}
+
 /**
  * The history of operations. With a shared store it has all ended operations of all nodes; otherwise the recent ones in
  * memory.
  */
 export class PastOperations implements GatherWatcher {
   readonly #live: Live;
-  readonly #conflicts: () => ConflictFacade;
+  readonly #store: () => OperationStore;
   readonly #isShared: boolean;
 
-  constructor(live: Live, conflicts: () => ConflictFacade, isShared: boolean) {
+  constructor(live: Live, store: () => OperationStore, isShared: boolean) {
     this.#live = live;
-    this.#conflicts = conflicts;
+    this.#store = store;
     this.#isShared = isShared;
   }
 
@@ -32,10 +40,10 @@ export class PastOperations implements GatherWatcher {
   ended({ plan }: Pick<Gather, "plan">): void {
     // Only the node that began an operation records it, once and in full.
     if (!this.#isShared || plan.isPart === true) return;
-    const facets = this.#conflicts();
+    const store = this.#store();
     const last = this.#live.endedOperations().at(-1);
-    if (last === undefined || facets.storeStatus().waiting >= MOST_WAITING) return;
-    facets.recordOperation(entryOf(last));
+    if (last === undefined || store.storeStatus().waiting >= MOST_WAITING) return;
+    store.recordOperation(entryOf(last));
   }
 
   /** Ids of operations that another node began, of which only a part is known here. */
@@ -47,7 +55,7 @@ export class PastOperations implements GatherWatcher {
   async list(limit: number = DEFAULT_LIMIT): Promise<readonly RecordedOperation[]> {
     if (!Number.isInteger(limit) || limit < 1 || limit > MOST_OPERATIONS)
       throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MOST_OPERATIONS}`);
-    if (this.#isShared) return this.#conflicts().operations(limit);
+    if (this.#isShared) return this.#store().operations(limit);
     return this.#live.endedOperations().toReversed().slice(0, limit).map(entryOf);
   }
 }

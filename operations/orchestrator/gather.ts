@@ -2,6 +2,7 @@ import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
 import type { RefusalReason } from "../../api/actor/refusal.ts";
 import type { ConflictDetail, Trinary } from "../../api/actor/result.ts";
 import type { SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
+import { mapWords, popCount } from "../../coordination/bitmap.ts";
 import { FRAME_CREATED_F64 } from "../../mailbox/frame.ts";
 import {
   OperationFlag,
@@ -19,7 +20,7 @@ import {
 } from "../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { SectorOperation } from "../sector/sector-operation.ts";
-import { mapWords, PROGRESS_MAPS, ProgressMap, popCount } from "../sector/sector-progress.ts";
+import { PROGRESS_MAPS, ProgressMap } from "../sector/sector-progress.ts";
 
 /** Conflict details, and refusal messages, that an operation keeps. Further ones are only counted. */
 const MAX_CONFLICTS = 10_000;

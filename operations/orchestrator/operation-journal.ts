@@ -2,7 +2,6 @@ import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { CutClasses } from "../../api/mesh/cut.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { RunningJournal } from "../../persistence/journal/journal.ts";
 import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { OperationPlan } from "./operation-plan.ts";
@@ -31,6 +30,27 @@ export interface UnfinishedOperation extends JournaledOperation {
   readonly ready: readonly number[];
 }
 
+/** What {@link OperationJournal} needs from the mesh's journal. */
+export interface OperationRecovery {
+  /** Resolves when everything journaled so far is on disk. */
+  flushed(): Promise<void>;
+  /** Whether the agent has an `act` hook. */
+  acts(agent: number): boolean;
+  /** Returns the recovered operations by number and the recovered states by agent, once. */
+  takeUnfinished(): {
+    readonly operations: ReadonlyMap<number, RecoveredOperation>;
+    readonly states: ReadonlyMap<number, unknown>;
+  };
+  /** Records the number of resumed operations. */
+  resumed(operations: number): void;
+}
+
+interface RecoveredOperation {
+  readonly opened: { readonly value?: unknown };
+  /** By agent, the last outcome. */
+  readonly outcomes: ReadonlyMap<number, number>;
+}
+
 /** The stored form, with the agents as a bitmap. */
 type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array };
 
@@ -40,10 +60,10 @@ type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array }
  */
 export class OperationJournal {
   readonly #dispatcher: Dispatcher;
-  readonly #mesh: RunningJournal;
+  readonly #mesh: OperationRecovery;
   readonly #codec = PayloadCodec.forwarding();
 
-  constructor(dispatcher: Dispatcher, mesh: RunningJournal) {
+  constructor(dispatcher: Dispatcher, mesh: OperationRecovery) {
     this.#dispatcher = dispatcher;
     this.#mesh = mesh;
   }

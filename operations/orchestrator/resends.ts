@@ -1,5 +1,5 @@
 import { digestOf, hexOf } from "../../actors/messaging/shared-payloads.ts";
-import type { Resend } from "../../conflicts/strategies/strategy-hold.ts";
+
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
@@ -108,3 +108,12 @@ function anew({ plan }: Gather, nowMs: number): GatherPlan {
     threshold: 0,
   };
 }
+
+/** The result of resending an operation's payload. */
+export type Resend =
+  /** It was sent. `state` is the agent's outcome: READY, CONFLICT, or unknown at the deadline. */
+  | { readonly kind: "sent"; readonly state: -1 | 0 | 1; readonly agents: number }
+  /** The payload now has a different hash. */
+  | { readonly kind: "changed"; readonly hash: string }
+  /** The operation has expired, is no longer known, or was already resent once. */
+  | { readonly kind: "over" | "forgotten" | "damaged-again" };

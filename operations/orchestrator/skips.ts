@@ -3,11 +3,12 @@
 import type { AgentPlan, SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { isOver, QUARANTINED } from "../../coordination/agent-state.ts";
+import { popCount } from "../../coordination/bitmap.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routes.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import { ROW_CONFIDENCE, ROW_FLOATS, ROW_LEAD } from "../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import { ProgressMap, popCount } from "../sector/sector-progress.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
 import { bitsOf, type Gather, type SectorShare } from "./gather.ts";
 
 /** An agent that was selected and not sent to. The times, in ms, are those of `insufficient_lead_time`. */

@@ -1,15 +1,9 @@
-import type { Behavior } from "../../api/actor/behavior.ts";
-import { FLAG_ACTS, type Registry } from "../../coordination/registry.ts";
+import { FLAG_ACTS } from "../../coordination/registry.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** Minimum time after T in which agents that were READY by the deadline may begin to act, ms. */
 const LEEWAY_MS = 100;
-
-/** Records in the registry whether an agent has an `act`, for backups that report for its thread or node. */
-export function noteActs({ flags }: Registry, agent: number, { act }: Behavior): void {
-  flags[agent] = act === undefined ? flags[agent] & ~FLAG_ACTS : flags[agent] | FLAG_ACTS;
-}
 
 /**
  * The pending `act` turns of READY agents. They get a minimum time however short the window is. An agent that cannot

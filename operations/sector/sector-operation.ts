@@ -1,3 +1,4 @@
+import { mapWords } from "../../coordination/bitmap.ts";
 import type { Registry } from "../../coordination/registry.ts";
 import { coordinatorOf, sectorOf } from "../../coordination/topology.ts";
 import {
@@ -28,7 +29,7 @@ import {
 import type { ThreadView } from "../../thread/memory.ts";
 import type { TimerId } from "../../thread/timer-wheel.ts";
 import type { PriorOutcomes } from "./attempts.ts";
-import { mapWords, SectorProgress } from "./sector-progress.ts";
+import { SectorProgress } from "./sector-progress.ts";
 
 /** An agent that makes a hedged attempt on behalf of a straggler. */
 export interface StandIn {

@@ -1,3 +1,5 @@
+import { mapWords, popCount } from "../../coordination/bitmap.ts";
+
 /** Agent counts by outcome for one sector's part of an operation. */
 export interface Tally {
   ready: number;
@@ -22,11 +24,6 @@ const MAPS = PROGRESS_MAPS;
 /** Words of shared memory for an operation's progress in a sector of `agents` agents. */
 export function progressWords(agents: number): number {
   return HEADER_WORDS + 2 * MAPS * mapWords(agents);
-}
-
-/** Words of one bitmap with a bit for each agent of a sector. */
-export function mapWords(agents: number): number {
-  return (agents + 31) >>> 5;
 }
 
 /**
@@ -190,11 +187,4 @@ export class SectorProgress {
   get #working(): number {
     return this.#at + HEADER_WORDS + MAPS * this.#map;
   }
-}
-
-/** Bits set in a word. */
-export function popCount(word: number): number {
-  let bits = word - ((word >>> 1) & 0x55555555);
-  bits = (bits & 0x33333333) + ((bits >>> 2) & 0x33333333);
-  return (((bits + (bits >>> 4)) & 0x0f0f0f0f) * 0x01010101) >>> 24;
 }

@@ -1,3 +1,4 @@
+import { mapWords } from "../../coordination/bitmap.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import {
   OperationFlag,
@@ -16,7 +17,7 @@ import {
 } from "../../mailbox/operation-frame.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { SectorOperation } from "./sector-operation.ts";
-import { mapWords, PROGRESS_MAPS } from "./sector-progress.ts";
+import { PROGRESS_MAPS } from "./sector-progress.ts";
 
 /** Where the body of an ACK begins, words. */
 const BODY = REPORT_FLAGS;

@@ -14,6 +14,7 @@ import {
 } from "../../api/mesh/cut.ts";
 import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
 import type { ArrivalShare } from "../../coordination/arrival-move.ts";
+import { mapWords, popCount } from "../../coordination/bitmap.ts";
 import { REGISTRY_LAYOUT, type Registry } from "../../coordination/registry.ts";
 import { sectorOf, type Topology, topologySize } from "../../coordination/topology.ts";
 import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
@@ -51,7 +52,7 @@ import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
 import { openPredictor } from "../../operations/sector/arrival-planner.ts";
 import { SectorOperation } from "../../operations/sector/sector-operation.ts";
-import { mapWords, PROGRESS_MAPS, popCount } from "../../operations/sector/sector-progress.ts";
+import { PROGRESS_MAPS } from "../../operations/sector/sector-progress.ts";
 import { type MeshPlan, type ThreadView, viewMemory } from "../../thread/memory.ts";
 
 /** Registry columns left out of a cut: transient values, and those derived from behaviors or options. */

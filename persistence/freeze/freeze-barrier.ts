@@ -1,10 +1,5 @@
-import {
-  FRAME_DEADLINE_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  FrameKind,
-  frameKind,
-} from "../../mailbox/frame.ts";
+import { ttlPausesWhenFrozen } from "../../actors/messaging/send-options.ts";
+import { FRAME_DEADLINE_F64, FRAME_SOURCE, FRAME_TYPE, frameKind } from "../../mailbox/frame.ts";
 import {
   CONTROL_COMMAND,
   CONTROL_FREEZE,
@@ -143,12 +138,4 @@ export class FreezeBarrier {
         registry.currentSinceMs[row] += stoodMs;
     }
   }
-}
-
-/**
- * Whether a message's TTL pauses while the mesh is frozen. It does not for asks from outside or for operations, which
- * end at the caller's timeout or at a wall-clock T.
- */
-export function ttlPausesWhenFrozen(kind: number, source: number, outside: number): boolean {
-  return kind !== FrameKind.OPERATION && !(kind === FrameKind.ASK && source === outside);
 }

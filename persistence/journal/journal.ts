@@ -9,6 +9,8 @@ import type { Cut, CutDeadLetter } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../../api/mesh/journal-api.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { PredictorKind } from "../../coordination/prediction.ts";
+import type { Topology } from "../../coordination/topology.ts";
 import { createTopology, topologySize } from "../../coordination/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
@@ -25,13 +27,12 @@ import {
 import { systemClock } from "../../platform/clock.ts";
 import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
 import { sourceLoader } from "../../platform/source-loader.ts";
-import { topologyFrom } from "../../runtime/config/mesh-plan.ts";
-import type { Settings } from "../../runtime/config/options.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { diskError, unsavedError } from "../../thread/journal-error.ts";
 import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
 import type { JournalPlan, MeshPlan } from "../../thread/memory.ts";
 import { RetryLock, releaseRetryLock } from "../../thread/retry-lock.ts";
+import { topologyFrom } from "../freeze/cut-topology.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
@@ -63,6 +64,21 @@ const STOP_MS = 10_000;
 /** The run numbers available to one journal before they overlap another's, and the number of journal ids. */
 const RUNS = 2 ** 16;
 const JOURNALS = 2 ** 28;
+
+/** The mesh's settings that the journal depends on. */
+export interface JournalSettings {
+  readonly dataDir: string | undefined;
+  /** Sets an existing journal aside instead of resuming from it. */
+  readonly fresh: boolean;
+  readonly topology: Topology;
+  readonly workers: number;
+  /** URLs of the agents' modules, and each agent's index into them; without indices all run the first. */
+  readonly modules: readonly string[];
+  readonly moduleOf: Uint16Array | undefined;
+  readonly predictor: PredictorKind;
+  readonly maxPayloadBytes: number;
+  readonly checkpointMs: number;
+}
 
 /** What main needs from a running journal; the simulator has its own implementation. */
 export interface RunningJournal
@@ -104,7 +120,7 @@ export class MeshJournal implements Journal {
    */
   constructor(
     dataDir: string,
-    settings: Settings,
+    settings: JournalSettings,
     options: MeshOptions,
     behaviors: readonly Behavior[],
   ) {
@@ -299,7 +315,7 @@ export class MeshJournal implements Journal {
 
 /** Opens the journal; undefined without a data directory. Throws InvalidOptionError if durable agents need one. */
 export function openJournal(
-  settings: Settings,
+  settings: JournalSettings,
   options: MeshOptions,
   behaviors: readonly Behavior[],
 ): MeshJournal | undefined {
@@ -315,7 +331,7 @@ export function openJournal(
 }
 
 function planJournal(
-  settings: Settings,
+  settings: JournalSettings,
   run: number,
   threads: number,
   restored: boolean,
@@ -329,7 +345,7 @@ function planJournal(
 }
 
 function meshOf(
-  settings: Settings,
+  settings: JournalSettings,
   options: MeshOptions,
   recovered: RecoveredJournal,
 ): JournalMesh {

@@ -10,7 +10,7 @@ import {
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
-import type { SavedState } from "../../runtime/dispatch/control-handler.ts";
+import type { SavedState } from "../../thread/control-requests.ts";
 import type { MessageNames } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import {

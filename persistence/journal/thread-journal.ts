@@ -14,6 +14,7 @@ import {
   frameFlags,
 } from "../../mailbox/frame.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
+import type { MessageName } from "../../mailbox/journal-entry.ts";
 import {
   DEAD_BYTES,
   type DeadMark,
@@ -61,12 +62,6 @@ interface Waiting {
   readonly fail: ((error: Error) => void) | undefined;
   /** First words of the ring entries that are withdrawn before `fail` is called. */
   readonly entries?: readonly number[];
-}
-
-/** The permanent id of a durable message: see `mailbox/journal-entry.ts`. */
-export interface MessageName {
-  readonly origin: number;
-  readonly sequence: number;
 }
 
 /** Delay before retrying what did not fit in the ring, ms. */

@@ -1,6 +1,6 @@
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { createRegistry } from "../../coordination/registry.ts";
-import type { TopologyOptions } from "../../coordination/topology.ts";
+import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
 import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "../../thread/memory.ts";
 import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";
 import { custodyBytesFor } from "./custody-size.ts";
@@ -62,9 +62,4 @@ export function planMesh(
   const registry = createRegistry(plan.memory.registry, settings.topology.rows);
   markPrograms(registry, settings, options.agent, topologyFrom(options));
   return plan;
-}
-
-/** The topology from the options, or else from the cut that the mesh starts from. */
-export function topologyFrom({ topology, from }: MeshOptions): TopologyOptions {
-  return topology ?? from?.topology ?? {};
 }

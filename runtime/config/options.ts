@@ -3,23 +3,20 @@ import { resolve as resolvePath } from "node:path";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { ReloadOptions } from "../../api/mesh/reload-api.ts";
+import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
 import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
 import { BREAKER_SETTINGS, type BreakerSettings } from "../../coordination/breaker-tree.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction.ts";
 import { createTopology, type Topology } from "../../coordination/topology.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds, type OverflowPolicy } from "../../mailbox/overflow.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
+import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
 import { systemSeed } from "../../platform/clock.ts";
-import {
-  completeSupervision,
-  type RestartType,
-  type Supervision,
-} from "../../supervisors/restart.ts";
+import { completeSupervision } from "../../supervisors/restart.ts";
 import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
-import { topologyFrom } from "./mesh-plan.ts";
 
 /** Options with every default filled in. */
 export interface Settings extends AgentModules {

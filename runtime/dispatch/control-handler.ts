@@ -1,5 +1,4 @@
 import { inspect } from "node:util";
-import type { AbortRequest } from "../../actors/messaging/aborts.ts";
 import { outsideAsk } from "../../actors/messaging/inbox.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import { addressOf } from "../../coordination/address.ts";
@@ -11,75 +10,10 @@ import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/f
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { FailureClass } from "../../supervisors/failure-classes.ts";
-import { type HealRequest, RepairHandler } from "../../supervisors/healing/repair-handler.ts";
-import { OperatorRestarts, type RestartRequest } from "../../supervisors/operator-restarts.ts";
+import { RepairHandler } from "../../supervisors/healing/repair-handler.ts";
+import { OperatorRestarts } from "../../supervisors/operator-restarts.ts";
+import type { InspectReply, Look, MoveRequest, Request } from "../../thread/control-requests.ts";
 import type { Dispatcher } from "./dispatcher.ts";
-
-/** A call of one of a behavior's read-only hooks. */
-export type Look =
-  | { readonly hook: "branch"; readonly context: unknown; readonly message: unknown }
-  | { readonly hook: "resend"; readonly messageId: string }
-  | { readonly hook: "provenance"; readonly value: unknown };
-
-/** The snapshot of an agent. */
-export type SavedState = readonly [agent: number, snapshot: unknown];
-
-/** Moves agents to or from this node. */
-interface MoveRequest {
-  readonly verb: "move-in" | "move-out";
-  readonly from: number;
-  readonly to: number;
-  /** The states they start with: this thread's earlier ones, those of a cut, those handed off to it, or none. */
-  readonly states: "own" | "cut" | "given" | "none";
-}
-
-/** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */
-interface StatesRequest {
-  readonly verb: "states";
-  readonly from: number;
-  readonly to: number;
-  readonly isLast: boolean;
-}
-
-/** A control request from main to a shard, or from one thread to another. */
-export type Request =
-  | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
-  | { readonly verb: "inspect" }
-  | RestartRequest
-  | AbortRequest
-  | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
-  | MoveRequest
-  | StatesRequest
-  | {
-      readonly verb: "adopt";
-      readonly from: number;
-      readonly to: number;
-      readonly states: readonly SavedState[];
-    }
-  | { readonly verb: "withdraw"; readonly asks: readonly number[] }
-  | { readonly verb: "kill" | "share-context" }
-  | { readonly verb: "pause" | "resume"; readonly from: number; readonly to: number }
-  | { readonly verb: "look"; readonly look: Look }
-  | { readonly verb: "clock" }
-  | { readonly verb: "disable"; readonly low: number; readonly high: number }
-  | { readonly verb: "quarantine"; readonly reason: string; readonly failure: FailureClass }
-  | { readonly verb: "give-up" }
-  | ({ readonly verb: "heal" } & HealRequest)
-  | { readonly verb: "renew" | "deputise"; readonly thread: number };
-
-/** A shard's description of one of its agents, as text. */
-export interface InspectReply {
-  readonly state: string;
-  readonly children: readonly string[];
-  /** The message of the current turn. */
-  readonly message?: string;
-  readonly waitsFor?: string;
-  /** What the last turn was waiting for when it timed out. */
-  readonly waitedFor?: string;
-  /** The next message in its mailbox. */
-  readonly head?: string;
-}
 
 /** Longest text of a message that is shown. */
 const MAX_MESSAGE_TEXT = 1024;

@@ -6,7 +6,6 @@ import { CapabilityGuard } from "../../actors/messaging/capability-guard.ts";
 import { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
 import { acknowledge, type Gateway } from "../../actors/messaging/gateway.ts";
 import { Inbox } from "../../actors/messaging/inbox.ts";
-import { type MainSink, tellMain } from "../../actors/messaging/main-sink.ts";
 import { Outbox } from "../../actors/messaging/outbox.ts";
 import { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { ReplyRouter } from "../../actors/messaging/reply-router.ts";
@@ -44,6 +43,7 @@ import { BackupCoordinator } from "../../supervisors/backup-coordinator.ts";
 import { Heartbeats } from "../../supervisors/heartbeats.ts";
 import { Roles } from "../../supervisors/roles.ts";
 import { framesPerCommit } from "../../thread/commit-size.ts";
+import type { MainSink } from "../../thread/main-sink.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import { StallLog } from "../../thread/stalls.ts";
 import { TimerWheel } from "../../thread/timer-wheel.ts";
@@ -51,6 +51,7 @@ import { valuePolicy } from "../../thread/value-policy.ts";
 import type { GuardedReader } from "../../trust/lanes/lane-guard.ts";
 import { ThreadTrust } from "../../trust/lanes/thread-trust.ts";
 import type { Refusal, Session } from "../../trust/lanes/trust-plan.ts";
+import { tellMain } from "./main-frames.ts";
 
 /**
  * Timers fired per cycle. Thousands of agents that aim for the same T wake at once; without a limit they would delay

@@ -1,6 +1,6 @@
 import type { Log } from "../../api/actor/ports.ts";
+import type { SavedState } from "../../thread/control-requests.ts";
 import { isUsersFile } from "../config/agent-modules.ts";
-import type { SavedState } from "../dispatch/control-handler.ts";
 import { ModuleCopies } from "./module-copies.ts";
 
 /** The active version of each module, which new workers load even if the module's file has changed. */

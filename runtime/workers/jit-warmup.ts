@@ -1,4 +1,3 @@
-import type { MainSink } from "../../actors/messaging/main-sink.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { lieDown } from "../../mailbox/doorbell.ts";
@@ -9,6 +8,7 @@ import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import { CustodyReader } from "../../operations/sector/custody-reader.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
+import type { MainSink } from "../../thread/main-sink.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";

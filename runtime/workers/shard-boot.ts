@@ -1,7 +1,7 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import type { SavedState } from "../dispatch/control-handler.ts";
+import type { SavedState } from "../../thread/control-requests.ts";
 import { type Death, recoverThread } from "../dispatch/crash-recovery.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 

@@ -20,6 +20,7 @@ import {
 import { warnOfConversion } from "../../platform/conversion-warning.ts";
 import type { LogOptions } from "../../platform/log.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
+import type { PoolListener } from "../../supervisors/worker-host.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
 import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
@@ -42,14 +43,6 @@ const SPARE_AGAIN_MS = 500;
 
 /** Minimum agents per thread for JIT warm-up. With fewer, the first operation ends before anything is compiled. */
 const PRACTISING_AGENTS = 1_000;
-
-/** Receives the pool's worker events. */
-export interface PoolListener {
-  onLost(thread: number, reason: string): void;
-  onBack(thread: number, afterMs: number): void;
-  /** A shard failed to start several times in a row. It is retried in `retryMs`, or never when undefined. */
-  onStartFailed(thread: number, error: Error, retryMs?: number): void;
-}
 
 /** Called with the thread of a lost worker and the reason. */
 export type LossListener = (thread: number, reason: string) => void;

@@ -17,9 +17,9 @@ import { createLog, type LogOptions } from "../../platform/log.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
 import { openTelemetry } from "../../platform/telemetry.ts";
+import type { SavedState } from "../../thread/control-requests.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
 import type { Session } from "../../trust/lanes/trust-plan.ts";
-import type { SavedState } from "../dispatch/control-handler.ts";
 import type { Death } from "../dispatch/crash-recovery.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
 import {

@@ -12,7 +12,7 @@ import type { CapabilityTable } from "../../coordination/capability.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import type { StatusReader } from "../../inspection/status.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
-import type { InspectReply, Request } from "../../runtime/dispatch/control-handler.ts";
+import type { InspectReply, Request } from "../../thread/control-requests.ts";
 import { MeshRoles } from "../mesh-roles.ts";
 import type { RestartReply } from "../operator-restarts.ts";
 import { Healer, type HealPorts } from "./healer.ts";

@@ -3,7 +3,8 @@ import { addressOf, clusterAddress, sectorAddress } from "../../coordination/add
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { NoContext, SharedContext } from "./repair-handler.ts";
+import type { SharedContext } from "../../thread/control-requests.ts";
+import type { NoContext } from "./repair-handler.ts";
 
 /** Donors to ask before giving up. */
 const ATTEMPTS = 8;

@@ -5,7 +5,7 @@ import { clusterOf } from "../../coordination/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
-import type { ShardPool } from "../../runtime/workers/shard-pool.ts";
+import type { WorkerHost } from "../worker-host.ts";
 import { ContextDonors } from "./context-donors.ts";
 import {
   type Diagnosis,
@@ -28,7 +28,7 @@ const LOOK_MS = 10;
 /** The parts of the mesh that healing uses. */
 export interface HealPorts extends ExaminationPorts {
   readonly requests: ControlSender;
-  readonly pool: Pick<ShardPool, "kill" | "replace" | "revive">;
+  readonly pool: WorkerHost;
   /** Records that a part of the mesh recovered after `ms`. */
   readonly recovered: (endedMs: number, ms: number, scope: "agent" | "cluster" | "sector") => void;
 }

@@ -11,25 +11,11 @@ import {
 } from "../../coordination/agent-state.ts";
 import { clusterOf } from "../../coordination/topology.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-
-/** A context copied from a healthy agent for agents that have lost theirs. */
-export interface SharedContext {
-  readonly context: unknown;
-  /** Hash of the context as a receiver decodes it. */
-  readonly hash: number;
-}
+import type { HealRequest, SharedContext } from "../../thread/control-requests.ts";
 
 /** Why no context can be shared: the agent has none right now, or its module does not support it. */
 export interface NoContext {
   readonly none: "now" | "ever";
-}
-
-/** Main's request to heal the agents [from, to) of one cluster that belong to one behavior module. */
-export interface HealRequest {
-  readonly from: number;
-  readonly to: number;
-  readonly module: number;
-  readonly shared?: SharedContext;
 }
 
 /** The repairs made, as agent indices relative to `from`. */

@@ -1,5 +1,5 @@
 import type { Log } from "../../api/actor/ports.ts";
-import type { FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
+import type { FailureClass, FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
@@ -15,7 +15,7 @@ import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../operations/sector/sector-progress.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { FAILURE_CLASSES, type FailureClass, failureClass } from "../failure-classes.ts";
+import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";

@@ -2,7 +2,6 @@
 
 import { openAsk } from "../../actors/cell.ts";
 import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
-import type { MainSink } from "../../actors/messaging/main-sink.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { CircuitEvent } from "../../api/mesh/circuit-api.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
@@ -12,6 +11,7 @@ import type { BreakerSettings } from "../../coordination/breaker-tree.ts";
 import { RouteTable } from "../../coordination/routes.ts";
 import { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
 import type { ShardIncident } from "../../supervisors/supervision-tree.ts";
+import type { MainSink } from "../../thread/main-sink.ts";
 import { type TwoThreads, twoThreads } from "./two-threads.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };

@@ -1,7 +1,6 @@
 // Main and a shard (or more) as dispatchers on one thread, none of which runs but by `cycle`: for what no test can
 // do to real threads in time, such as changing their memory between two steps.
 
-import type { MainSink } from "../../actors/messaging/main-sink.ts";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ConflictNewsItem } from "../../conflicts/conflict-reporter.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
@@ -13,6 +12,7 @@ import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { MainSink } from "../../thread/main-sink.ts";
 import { type JournalPlan, type MeshPlan, viewMemory } from "../../thread/memory.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };

@@ -2,9 +2,9 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
+import type { KeyOrder } from "../../api/mesh/trust-types.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
-import type { KeyOrder } from "../crypto/key-orders.ts";
 import { keyPaths } from "../keys/key-files.ts";
 import { KeyStore } from "../keys/key-store.ts";
 import { TrustMemory } from "../lanes/trust-plan.ts";

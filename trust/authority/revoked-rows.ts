@@ -1,10 +1,6 @@
+import type { KeyOrder } from "../../api/mesh/trust-types.ts";
 import type { RouteMarks } from "../../coordination/routes.ts";
-import {
-  believedFromMs,
-  hasKeyOrders,
-  joinKeyOrders,
-  type KeyOrder,
-} from "../crypto/key-orders.ts";
+import { believedFromMs, hasKeyOrders, joinKeyOrders } from "../crypto/key-orders.ts";
 import type { TrustMemory } from "../lanes/trust-plan.ts";
 
 const REVOKED = Number.POSITIVE_INFINITY;

@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import { assert, beforeAll, describe, test } from "vitest";
+import { EVIDENCE_FORMAT, type Evidence } from "../../api/mesh/trust-types.ts";
 import { EvidenceTap, NOW_MS, TrustLanes } from "../../test/support/trust-lanes.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
-import { EVIDENCE_FORMAT, type Evidence, verifyEvidence } from "./evidence.ts";
+import { verifyEvidence } from "./evidence.ts";
 import { fingerprintOf, issueAgent, issueRoot, issueSector, issueSession } from "./identity.ts";
 import { nativeSignatures } from "./native-signatures.ts";
 import { NOTHING_REVOKED, revoke, writeRevocations } from "./revocation.ts";

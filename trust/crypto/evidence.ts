@@ -7,6 +7,8 @@
  *     root's certificate ─▶ sector ─▶ agent ─▶ the same key   the agent, if the mesh has identities
  */
 import { createHash } from "node:crypto";
+import type { Evidence } from "../../api/mesh/trust-types.ts";
+import { EVIDENCE_FORMAT } from "../../api/mesh/trust-types.ts";
 import {
   BATCH_BYTES,
   BATCH_COUNT,
@@ -48,31 +50,9 @@ import {
 import type { Signatures } from "./signatures.ts";
 import { SignedBatch } from "./signed-batch.ts";
 
-export const EVIDENCE_FORMAT = "mesh-30k/evidence/1";
 /** Most hexadecimal digits in one field. Evidence with a longer field is rejected. */
 const MAX_DIGITS = 4 * 1024 * 1024;
 const MAX_PIECES = 16;
-
-/** The evidence file format: JSON, with bytes in hexadecimal. */
-export interface Evidence {
-  readonly format: typeof EVIDENCE_FORMAT;
-  /** The message as it was on the lane, header and payload. */
-  readonly frame: string;
-  /** The header of its batch, with root and signature. */
-  readonly header: string;
-  /** Index of the message in its batch, from 0. */
-  readonly index: number;
-  /** The Merkle proof: the children of each node from the leaf up. */
-  readonly proof: readonly string[];
-  /** The lane that the batch was for. */
-  readonly lane: { readonly target: number; readonly urgent: boolean };
-  /** Certificates of root, conductor and session. */
-  readonly session: readonly string[];
-  /** Certificates of root, sector, agent, and its delegation to the session; empty without identities. */
-  readonly identity: readonly string[];
-  /** The root's revocation list when the evidence was written; empty if nothing was revoked. */
-  readonly revoked: string;
-}
 
 /** Why evidence is rejected. */
 export type EvidenceFault =

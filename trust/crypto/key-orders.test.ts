@@ -1,11 +1,6 @@
 import { assert, describe, test } from "vitest";
-import {
-  believedFromMs,
-  hasKeyOrders,
-  joinKeyOrders,
-  type KeyOrder,
-  nextOrderMs,
-} from "./key-orders.ts";
+import type { KeyOrder } from "../../api/mesh/trust-types.ts";
+import { believedFromMs, hasKeyOrders, joinKeyOrders, nextOrderMs } from "./key-orders.ts";
 
 /** Two sectors of four rows. */
 const SECTOR = 4;

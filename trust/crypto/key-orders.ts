@@ -1,8 +1,4 @@
-/**
- * The latest key commands, from any node, for a range of rows: when its keys were last revoked and last renewed, in ms
- * since 1970 (0: never). Merging keeps the later of each time, so nodes converge whatever order they receive them in.
- */
-export type KeyOrder = readonly [from: number, to: number, revokedMs: number, renewedMs: number];
+import type { KeyOrder } from "../../api/mesh/trust-types.ts";
 
 /** Merges two lists into one entry per range, narrowest first. */
 export function joinKeyOrders(

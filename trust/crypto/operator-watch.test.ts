@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
+import type { ActKind } from "../../api/mesh/trust-types.ts";
 import {
-  type ActKind,
   OPERATOR_LIMITS,
   type Operator,
   type OperatorAct,

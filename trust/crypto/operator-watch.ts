@@ -7,6 +7,7 @@
  * agents out of service, disabling safeguards, changing keys, deciding conflicts, and reading agents' data.
  */
 
+import type { ActKind } from "../../api/mesh/trust-types.ts";
 import { ActBaseline, type KeptBaseline } from "./act-baseline.ts";
 import { ActWindow } from "./act-window.ts";
 
@@ -19,33 +20,6 @@ export interface Operator {
   /** True for access through the control socket or terminal: the process owner, who needs no credential. */
   readonly local: boolean;
 }
-
-/** The categories of action that the rules distinguish. */
-export type ActKind =
-  /** Reads status and metrics. */
-  | "look"
-  /** Reads agents' data: states, messages, evidence. */
-  | "read"
-  /** Submits work to the mesh. */
-  | "work"
-  /** Changes the mesh in a way that no other category covers. */
-  | "operate"
-  /** Takes agents out of service until they are restored. */
-  | "remove"
-  /** Returns removed agents to service. */
-  | "restore"
-  /** Kills something that its supervisor will restart. */
-  | "kill"
-  /** Disables or overrides a safeguard. */
-  | "unguard"
-  /** Grants keys or capabilities. */
-  | "grant"
-  /** Revokes keys or capabilities. */
-  | "revoke"
-  /** Decides a conflict, or discards data. */
-  | "decide"
-  /** Stops the whole mesh, which is always allowed. */
-  | "brake";
 
 /** An operator's action, checked before it runs. */
 export interface OperatorAct {

@@ -1,11 +1,12 @@
 /** A node's on-disk record of key revocations and renewals, so that it enforces them even as the last node left. */
 import { existsSync } from "node:fs";
 import { MeshError } from "../../api/actor/errors.ts";
+import type { KeyOrder } from "../../api/mesh/trust-types.ts";
 import { replaceFile } from "../../platform/atomic-write.ts";
 import { lockFolder } from "../../platform/directory-lock.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";
-import { joinKeyOrders, type KeyOrder } from "../crypto/key-orders.ts";
+import { joinKeyOrders } from "../crypto/key-orders.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { NOTHING_REVOKED } from "../crypto/revocation.ts";
 import { isSignedBy, readWord, signWord, type WordKey } from "../crypto/signed-message.ts";

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { MeshError } from "../../api/actor/errors.ts";
+import type { KeyOrder } from "../../api/mesh/trust-types.ts";
 import type { IndexRange } from "../../coordination/placement.ts";
 import { replaceFile } from "../../platform/atomic-write.ts";
 import { systemClock } from "../../platform/clock.ts";
@@ -18,7 +19,7 @@ import {
   sectorSeed,
   signerOf,
 } from "../crypto/identity.ts";
-import { hasKeyOrders, joinKeyOrders, type KeyOrder, nextOrderMs } from "../crypto/key-orders.ts";
+import { hasKeyOrders, joinKeyOrders, nextOrderMs } from "../crypto/key-orders.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import {
   narrowerThan,

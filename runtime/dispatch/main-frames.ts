@@ -1,3 +1,4 @@
+import { readReceipts } from "../../actors/messaging/ack-batcher.ts";
 import { agentInConflict } from "../../conflicts/conflict-reporter.ts";
 import {
   FRAME_OPERATION_F64,
@@ -7,19 +8,7 @@ import {
   frameTrinary,
 } from "../../mailbox/frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { readReceipts } from "./ack-batcher.ts";
-
-/** Frames that only the main thread understands: reports, incidents, dead letters. */
-export interface MainSink {
-  onReport(ring: FrameMemory, word: number): void;
-  onResponse(agent: number, operation: number, trinary: number, value: unknown): void;
-  onIncidents(incidents: readonly unknown[]): void;
-  onDeadLetter(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void;
-  onConflict(agent: number, news: unknown): void;
-  /** An ask from main timed out after `waitedMs`. */
-  onSilence?(agent: number, waitedMs: number): void;
-}
+import type { Dispatcher } from "./dispatcher.ts";
 
 /** Hands such a frame on to main; false for one of another kind. */
 export function tellMain(
