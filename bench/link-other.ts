@@ -1,12 +1,13 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { loaderFlags } from "../platform/package-files.ts";
 import type { LinkQuestion } from "./link-process.ts";
-import { moduleExecArgv, moduleUrl } from "./threads.ts";
+import { moduleUrl } from "./threads.ts";
 
 /** Begins the other node, or client, in a process of its own, which ends with whoever has begun it. */
 export async function otherNode(question: LinkQuestion): Promise<AsyncDisposable> {
   const child = fork(fileURLToPath(moduleUrl("link-process")), [JSON.stringify(question)], {
-    execArgv: [...moduleExecArgv()],
+    execArgv: loaderFlags(),
     stdio: ["ignore", "ignore", "inherit", "ipc"],
   });
   const ended = new Promise<void>((resolve) => child.once("exit", () => resolve()));

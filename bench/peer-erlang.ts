@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { packageUrl } from "../platform/package-files.ts";
 import type { Contestant } from "./harness.ts";
 
 const MODULE = "erlang_peer";
@@ -51,11 +52,8 @@ function compiled(): string | undefined {
   if (found.some(({ error }) => error !== undefined)) return undefined;
   const made = mkdtempSync(join(tmpdir(), "mesh-30k-bench-"));
   process.once("exit", () => rmSync(made, { recursive: true, force: true }));
-  // Both bench/ and dist/bench/ stand beside the source: it is never built.
-  const root = fileURLToPath(
-    new URL(import.meta.url.endsWith(".ts") ? "../" : "../../", import.meta.url),
-  );
-  const compiler = spawnSync("erlc", ["-o", made, join(root, "bench", `${MODULE}.erl`)], {
+  const source = fileURLToPath(packageUrl(`bench/${MODULE}.erl`));
+  const compiler = spawnSync("erlc", ["-o", made, source], {
     encoding: "utf8",
   });
   if (compiler.status !== 0)

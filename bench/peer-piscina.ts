@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { Piscina } from "piscina";
+import { loaderFlags } from "../platform/package-files.ts";
 import { perSecond } from "./exchange.ts";
 import { FIRST_TASK_NUMBER, taskMessage } from "./payload.ts";
 import { type RoundTripSize, type RoundTrips, roundTrips } from "./round-trips.ts";
-import { moduleExecArgv, moduleUrl } from "./threads.ts";
+import { moduleUrl } from "./threads.ts";
 
 /** Asks by `piscina.run`, from the main thread to one worker. */
 export async function roundTripsByPiscina(size: RoundTripSize): Promise<RoundTrips> {
@@ -44,7 +45,7 @@ async function withPool<Result>(
 ): Promise<Result> {
   const pool = new Piscina({
     filename: moduleUrl("peer-piscina-worker").href,
-    execArgv: moduleExecArgv(),
+    execArgv: loaderFlags(),
     minThreads: 1,
     maxThreads: 1,
     concurrentTasksPerWorker: outstanding,

@@ -1,6 +1,7 @@
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { moduleExecArgv, moduleUrl } from "./threads.ts";
+import { loaderFlags } from "../platform/package-files.ts";
+import { moduleUrl } from "./threads.ts";
 
 const LIMIT_MS = 240_000;
 
@@ -10,7 +11,7 @@ const LIMIT_MS = 240_000;
  */
 export async function askProcess<Answer>(name: string, question: object): Promise<Answer> {
   const child = fork(fileURLToPath(moduleUrl(name)), [JSON.stringify(question)], {
-    execArgv: [...moduleExecArgv(), "--expose-gc"],
+    execArgv: [...loaderFlags(), "--expose-gc"],
     stdio: ["ignore", "ignore", "inherit", "ipc"],
     serialization: "advanced",
   });

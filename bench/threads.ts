@@ -1,21 +1,9 @@
 import { type Transferable, Worker } from "node:worker_threads";
-
-/** Tests and `tsx` run the source, everyone else the build; a worker runs what its starter runs. */
-const SOURCE = import.meta.url.endsWith(".ts");
+import { codeUrl, loaderFlags, runsFromSource } from "../platform/package-files.ts";
 
 /** URL of a file of this folder, named without its ending. */
 export function moduleUrl(name: string): URL {
-  return new URL(`./${name}.${SOURCE ? "ts" : "js"}`, import.meta.url);
-}
-
-/**
- * `process.execArgv` for a process or thread that loads such a file. `--import tsx` by itself leaves worker
- * threads without its loader on Node 20; registering it by hand does not.
- */
-export function moduleExecArgv(): string[] {
-  if (!SOURCE) return [];
-  const loader = JSON.stringify(import.meta.resolve("tsx/esm/api"));
-  return ["--import", `data:text/javascript,import { register } from ${loader}; register();`];
+  return codeUrl(`bench/${name}.ts`);
 }
 
 /** A worker thread of a bench; it ends with the block that holds it. */
@@ -27,7 +15,7 @@ export class Thread implements AsyncDisposable {
     this.#worker = new Worker(moduleUrl(name), {
       workerData: data,
       transferList: [...transfer],
-      ...(SOURCE ? { execArgv: moduleExecArgv() } : {}),
+      ...(runsFromSource() ? { execArgv: loaderFlags() } : {}),
     });
     this.#failed = new Promise((_, reject) => {
       this.#worker.once("error", reject);

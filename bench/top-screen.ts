@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { moduleExecArgv, moduleUrl } from "./threads.ts";
+import { loaderFlags, packageUrl } from "../platform/package-files.ts";
+import { moduleUrl } from "./threads.ts";
 
-const UP = import.meta.url.endsWith(".ts") ? "../" : "../../";
-const BIN = fileURLToPath(new URL(`${UP}runtime/index.js`, import.meta.url));
+const BIN = fileURLToPath(packageUrl("runtime/index.js"));
 /** What stands at the foot of each frame, and nowhere before the first. */
 const FOOT = "q quit";
 
@@ -18,7 +18,7 @@ export interface TopScreen {
 
 /** Opens `mesh-30k top` at the mesh of a data folder, as from a terminal. */
 export async function openTop(dataDir: string): Promise<TopScreen> {
-  const loaded = [...moduleExecArgv(), "--import", moduleUrl("terminal").href];
+  const loaded = [...loaderFlags(), "--import", moduleUrl("terminal").href];
   const startMs = performance.now();
   const child = spawn(process.execPath, [...loaded, BIN, "top", "--data", dataDir], {
     stdio: ["pipe", "pipe", "inherit"],

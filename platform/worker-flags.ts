@@ -1,5 +1,4 @@
-/** Which of the process's Node flags reach the threads that run agents. */
-import { sourceLoader } from "./source-loader.ts";
+import { loaderFlags } from "./package-files.ts";
 
 /** Flags with a value, given after `=` or as the next argument. */
 const WITH_VALUE =
@@ -35,6 +34,5 @@ function pick(execArgv: readonly string[], withValue: RegExp, switches: RegExp):
 
 /** `execArgv` for a thread that loads agent modules. */
 export function agentThreadFlags(): string[] {
-  const isSource = import.meta.url.endsWith(".ts");
-  return [...(isSource ? sourceLoader() : []), ...inheritedFlags(process.execArgv)];
+  return [...loaderFlags(), ...inheritedFlags(process.execArgv)];
 }

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
+import { codeUrl } from "../platform/package-files.ts";
 
 /**
  * Starts a mesh and resolves when all its agents are ready.
@@ -27,8 +28,7 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
 function checkNotBundled(): void {
   let hasFiles = false;
   try {
-    const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
-    hasFiles = existsSync(new URL(`./workers/shard.${extension}`, import.meta.url));
+    hasFiles = existsSync(codeUrl("runtime/workers/shard.ts"));
   } catch {
     // A CommonJS bundle has no `import.meta.url`.
   }

@@ -54,7 +54,10 @@ const REAL_TIMERS = Object.fromEntries(
 /** Each with all that it needs itself: what is in no group goes with whoever loads it. */
 const GROUPS = [
   // Loaded by the import of the package, so the clock and the timers are taken before a test can fake them.
-  { name: "words", test: /\/(api\/actor|coordination)\/|\/platform\/(clock|real-timers)\.ts/ },
+  {
+    name: "words",
+    test: /\/(api\/actor|coordination)\/|\/platform\/(clock|real-timers|package-files)\.ts/,
+  },
   { name: "thread", test: /\/(runtime\/dispatch\/dispatcher|persistence\/freeze\/cut-file)\.ts/ },
   { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];

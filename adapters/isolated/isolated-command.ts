@@ -3,6 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { codeUrl, runsFromSource } from "../../platform/package-files.ts";
 import { resolvingFlags } from "../../platform/worker-flags.ts";
 import { inNamespaces, whyNoNamespaces } from "./isolated-namespaces.ts";
 import { type View, viewOf } from "./isolated-view.ts";
@@ -23,11 +24,10 @@ const SETPRIV = "/usr/bin/setpriv";
 
 /** Returns the command line. Throws InvalidOptionError if the required isolation cannot be provided. */
 export function isolatedCommand(module: string, reach: Reach, heapMb: number): string[] {
-  const isSource = import.meta.url.endsWith(".ts");
-  const host = fileURLToPath(new URL(`./isolated-host.${isSource ? "ts" : "js"}`, import.meta.url));
+  const host = fileURLToPath(codeUrl("adapters/isolated/isolated-host.ts"));
   const view = viewOf(module, reach.read, reach.dataDir);
   const flags = [`--max-old-space-size=${heapMb}`, "--no-warnings", "--no-addons"];
-  const rules = isSource ? ["--import", "tsx"] : permission(view);
+  const rules = runsFromSource() ? ["--import", "tsx"] : permission(view);
   const node = [process.execPath, ...flags, ...resolvingFlags(process.execArgv), ...rules, host];
   const why = whyNoNamespaces();
   if (why !== undefined) checkWithout(reach, view, why);

@@ -4,6 +4,7 @@ import { existsSync, lstatSync, readdirSync, realpathSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { packageUrl, runsFromSource } from "../../platform/package-files.ts";
 
 /** The visible and hidden paths of an isolated process. */
 export interface View {
@@ -23,11 +24,8 @@ const OWN_FOLDER = `a folder of its own, of at most ${MAX_ENTRIES} files, for th
 
 /** Computes a module's view. `read` lists extra readable paths; `dataDir` is the mesh's data directory. */
 export function viewOf(module: string, read: readonly string[], dataDir: string | undefined): View {
-  const isSource = import.meta.url.endsWith(".ts");
-  const packageRoot = resolve(
-    fileURLToPath(new URL(isSource ? "../.." : "../../..", import.meta.url)),
-  );
-  const program = isSource
+  const packageRoot = resolve(fileURLToPath(packageUrl("")));
+  const program = runsFromSource()
     ? [packageRoot]
     : [join(packageRoot, "dist"), join(packageRoot, "package.json")];
   const file = module.startsWith("file:") ? fileURLToPath(module) : undefined;

@@ -1,12 +1,9 @@
-// Maps measured traces to impedance classes. A class has round-trip series (paths) and processing series (works), often
-// from different sources, because no single source measured both for a distant machine. The project's prediction
-// figures are measured on this mapping.
-import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import { packageUrl } from "../../platform/package-files.ts";
 import { drawPeople, drawServerless } from "./synthetic-traces.ts";
 import { readTraceFile, type Series } from "./trace-file.ts";
 import { TRACE_PATTERNS, traceFilesAmong, traceName } from "./trace-names.ts";
@@ -104,12 +101,9 @@ export async function loadTraces(directory: string): Promise<FolderTraces> {
   );
 }
 
-/** The directory of the shipped traces, `examples/traces`, found from either the sources or the build. */
+/** The directory of the shipped traces, `examples/traces`. */
 export function shippedDirectory(): string {
-  const places = ["../../examples/traces/", "../../../examples/traces/"].map((place) =>
-    fileURLToPath(new URL(place, import.meta.url)),
-  );
-  return places.find(existsSync) ?? places[0];
+  return fileURLToPath(packageUrl("examples/traces/"));
 }
 
 async function traceFiles(directory: string): Promise<readonly string[]> {

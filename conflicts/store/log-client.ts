@@ -1,7 +1,7 @@
 import { Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import { type ConflictLog, LOG_VERBS } from "../../api/mesh/conflict-log.ts";
-import { sourceLoader } from "../../platform/source-loader.ts";
+import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { makeLogSigner } from "../../trust/keys/log-signer.ts";
 import type { StorePlan } from "./store-plan.ts";
 
@@ -90,9 +90,8 @@ class LogClient {
 
   constructor(workerData: LogTask, listener: LogListener) {
     this.#listener = listener;
-    const isSource = import.meta.url.endsWith(".ts");
-    const url = new URL(isSource ? "./log-thread.ts" : "./log-thread.js", import.meta.url);
-    this.#worker = new Worker(url, { workerData, execArgv: isSource ? sourceLoader() : [] });
+    const url = codeUrl("conflicts/store/log-thread.ts");
+    this.#worker = new Worker(url, { workerData, execArgv: loaderFlags() });
     // Only pending calls keep the process alive, not the idle thread.
     this.#worker.unref();
     this.#worker.on("message", (answer: LogAnswer) => this.#onAnswer(answer));

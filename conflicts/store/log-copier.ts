@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
-import { sourceLoader } from "../../platform/source-loader.ts";
+import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { logFiles } from "./sqlite-log.ts";
 
 /** Input of the copy thread. */
@@ -21,10 +21,9 @@ export type CopyAnswer = { readonly entries: number } | { readonly fault: string
  */
 export async function copyLog(dataDir: string, into: string): Promise<number | undefined> {
   if (!existsSync(logFiles(dataDir).log)) return undefined;
-  const isSource = import.meta.url.endsWith(".ts");
-  const url = new URL(isSource ? "./log-copy-thread.ts" : "./log-copy-thread.js", import.meta.url);
+  const url = codeUrl("conflicts/store/log-copy-thread.ts");
   const workerData: CopyTask = { dataDir, into };
-  const worker = new Worker(url, { workerData, execArgv: isSource ? sourceLoader() : [] });
+  const worker = new Worker(url, { workerData, execArgv: loaderFlags() });
   const answer = await new Promise<CopyAnswer>((resolve, reject) => {
     worker.once("message", resolve);
     worker.once("error", reject);

@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { packageUrl } from "../../platform/package-files.ts";
 import { type FaceCommand, faceCommand } from "../command/command.ts";
 import type { FrontEnd } from "../command/front-end.ts";
 import { ConsoleError, EXIT } from "../terminal/exit.ts";
@@ -52,11 +53,8 @@ async function runBenches(face: FrontEnd, words: readonly string[]): Promise<num
 
 /** Path of the built benchmarks, from either the build or the source tree. */
 function benchScript(): string | undefined {
-  for (const place of ["../../bench/index.js", "../../dist/bench/index.js"]) {
-    const path = fileURLToPath(new URL(place, import.meta.url));
-    if (existsSync(path)) return path;
-  }
-  return undefined;
+  const path = fileURLToPath(packageUrl("dist/bench/index.js"));
+  return existsSync(path) ? path : undefined;
 }
 
 function codeOfSignal(signal: NodeJS.Signals | null): number {

@@ -6,7 +6,7 @@
 import { spawn } from "node:child_process";
 import { constants, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
-import { sourceLoader } from "../../platform/source-loader.ts";
+import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import type { LivePicture } from "../../simulator/live-picture.ts";
 import type { WhatIfOutcome } from "../../simulator/what-if.ts";
 import type { OperationDocument } from "../reports/operation-report.ts";
@@ -62,9 +62,8 @@ function rehearsed(
   signal: AbortSignal,
   tell: ((progress: string) => void) | undefined,
 ): Promise<Rehearsed> {
-  const isSource = import.meta.url.endsWith(".ts");
-  const file = new URL(`../what-if-process.${isSource ? "ts" : "js"}`, import.meta.url);
-  const words = [`--max-old-space-size=${HEAP_MIB}`, ...(isSource ? sourceLoader() : [])];
+  const file = codeUrl("console/what-if-process.ts");
+  const words = [`--max-old-space-size=${HEAP_MIB}`, ...loaderFlags()];
   const child = spawn(process.execPath, [...words, fileURLToPath(file)], {
     stdio: ["pipe", "pipe", "pipe"],
   });

@@ -3,6 +3,7 @@ import { pathToFileURL } from "node:url";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshEvents, MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
+import { codeUrl } from "../../platform/package-files.ts";
 import type { Settings } from "./settings.ts";
 
 /** Options that `start` supplies in addition to the settings. */
@@ -102,8 +103,5 @@ function agentOption(agent: Settings["agent"]): MeshOptions["agent"] {
 
 /** The default agent module. Referenced by URL because workers load it. */
 function traceAgent(): URL {
-  // Workers load the same form as this module: built JavaScript or TypeScript source.
-  const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
-  const module = `../../adapters/trace/trace-agent.${extension}`;
-  return new URL(module, import.meta.url);
+  return codeUrl("adapters/trace/trace-agent.ts");
 }

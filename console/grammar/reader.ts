@@ -1,6 +1,7 @@
 /** The trained natural-language model: spelling, and a sentence's mood, meaning and arguments. */
 import { existsSync, readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
+import { packageUrl } from "../../platform/package-files.ts";
 import type { Command } from "../command/command.ts";
 import { Classifier, type Guess, type WrittenClassifier } from "./classifier.ts";
 import { familiesOf } from "./families.ts";
@@ -52,9 +53,8 @@ export class Reader {
 
   /** Loads the model trained by the build. A checkout that runs from source finds it in dist/. */
   static load(): Reader {
-    const files = ["./learned.json.gz", "../../dist/console/grammar/learned.json.gz"];
-    const file = files.map((path) => new URL(path, import.meta.url)).find(existsSync);
-    if (file === undefined) throw new Error("plain words need what `npm run build` learns");
+    const file = packageUrl("dist/console/grammar/learned.json.gz");
+    if (!existsSync(file)) throw new Error("plain words need what `npm run build` learns");
     return new Reader(JSON.parse(gunzipSync(readFileSync(file)).toString()) as WrittenReader);
   }
 

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { extname } from "node:path";
+import { packageUrl } from "../../platform/package-files.ts";
 import { SAFE_HEADERS } from "./http-answer.ts";
 
 /** Content types by extension. Files with other extensions are not served. */
@@ -27,7 +28,7 @@ interface Asset {
 export class Assets {
   readonly #files = new Map<string, Asset>();
 
-  constructor(folder: URL = builtDashboard()) {
+  constructor(folder: URL = packageUrl("dist/dashboard/")) {
     if (!existsSync(folder)) return;
     for (const name of readdirSync(folder)) {
       const type = TYPES[extname(name)];
@@ -70,10 +71,4 @@ export class Assets {
     });
     response.end(request.method === "HEAD" ? undefined : bytes);
   }
-}
-
-/** The dashboard directory: next to the built console, or in dist/ when running from source. */
-function builtDashboard(): URL {
-  const place = import.meta.url.endsWith(".ts") ? "../../dist/dashboard/" : "../../dashboard/";
-  return new URL(place, import.meta.url);
 }

@@ -1,18 +1,13 @@
 /** Reads the package version. */
 import { readFileSync } from "node:fs";
+import { packageUrl } from "../../platform/package-files.ts";
 
-/** The version in package.json, found from either the build or the source tree. */
+/** The version in package.json; "unknown" if that file cannot be read. */
 export function packageVersion(): string {
-  for (const place of ["../../package.json", "../../../package.json"]) {
-    try {
-      const found = JSON.parse(readFileSync(new URL(place, import.meta.url), "utf8")) as {
-        name?: string;
-        version?: string;
-      };
-      if (found.name === "mesh-30k" && found.version !== undefined) return found.version;
-    } catch {
-      // Try the next location.
-    }
+  try {
+    const { name, version } = JSON.parse(readFileSync(packageUrl("package.json"), "utf8"));
+    return (name === "mesh-30k" ? version : undefined) ?? "unknown";
+  } catch {
+    return "unknown";
   }
-  return "unknown";
 }

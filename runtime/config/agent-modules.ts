@@ -10,6 +10,7 @@ import {
   impedanceClassName,
 } from "../../coordination/impedance-class.ts";
 import type { Topology } from "../../coordination/topology.ts";
+import { codeUrl } from "../../platform/package-files.ts";
 
 /** Built-in agent kinds; `adapters/` has a module for each. */
 const KINDS: readonly string[] = ["a2a", "http", "human", "llm", "nats", "trace"];
@@ -127,10 +128,7 @@ function moduleOf(source: AgentSource, meshOptions: MeshOptions): Module {
 
 /** The URL of a built-in kind's module. It is not imported, because adapters load on demand. */
 function kindUrl(kind: string): string {
-  // Workers load the same form as this file: the built package or the source.
-  const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
-  const module = `../../adapters/${kind}/${kind}-agent.${extension}`;
-  return new URL(module, import.meta.url).href;
+  return codeUrl(`adapters/${kind}/${kind}-agent.ts`).href;
 }
 
 /** Whether a module is a user's file rather than a built-in kind. */

@@ -2,6 +2,7 @@ import { Worker } from "node:worker_threads";
 import { type ErrorDetails, reviveError } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { loadErrorText } from "../../platform/load-error.ts";
+import { codeUrl } from "../../platform/package-files.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
 
@@ -51,12 +52,7 @@ export async function tryModules(
   signal?: AbortSignal,
 ): Promise<readonly ModuleOutline[]> {
   signal?.throwIfAborted();
-  const isSource = import.meta.url.endsWith(".ts");
-  const thread = new URL(
-    isSource ? "./preflight-thread.ts" : "./preflight-thread.js",
-    import.meta.url,
-  );
-  const worker = new Worker(thread, {
+  const worker = new Worker(codeUrl("runtime/modules/preflight-thread.ts"), {
     workerData: { meshTrial: trial },
     execArgv: agentThreadFlags(),
   });

@@ -1,0 +1,36 @@
+/**
+ * Locates the package's own files. The code runs either built (`dist/`) or from its TypeScript sources, and threads and
+ * processes must load the same form as the code that starts them.
+ *
+ * `import.meta.url` is read only inside functions: a CommonJS bundle has none, and must still load far enough to report
+ * MESH_BUNDLED. In the package's chunks, scripts/bundle.mjs keeps it at `dist/platform/package-files.js`.
+ */
+
+/** True when this code runs from the TypeScript sources. */
+export function runsFromSource(): boolean {
+  return import.meta.url.endsWith(".ts");
+}
+
+/** The URL of a file or directory, given by its path from the package root. */
+export function packageUrl(path: string): URL {
+  return new URL(`${runsFromSource() ? "../" : "../../"}${path}`, import.meta.url);
+}
+
+/**
+ * The URL to load for a source file such as `runtime/workers/shard.ts`: the file itself, or its built form. A module
+ * that is loaded this way must be listed in `files` of package.json.
+ */
+export function codeUrl(source: string): URL {
+  return new URL(
+    `../${runsFromSource() ? source : source.replace(/\.ts$/, ".js")}`,
+    import.meta.url,
+  );
+}
+
+/** Node flags for a thread or process that loads a {@link codeUrl}; none for the build. */
+export function loaderFlags(): string[] {
+  if (!runsFromSource()) return [];
+  // `--import tsx` alone leaves worker threads without the loader on Node 20.
+  const loader = JSON.stringify(import.meta.resolve("tsx/esm/api"));
+  return ["--import", `data:text/javascript,import { register } from ${loader}; register();`];
+}
