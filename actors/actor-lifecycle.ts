@@ -171,7 +171,10 @@ export class ActorLifecycle {
         pending.push(this.#start(child, behavior, parent));
         continue;
       }
-      ports.log.debug({ actor: child, parent, name: belonging.name }, "a child is not brought up");
+      ports.log.debug(
+        { actor: child, parent, name: belonging.name },
+        "a child could not be restored",
+      );
       this.#giveUpChild(belonging);
     }
     belongings.settle();

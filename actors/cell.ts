@@ -64,7 +64,7 @@ export interface TurnEffects {
   readonly children: number[];
 }
 
-const NO_DESK = "tokens are passed on by the keys of the mesh, which this thread cannot ask for";
+const NO_DESK = "delegating a token requires the mesh's keys, which this thread cannot access";
 
 /**
  * Clears the per-turn fields. Avoids `delete`, which puts an object into dictionary mode, and writes only existing
@@ -175,7 +175,7 @@ export class AgentCell implements ActorContext {
   get envelope(): Envelope {
     const { more } = this;
     if (this.slot === 0)
-      throw new MeshError("MESH_NO_MESSAGE", `${this.address} is handling no message`);
+      throw new MeshError("MESH_NO_MESSAGE", `${this.address} is not handling a message`);
     more.envelope ??= new SlotEnvelope(this.dispatcher, this.slot, this.self);
     return more.envelope;
   }

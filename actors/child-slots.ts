@@ -59,7 +59,7 @@ export class ChildSlots {
     }
     throw new MeshError(
       "MESH_SPAWN_LIMIT",
-      `this worker's ${this.#count} places for spawned children are all in use (topology.spawnCapacity)`,
+      `this worker's ${this.#count} slots for spawned children are all in use (topology.spawnCapacity)`,
     );
   }
 

@@ -43,7 +43,7 @@ export class ContextIntegrity {
     const { agents } = this.#dispatcher;
     const what = `the hash of its context is ${hexOf(hash)}, expected ${hexOf(known)}`;
     if (this.#reloading.delete(agent)) {
-      const text = `${what}, after it was loaded again too`;
+      const text = `${what}, even after a reload`;
       agents.failures.quarantine(agent, text, "CONTEXT_CORRUPTION");
       return;
     }

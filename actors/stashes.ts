@@ -18,7 +18,7 @@ export class Stashes {
     const { plan, view } = this.#dispatcher;
     const { more } = cell;
     if (cell.slot === 0)
-      throw new MeshError("MESH_NO_MESSAGE", `${cell.address} is handling no message to stash`);
+      throw new MeshError("MESH_NO_MESSAGE", `${cell.address} has no current message to stash`);
     const kind = frameKind(view.custody.words[cell.slot + SLOT_FRAME + FRAME_TYPE]);
     if (kind === FrameKind.OPERATION)
       throw new MeshError("MESH_STASH", "a message for many agents cannot be stashed");
@@ -26,7 +26,7 @@ export class Stashes {
     if (more.stash.length >= plan.bounds.maxMessages) {
       throw new MeshError(
         "MESH_STASH_FULL",
-        `${cell.address} has stashed ${more.stash.length} messages, its mailbox bound`,
+        `${cell.address} has stashed ${more.stash.length} messages, its mailbox limit`,
       );
     }
     if (more.stash[more.stash.length - 1] !== cell.slot) more.stash.push(cell.slot);

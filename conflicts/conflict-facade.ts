@@ -74,7 +74,7 @@ export class ConflictFacade {
       onTrouble: (error) => this.#trouble(`cannot be written: ${error.message}`),
       onRecovery: (lost) => {
         this.#broken = undefined;
-        ports.lines.warn({ lost }, "the log of conflicts can be written again");
+        ports.lines.warn({ lost }, "the conflict log can be written again");
         // If the log is not readable yet, it is recounted when the quarantine is nearly full.
         this.#store.resetCounts().catch(() => {});
       },
@@ -136,15 +136,14 @@ export class ConflictFacade {
         onOpen: ({ node, takenOver }) => {
           this.#node = node;
           if (takenOver === undefined) return;
-          const sentence =
-            "written before logs were signed, taken over as found, signed from here on";
+          const sentence = "unsigned and adopted without verification; later entries are signed";
           this.#tell(`entries up to ${takenOver}: ${sentence}`);
         },
         onLink: (error) => {
           this.#unreachable = error === undefined ? undefined : { sinceMs: nowMs(), error };
           if (error === undefined)
-            lines.warn({ at: store?.shown }, "the store of the log of conflicts can be reached");
-          else lines.warn({ error }, "the store of the log of conflicts cannot be reached");
+            lines.warn({ at: store?.shown }, "the conflict log store is reachable again");
+          else lines.warn({ error }, "the conflict log store is unreachable");
         },
       },
     );
@@ -237,7 +236,7 @@ export class ConflictFacade {
     for (const verb of LOG_VERBS) {
       log[verb] = async (...args: never[]) => {
         if (this.#log === undefined)
-          throw new MeshError("MESH_STARTING", "the log of conflicts is not open yet");
+          throw new MeshError("MESH_STARTING", "the conflict log is not open yet");
         return (this.#log[verb] as (...values: never[]) => unknown)(...args);
       };
     }

@@ -115,7 +115,7 @@ describe("a recorder", () => {
     const kept = failing.memory.list({});
     assert.lengthOf(kept, 5);
     assert.equal(kept.filter(({ record }) => record.dataHash !== undefined).length, 3);
-    assert.match(kept[0].record.missing ?? "", /no room/);
+    assert.match(kept[0].record.missing ?? "", /the queue was full/);
   });
 
   test("leaves out what the log refuses for what it says, and writes all others", async () => {

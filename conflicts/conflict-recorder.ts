@@ -111,7 +111,10 @@ export class ConflictRecorder {
     if (this.#waiting.length >= MAX_WAITING) {
       this.#lost += append.entry.kind === "conflict" ? 1 : 0;
       done(
-        new MeshError("MESH_CONFLICTS_FULL", `the log cannot be written, and ${MAX_WAITING} wait`),
+        new MeshError(
+          "MESH_CONFLICTS_FULL",
+          `the log cannot be written, and ${MAX_WAITING} entries are already queued`,
+        ),
       );
       return;
     }
@@ -246,6 +249,7 @@ export class ConflictRecorder {
 function withoutData(append: Append): Append {
   const { entry } = append;
   if (entry.kind !== "conflict") return append;
-  const missing = "its data found no room while the log could not be written";
+  const missing =
+    "its data was dropped because the queue was full while the log could not be written";
   return { entry: { ...entry, record: { ...entry.record, missing } } };
 }

@@ -49,7 +49,7 @@ describe("main is told of a conflict", () => {
     const { main, conflicts, settle } = await twoThreads({ receive: () => conflict(odd) });
     main.outbox.tell(main.view.topology.orchestrator, 3, "hello", undefined, undefined);
     settle();
-    assert.equal(conflicts[0].news.missing, "its details cannot be told");
+    assert.equal(conflicts[0].news.missing, "its details could not be encoded");
     assert.deepEqual(conflicts[0].news.detail, { type: "DATA_CONTRADICTION" });
   });
 

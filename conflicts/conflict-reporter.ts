@@ -94,8 +94,15 @@ export class ConflictReporter {
     // Try the full report first, then drop the parts that are too long or cannot be encoded.
     const told =
       this.#tell(agent, { ...facts, ...message }) ??
-      this.#tell(agent, { ...facts, missing: "the message is too long to go with its conflict" }) ??
-      this.#tell(agent, { ...facts, detail: { type }, missing: "its details cannot be told" });
+      this.#tell(agent, {
+        ...facts,
+        missing: "the message is too large to attach to its conflict",
+      }) ??
+      this.#tell(agent, {
+        ...facts,
+        detail: { type },
+        missing: "its details could not be encoded",
+      });
     if (told === true) this.#unnamed = 0;
     else this.#unnamed++;
   }

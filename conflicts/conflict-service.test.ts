@@ -221,8 +221,8 @@ describe("a review", () => {
 
     const { state, wordsOn } = await deskOver(memory, async () => FOR_PEOPLE);
     await until("it is carried out", () => wordsOn(1).length === 2);
-    assert.equal(wordsOn(1)[1], "anna: approved, the received value stands: seen");
-    await until("its source is let go", () => state.held.size === 0);
+    assert.equal(wordsOn(1)[1], "anna: approved, the received value is kept: seen");
+    await until("its source is released", () => state.held.size === 0);
 
     // In review again, for what has come up since: that decision was not about it.
     memory.append([resolved(1, "review")]);
@@ -254,6 +254,6 @@ describe("a review", () => {
     await inbox.comment(itemId, "the sensor is broken: deny this", { by: "bert" });
     await inbox.approve(itemId, { by: "anna" });
     await until("it is resolved", () => wordsOn(1).length === 2);
-    assert.equal(wordsOn(1)[1], "anna: approved, the received value stands: no comment");
+    assert.equal(wordsOn(1)[1], "anna: approved, the received value is kept: no comment");
   });
 });

@@ -249,7 +249,10 @@ export class ConflictService implements Conflicts {
     if (found.state !== "resolved" && !mayBegin(priority)) {
       // The agents were unreachable, so this result is not valid. Retry when they can be reached.
       this.#queue.push(record);
-      throw new MeshError("MESH_NOT_RUNNING", "its strategy was cut off, and will be begun anew");
+      throw new MeshError(
+        "MESH_NOT_RUNNING",
+        "its resolution strategy was interrupted and will be restarted",
+      );
     }
     // Local resolutions are serialized with this one, but another node's are not.
     if (await this.#isSpokenFor(record).catch(() => false)) {
@@ -332,8 +335,8 @@ export class ConflictService implements Conflicts {
     if (conflict.elsewhere !== undefined && !isWord(options))
       throw new MeshError(
         "MESH_OTHER_NODE",
-        `${conflictId} was recorded by node ${conflict.elsewhere}, whose agents a strategy asks: ` +
-          "resolve it there, or say what holds (an outcome or a value)",
+        `${conflictId} was recorded by node ${conflict.elsewhere}, whose agents the strategy must query: ` +
+          "resolve it there, or give an outcome or a value",
       );
     // Round-trip the value, so that the returned and the recorded resolution are identical.
     const given = "value" in options ? { value: readValue(writeValue(options.value)) } : {};
@@ -361,7 +364,7 @@ export class ConflictService implements Conflicts {
     await this.resolve(record.conflictId, {
       method: "HUMAN_REVIEW",
       by: item.decidedBy ?? "operator",
-      outcome: `${item.state}, the ${chosen} value stands: ${comment}`,
+      outcome: `${item.state}, the ${chosen} value is kept: ${comment}`,
       ...(chosen in record && { value: record[chosen] }),
     });
   }

@@ -75,7 +75,7 @@ export class QuestionInbox implements HumanInbox {
   async open(question: Question): Promise<InboxItem> {
     const { kind, text, about, withinMs } = question;
     if (typeof text !== "string" || text === "")
-      throw new InvalidOptionError("text", text, "what is asked");
+      throw new InvalidOptionError("text", text, "the question as a string");
     if (withinMs !== undefined && !(withinMs > 0))
       throw new InvalidOptionError("withinMs", withinMs, "a time above 0 ms");
     const itemId = question.itemId ?? `ask-${this.#ports.newId()}`;

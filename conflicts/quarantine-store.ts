@@ -85,13 +85,13 @@ export class QuarantineStore implements Quarantine {
     const value = isMessage ? message : detail.conflictingData;
     const content: Content = { value: value ?? null, isMessage };
     const why = whyUnwritable(content);
-    if (why !== undefined) return { missing: `its data cannot be held: ${why}` };
+    if (why !== undefined) return { missing: `its data cannot be quarantined: ${why}` };
     const data = writeValue(content);
     const bytes = Buffer.byteLength(data);
     if (this.#held >= this.#maxCount || this.#bytes + bytes > this.#maxBytes) {
       this.#turnedAway++;
       this.#makeRoom();
-      return { missing: "the quarantine is full of data of conflicts that are open" };
+      return { missing: "the quarantine is full of data from open conflicts" };
     }
     this.#held++;
     this.#bytes += bytes;
@@ -124,7 +124,7 @@ export class QuarantineStore implements Quarantine {
   ): Promise<Release> {
     const found = await this.#claim(conflictId);
     if (found === undefined)
-      throw new MeshError("MESH_NOT_QUARANTINED", `nothing is held of ${conflictId}`);
+      throw new MeshError("MESH_NOT_QUARANTINED", `no data is quarantined for ${conflictId}`);
     try {
       const { value, isMessage } = found.content;
       const { to = isMessage ? "agent" : "caller", by = "operator" } = options;
@@ -132,7 +132,7 @@ export class QuarantineStore implements Quarantine {
         const status = await this.#ports.tell(found.agent, value, ORDERED_PRIORITY);
         if (status !== "accepted") return { conflictId, delivery: "refused", value };
       }
-      const outcome = to === "agent" ? `told to ${found.agent} again` : "handed out";
+      const outcome = to === "agent" ? `redelivered to ${found.agent}` : "handed out";
       await this.#end(found, "released", by, outcome);
       return { conflictId, delivery: to === "agent" ? "accepted" : "handed-out", value };
     } finally {
@@ -208,7 +208,7 @@ export class QuarantineStore implements Quarantine {
     if (surplus.length === 0) return;
     await Promise.all(
       surplus.map((conflictId) => {
-        const outcome = "made room: its conflict was resolved";
+        const outcome = "evicted: its conflict was resolved";
         const note: QuarantineNote = {
           conflictId,
           atMs: nowMs(),

@@ -92,7 +92,7 @@ test("what cannot be is refused with its field, its value and what was expected"
     /name: expected all, ca, .*node-1/,
   );
   const none = new TierCertificates(join(root, "empty"), {});
-  assert.match(await refusal(none.issue(NODE)), /certs init makes one/);
+  assert.match(await refusal(none.issue(NODE)), /create one with certs init/);
   chmodSync(join(root, "refusing", "keys", "seal.key"), 0o644);
   assert.match(await refusal(store.issue({ ...NODE, name: "n" })), /expected mode 0600/);
 });

@@ -83,7 +83,7 @@ describe("freeze", () => {
     freezing({ ...rest, late });
     const { code, out } = await host.say("freeze");
     assert.equal(code, 1);
-    assert.match(out, /worker-2 has not come to a boundary for 812 ms, held up by sector-3/);
+    assert.match(out, /worker-2 has not reached a turn boundary for 812 ms, held up by sector-3/);
   });
 
   test("leaves no more to thaw than was frozen, says its dry run", async () => {

@@ -73,7 +73,7 @@ describe("simulate is refused", () => {
     [["--hours", "1", "--for", "1s"], /--hours and --for exclude each other/],
     [["--agents", "60", "--scale", "60"], /--agents and --scale exclude each other/],
     [["--jobs", "2"], /--jobs needs --seeds/],
-    [["--agents", "999983"], /sectors of up to 300 can be made, got 999983/],
+    [["--agents", "999983"], /sectors of up to 300, got 999983/],
     [["--agents", "60", "--workers", "7"], /at most one a sector, of which there are 6, got 7/],
   ];
   for (const [words, why] of cases) {

@@ -67,7 +67,7 @@ function columnOffset(
     if (columnName === name && columnType === type) return offset;
     offset += columnBytes(columnType, rows);
   }
-  throw new RangeError(`column: expected one of the layout, got ${name} as ${type}`);
+  throw new RangeError(`column: expected a column of the layout, got ${name} as ${type}`);
 }
 
 function columnBytes(type: ColumnType, rows: number): number {

@@ -149,16 +149,16 @@ const STRATEGIES: Readonly<Record<ResolutionMethod, ResolutionStrategy>> = Objec
     "Rebuild causal chain",
   ]),
   REROUTE: strategy("REROUTE", [
-    "Take the capability off the agent that lacks it",
+    "Remove the capability from the agent that lacks it",
     "Give the task to an agent that has it",
   ]),
   HOLD_AND_REREQUEST: strategy("HOLD_AND_REREQUEST", [
-    "Lead traffic around the source",
+    "Route traffic around the source",
     "Request the payload again",
-    "Compare its hash with what was promised",
-    "Let the source go when they match",
+    "Compare its hash with the expected hash",
+    "Release the source if the hashes match",
   ]),
-  HUMAN_REVIEW: strategy("HUMAN_REVIEW", ["Put it before a person"]),
+  HUMAN_REVIEW: strategy("HUMAN_REVIEW", ["Escalate to a person"]),
 });
 
 /** The strategy for conflicts that no automatic strategy can examine. */

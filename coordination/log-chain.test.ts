@@ -74,7 +74,7 @@ describe("a chain", () => {
     fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);
-        assert.match(faultOf(rows.slice(0, at % rows.length), head) ?? "", /cut off/);
+        assert.match(faultOf(rows.slice(0, at % rows.length), head) ?? "", /truncated/);
       }),
     );
   });

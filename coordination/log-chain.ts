@@ -53,11 +53,11 @@ export class ChainCheck {
     }
     const head = extendChain(this.#head, text);
     if (head.hash !== hash) {
-      this.#fault = `entry ${number}: its hash is not that of its text behind entry ${number - 1}`;
+      this.#fault = `entry ${number}: its hash does not match its text and the hash of entry ${number - 1}`;
       return false;
     }
     if (number === this.#anchor.count && hash !== this.#anchor.hash) {
-      this.#fault = `entry ${number}: not the one that was recorded last when the anchor was written`;
+      this.#fault = `entry ${number}: does not match the last entry recorded in the anchor`;
       return false;
     }
     this.#head = head;
@@ -69,8 +69,8 @@ export class ChainCheck {
     const { count } = this.#head;
     if (this.#fault === undefined && count < this.#anchor.count)
       this.#fault =
-        `entry ${count + 1}: cut off; the log ends at ${count}, ` +
-        `the anchor says that it had ${this.#anchor.count}`;
+        `entry ${count + 1}: truncated; the log ends at ${count}, ` +
+        `but the anchor records ${this.#anchor.count}`;
     return this.#fault;
   }
 

@@ -349,7 +349,7 @@ export class RouteTable {
     }
     if (bit !== undefined)
       throw new RangeError(
-        `target: expected an impedance class, which a capability can be avoided of, got ${target}`,
+        `target: expected an impedance class (only a class can be avoided for one capability), got ${target}`,
       );
     this.#setMarks(target, on);
   }

@@ -133,7 +133,7 @@ export function sizeInWords(size: TopologySize): string {
   const { sectors, clustersPerSector, agentsPerCluster, spawnCapacity, growth } = size;
   const agents = `${sectors} × ${clustersPerSector} × ${agentsPerCluster} agents`;
   const reserve = growth === 0 ? "" : `, ${growth} places for growth`;
-  return `${agents}${reserve} and ${spawnCapacity} places for children`;
+  return `${agents}${reserve} and ${spawnCapacity} slots for children`;
 }
 
 /** Whether this slot has an agent when the mesh starts, that is, it is not in a reserved cluster. */

@@ -36,7 +36,7 @@ export class MessageTraces implements Traces {
     if (last === undefined)
       throw new MeshError(
         "MESH_NOT_TRACED",
-        `trace: nothing is remembered of ${target}: each thread keeps its last sends only`,
+        `trace: no record of ${target}: each thread keeps its last sends only`,
       );
     const { path, reachedOrigin } = walkCauses(view, this.#idOf(last));
     const hops: Hop[] = [];

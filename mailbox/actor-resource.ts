@@ -166,7 +166,7 @@ export function resourceIn({ words, doubles, bytes }: Custody, slot: number): Ac
     bytes: bytes.slice(from, from + words[at + FRAME_PAYLOAD]),
   });
   if (belonging === undefined)
-    throw new Error(`slot ${slot} holds no belonging: kind ${words[at + FRAME_TYPE]}`);
+    throw new Error(`slot ${slot} holds no actor resource: kind ${words[at + FRAME_TYPE]}`);
   return belonging;
 }
 

@@ -36,5 +36,7 @@ export function enclosedOf(parts: unknown): AuthorizedMessage {
   const isList = Array.isArray(requires) && requires.every((name) => typeof name === "string");
   if (isList && (token === null || token instanceof Uint8Array))
     return new AuthorizedMessage(requires, token ?? undefined, message);
-  throw new RangeError("enclosed message: expected names, a token and a message, got others");
+  throw new RangeError(
+    "authorized message: expected names, a token and a message, got something else",
+  );
 }

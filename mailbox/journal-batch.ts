@@ -94,8 +94,8 @@ export function segmentHeader(header: SegmentHeader): Uint8Array {
 /** Reads a segment header, or returns a description of its fault. */
 export function readSegmentHeader({ words, doubles, bytes }: EntryMemory): SegmentHeader | string {
   if (bytes.length < SEGMENT_BYTES) return `${bytes.length} bytes, less than a header`;
-  if (words[MAGIC] !== SEGMENT_MAGIC) return "it does not begin as a segment of a journal";
-  if (words[SUM] !== sumOf(bytes, 0, SEGMENT_BYTES)) return "the sum of its header is wrong";
+  if (words[MAGIC] !== SEGMENT_MAGIC) return "it does not start with a journal segment header";
+  if (words[SUM] !== sumOf(bytes, 0, SEGMENT_BYTES)) return "its header checksum is wrong";
   if (words[LENGTH] !== VERSION) return `version ${words[LENGTH]}, this one reads ${VERSION}`;
   return {
     run: doubles[RUN_F64],
@@ -120,7 +120,7 @@ export function readBatch(
   if (length < 0 || length % 8 !== 0 || length > room - JOURNAL_BATCH_BYTES)
     return torn(`a batch of ${length} bytes where there are ${room - JOURNAL_BATCH_BYTES}`);
   if (words[word + SUM] !== sumOf(bytes, offset, JOURNAL_BATCH_BYTES + length))
-    return torn("the sum of the batch is wrong");
+    return torn("the batch checksum is wrong");
   const count = words[word + COUNT];
   const fault = entriesFault(words, offset + JOURNAL_BATCH_BYTES, length, count);
   if (fault !== undefined) return { fault, torn: false };

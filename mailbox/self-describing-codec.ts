@@ -133,7 +133,7 @@ export class DescribedReader {
   read(encoded: Buffer, words: Int32Array, length: number): unknown {
     const start = encoded[1] * 4;
     if (start >= length)
-      throw new RangeError(`message: expected one behind ${start} bytes of shapes, got none`);
+      throw new RangeError(`message: expected a body after ${start} bytes of shapes, got none`);
     this.#range.start = start;
     this.#range.end = length;
     return this.#kindOf(encoded, words).packr.unpack(encoded, this.#range);
@@ -151,7 +151,8 @@ export class DescribedReader {
 
   #learn(name: string, encoded: Buffer, head: Int32Array): ReadKind {
     const shapes: unknown = plain().unpack(encoded.subarray(HEAD_BYTES, HEAD_BYTES + encoded[2]));
-    if (!areShapes(shapes)) throw new RangeError("message: expected lists of keys, got others");
+    if (!areShapes(shapes))
+      throw new RangeError("message: expected lists of keys, got something else");
     const kind = { head, packr: createPackr({ structures: shapes }) };
     const [oldest] = this.#kinds.keys();
     if (this.#kinds.size === MOST_READ) this.#kinds.delete(oldest);

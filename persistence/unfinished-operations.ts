@@ -50,7 +50,7 @@ export class UnfinishedOperations {
     this.#orchestrator.carryOn(gather, shares, shiftMs).then(
       ({ operationId, status, ready, addressed }) =>
         log.info({ operation: operationId, kind, status, ready, addressed }, "operation ended"),
-      (error) => log.warn({ operation, error: String(error) }, "operation could not go on"),
+      (error) => log.warn({ operation, error: String(error) }, "operation could not be resumed"),
     );
   }
 }

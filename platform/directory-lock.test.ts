@@ -61,6 +61,6 @@ test.runIf(process.platform === "linux")("the lock of a running 0.1.0 mesh is re
 test("a lock of this process is not taken over by way of a symbolic link", () => {
   const lock = lockFolder(join(folder, "real", "lock"));
   symlinkSync(join(folder, "real"), join(folder, "link"));
-  expect(() => lockFolder(join(folder, "link", "lock"))).toThrow("another mesh of this process");
+  expect(() => lockFolder(join(folder, "link", "lock"))).toThrow("another mesh in this process");
   lock.release();
 });

@@ -126,9 +126,9 @@ function readHolder(path: string): LockHolder | undefined {
 }
 
 function inUse(path: string, pid: number): MeshError {
-  const who = pid === process.pid ? "another mesh of this process" : `process ${pid}`;
+  const who = pid === process.pid ? "another mesh in this process" : `process ${pid}`;
   return new MeshError(
     "MESH_DATA_IN_USE",
-    `dataDir: ${dirname(path)} is in use by ${who}; stop it, or give this mesh a folder of its own`,
+    `dataDir: ${dirname(path)} is in use by ${who}; stop it, or give this mesh a separate directory`,
   );
 }

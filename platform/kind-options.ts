@@ -60,7 +60,7 @@ export class KindOptions {
     const filled = value?.replaceAll(/\{(?:address|sector|cluster|agent)\}/g, "1");
     if (filled === undefined || /^https?:$/.test(protocolOf(filled))) return value;
     const expected =
-      "an http or https URL; {address}, {sector}, {cluster}, {agent} may stand in it";
+      "an http or https URL; {address}, {sector}, {cluster}, {agent} may be used as placeholders";
     throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
   }
 
@@ -119,7 +119,11 @@ function readSecret(field: string, value: unknown): string | undefined {
   if (value === undefined || (typeof value === "string" && value !== "")) return value;
   const { env } = (value ?? {}) as Exclude<Secret, string>;
   if (typeof env !== "string" || env === "")
-    throw new InvalidOptionError(field, typeof value, "text, or { env: NAME } of a variable");
+    throw new InvalidOptionError(
+      field,
+      typeof value,
+      "text, or { env: NAME } to read an environment variable",
+    );
   const found = process.env[env];
   if (found) return found;
   throw new InvalidOptionError(field, `{ env: ${env} }`, "a variable that is set");

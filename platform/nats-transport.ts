@@ -66,7 +66,7 @@ export function requireNatsClient(field: string, packages: string): void {
 
 /** The MESH_NO_NATS error, which says which packages to install. */
 export function noClient(field: string, packages: string, cause: unknown): MeshError {
-  const sentence = `${field}: expected the packages of the NATS client, which are not there: npm install ${packages}`;
+  const sentence = `${field}: the NATS client packages are not installed: npm install ${packages}`;
   return new MeshError("MESH_NO_NATS", sentence, { cause });
 }
 

@@ -50,7 +50,7 @@ export function loadPostgres(): PgPackage {
   } catch (error) {
     throw new MeshError(
       "MESH_NO_POSTGRES",
-      "store: expected the package pg, which speaks to PostgreSQL, got none: npm install pg@8",
+      "store: the PostgreSQL client package is not installed: npm install pg@8",
       { cause: error },
     );
   }

@@ -53,7 +53,7 @@ function packagedSqlite(): PackagedSqlite {
   } catch (error) {
     throw new MeshError(
       "MESH_NO_SQLITE",
-      "a mesh with a data folder needs SQLite: install the package libsql, or run on Node 22.13 or later",
+      "a mesh with a data directory needs SQLite: install the package libsql, or run on Node 22.13 or later",
       { cause: error },
     );
   }

@@ -46,7 +46,7 @@ export async function withdrawConsents(inbox: HumanInbox): Promise<void> {
 }
 
 function withdraw(inbox: HumanInbox, itemId: string): void {
-  const decision = { by: "mesh", comment: "nobody waits for it any more" };
+  const decision = { by: "mesh", comment: "the caller is no longer waiting" };
   // This fails if a person is deciding right now or the log is down. The next start closes any item left open.
   inbox.close(itemId, decision).catch(() => {});
 }

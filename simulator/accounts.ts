@@ -72,7 +72,8 @@ export class Accounts {
         miss(stream, count, handled, this.#deadBetween.get(stream) ?? 0);
       }
     }
-    if (missing > unlisted) oracle.accuse("lost", `${missing} messages, such as of ${example}`);
+    if (missing > unlisted)
+      oracle.accuse("lost", `${missing} messages, for example from ${example}`);
   }
 
   #accountOf(stream: string): Account {

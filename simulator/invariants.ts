@@ -77,7 +77,7 @@ export class Invariants {
       else if (nowMs - sinceMs > HEALING_MS)
         this.#oracle.accuse(
           "healing",
-          `agent ${agent} is away for ${HEALING_MS} ms (state ${state})`,
+          `agent ${agent} has been down for ${HEALING_MS} ms (state ${state})`,
         );
     }
   }
@@ -100,7 +100,7 @@ export class Invariants {
       accepted += counts[Count.ACCEPTED];
     }
     if (inFlight !== 0)
-      this.#oracle.accuse("lost", `${inFlight} messages are in flight and nobody handles them`);
+      this.#oracle.accuse("lost", `${inFlight} messages are in flight and are not being handled`);
     if (sent !== accepted)
       this.#oracle.accuse("lost", `${sent} messages were sent and ${accepted} accepted`);
   }
@@ -130,5 +130,5 @@ export function lookAtConflicts(counts: ConflictCounts, { file }: Disk, oracle: 
   let there = 0;
   for (const { record } of conflicts) there += 1 + (record.alsoUnnamed ?? 0);
   if (there + counts.lost !== counts.told)
-    oracle.accuse("recorded", `${there} conflicts are on the disk of ${counts.told} told of`);
+    oracle.accuse("recorded", `${there} conflicts are on disk, of ${counts.told} reported`);
 }

@@ -285,7 +285,7 @@ class JournalStorm {
       const seen = books[Number(stream.split(">")[1])].seen[stream] ?? [];
       const missing = numbers.filter((n) => !seen.includes(n));
       if (missing.length > 0)
-        this.#accuse(`lost: of ${stream} ${missing.join(", ")} were said to be on disk`);
+        this.#accuse(`lost: of ${stream} ${missing.join(", ")} were acknowledged as durable`);
     }
     for (const [from, { sent }] of books.entries())
       for (const [to, count] of Object.entries(sent)) {

@@ -226,7 +226,7 @@ export class NodeLine implements NodeBus {
 
   async #read<T>(log: string, pick: (entries: readonly LogEntry[]) => T): Promise<T> {
     const entries = await this.#ask(() => this.#server.logs.get(log) ?? [], undefined);
-    if (entries === undefined) throw new Error(`log ${log} cannot be had: no server answers`);
+    if (entries === undefined) throw new Error(`log ${log} is unavailable: no server answers`);
     return pick(entries);
   }
 

@@ -215,7 +215,7 @@ class NodeStorm {
       if (host !== start) this.#counts.takeovers++;
       this.#hosts.set(sector, start);
     } else if (holder !== start)
-      this.#oracle.accuse("once", `${key} is run by two: ${holder} and ${start}`);
+      this.#oracle.accuse("once", `${key} is run by two nodes: ${holder} and ${start}`);
   }
 
   get #alive(): SimulatedNode[] {

@@ -4,7 +4,7 @@ import type { VirtualTime } from "./virtual-time.ts";
 /** The invariants of every run, whatever faults occur. */
 export const INVARIANTS = {
   conservation: "accepted = handled + expired + dead-lettered + in flight",
-  monotone: "what has been counted stays counted, conflicts among it",
+  monotone: "counters never decrease, including conflict counts",
   lost: "nothing acknowledged is lost",
   stored: "no stored state is lost",
   once: "nothing acts twice",
@@ -13,12 +13,12 @@ export const INVARIANTS = {
   accounted: "every agent of an operation is accounted for exactly once",
   healing: "the tree is whole, or healing",
   sleeper: "no thread sleeps while there is work for it",
-  recorded: "each conflict that the mesh was told of is in the log, once",
+  recorded: "each reported conflict is in the log, once",
   circuits: "breakers go through open, half-open and closed in order, and report each change",
   modes: "the mode follows the share of active agents, and each change is reported",
   threats: "no threat is found where there is none",
   safeguards: "without an injected fault, no safeguard acts",
-  settles: "what is asked of the mesh ends in time",
+  settles: "every request to the mesh ends in time",
   sound: "the runtime itself throws nothing that it does not catch",
 } as const;
 

@@ -247,7 +247,7 @@ export class RemoteSystems {
   /** Records a completed request, and reports a duplicate. */
   #finish({ agent, ended }: FarSide, id: number): void {
     if (ended.has(id))
-      this.#ports.oracle.accuse("once", `agent ${agent} did ${id} twice elsewhere`);
+      this.#ports.oracle.accuse("once", `agent ${agent} did ${id} twice in a remote system`);
     ended.add(id);
   }
 

@@ -33,7 +33,7 @@ export function shapeOf(agents: number): Shape {
   const sectors = clusters / perSector;
   if (sectors > MAX_SECTORS)
     throw new RangeError(
-      `agents: expected a number of which sectors of up to 300 can be made, got ${agents}`,
+      `agents: expected a number that divides into sectors of up to 300, got ${agents}`,
     );
   return {
     topology: {

@@ -338,7 +338,7 @@ class Simulation {
       await this.#passUntil(endMs, () => end !== undefined);
     if (end !== undefined && "error" in end) throw end.error;
     if (end === undefined && this.#oracle.violation === undefined)
-      this.#oracle.accuse("settles", "the mesh is still being used when its time is over");
+      this.#oracle.accuse("settles", "the mesh is still in use after the simulated time has ended");
   }
 
   /** Advances time until `untilMs`, until `isDone`, or until an invariant is violated. */
@@ -395,7 +395,7 @@ class Simulation {
     } while (this.#workload.open > 0 && dueMs() > endMs);
     if (this.#oracle.violation !== undefined) return;
     if (this.#workload.open > 0)
-      this.#oracle.accuse("settles", `${this.#workload.open} things asked for never end`);
+      this.#oracle.accuse("settles", `${this.#workload.open} requests never finish`);
     this.#invariants.lookAtEnd();
     lookAtConflicts(this.#mainServices.conflicts.conflicts.counts(), this.#disk, this.#oracle);
     this.#audit();

@@ -73,19 +73,20 @@ export class Transitions {
     const { guards, dispatcher } = this.#mainServices;
     this.#follow();
     const { mode } = guards.modes;
-    if (mode !== this.#mode) this.#oracle.accuse("modes", `${this.#mode}, and then ${mode} unsaid`);
+    if (mode !== this.#mode)
+      this.#oracle.accuse("modes", `${this.#mode}, and then ${mode} without an event`);
     const told = MODES[dispatcher.view.routes.mode]?.mode;
     if (told !== mode) this.#oracle.accuse("modes", `threads read ${told} in mode ${mode}`);
     const open = guards.circuits.list();
     for (const { target, state } of open) {
       const action = this.#circuits.get(target)?.action;
       if (action !== state)
-        this.#oracle.accuse("circuits", `${target} is ${state} and was last said to be ${action}`);
+        this.#oracle.accuse("circuits", `${target} is ${state} and was last reported as ${action}`);
     }
     if (open.length !== this.#circuits.size)
       this.#oracle.accuse(
         "circuits",
-        `${open.length} are not CLOSED, ${this.#circuits.size} were said`,
+        `${open.length} are not CLOSED, ${this.#circuits.size} were reported`,
       );
   }
 
@@ -96,7 +97,10 @@ export class Transitions {
     const isWorse = rankAt(this.#activeShare()) > rankOf(this.#mode);
     this.#worseSinceMs = isWorse ? Math.min(this.#worseSinceMs, nowMs) : Number.POSITIVE_INFINITY;
     if (nowMs - this.#worseSinceMs > FOLLOWED_MS)
-      this.#oracle.accuse("modes", `${this.#mode} for ${FOLLOWED_MS} ms in which less was active`);
+      this.#oracle.accuse(
+        "modes",
+        `${this.#mode} for ${FOLLOWED_MS} ms although too few agents were active`,
+      );
   }
 
   #onCircuit({ action, targetId, reason }: CircuitEvent): void {
@@ -111,7 +115,7 @@ export class Transitions {
         if (from === "OPEN") accuse("which it was");
         break;
       case "HALF_OPEN":
-        if (from !== "OPEN") accuse("and only what is OPEN is tried");
+        if (from !== "OPEN") accuse("but only an OPEN breaker can be probed");
         else if (lastedMs < (before?.restMs ?? 0))
           accuse(`after ${lastedMs.toFixed(0)} ms of rest`);
         break;
@@ -142,7 +146,7 @@ export class Transitions {
     const said = `${from} → ${to} at ${(activeRate * 100).toFixed(1)} %`;
     const accuse = (why: string): void => this.#oracle.accuse("modes", `${said}, ${why}`);
     const isWorse = rankOf(to) > rankOf(from);
-    if (forced) accuse("which nobody has ordered");
+    if (forced) accuse("which was not requested");
     if (from !== this.#mode) accuse(`where ${this.#mode} was the mode`);
     const least = this.#isMostlyIsolated() ? rankOf("DEGRADED_LIGHT") : 0;
     const isByBreakers = from === "FULL" && rankOf(to) === least;

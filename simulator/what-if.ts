@@ -100,7 +100,7 @@ function makeAlike({ mainServices }: MeshInUse, { away, avoided, open, mode }: L
   const { route, guards } = mainServices;
   for (const target of away) route.avoid(target, { reason: "away" });
   for (const { target, ...options } of avoided) route.avoid(target, options);
-  for (const target of open) guards.circuits.trip(target, "open in the picture");
+  for (const target of open) guards.circuits.trip(target, "open in the live snapshot");
   // Force the mode, because its cause may not be in the picture.
   if (mode !== undefined) guards.modes.take(mode, true);
 }

@@ -157,7 +157,7 @@ export class Roles {
       if (seats.adopterOf(other) === cluster) seats.adopt(other, by);
     const { failures } = this.#dispatcher.agents;
     const adopter = clusterAddress(topology, by);
-    failures.note(leadOf(topology, cluster), `${why}; ${adopter} cares for its agents`, "adopt");
+    failures.note(leadOf(topology, cluster), `${why}; ${adopter} supervises its agents`, "adopt");
     this.#beginAgain(cluster);
     return true;
   }

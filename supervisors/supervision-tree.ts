@@ -130,7 +130,13 @@ export class SupervisionTree {
   silent(agent: number): void {
     const { registry } = this.#dispatcher.view;
     if (this.#silences.note(agent, registry.handled[agent]) === "escalated")
-      this.found(agent, "3 asks on end were not answered", "escalate", "TRANSIENT_NETWORK", true);
+      this.found(
+        agent,
+        "3 consecutive asks were not answered",
+        "escalate",
+        "TRANSIENT_NETWORK",
+        true,
+      );
   }
 
   /** Queues an incident for main about a fault detected in an agent. */

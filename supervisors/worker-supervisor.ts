@@ -98,7 +98,7 @@ export class WorkerSupervisor implements PoolListener {
     incidents.add({
       atMs: dispatcher.ports.clock.nowMs(),
       subject: addressOf(dispatcher.view.topology, agent),
-      error: `it ended worker-${thread} ${count} times in a row`,
+      error: `it killed worker-${thread} ${count} times in a row`,
       decision: "quarantine",
       delayMs: 0,
       class: "AGENT_CRASH",
@@ -141,7 +141,7 @@ export class WorkerSupervisor implements PoolListener {
     const { registry, placement } = dispatcher.view;
     const culprit = hungAgentOf(hang, registry, placement);
     const name = culprit < 0 ? "an unknown callback" : addressOf(dispatcher.view.topology, culprit);
-    const guess = hang.certain ? "" : " (by what its thread did last)";
+    const guess = hang.certain ? "" : " (inferred from its thread's last activity)";
     const where = hang.starting ? " in its init" : "";
     const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}${guess}`;
     const advice = `(watchdogMs is ${hang.watchdogMs}: raise it, or await during long work)`;

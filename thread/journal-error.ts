@@ -3,7 +3,7 @@ import { MeshError } from "../api/actor/errors.ts";
 
 const SENTENCES: Readonly<Record<string, string>> = {
   ENOSPC: "no space is left on the disk",
-  EDQUOT: "the quota of the disk is used up",
+  EDQUOT: "the disk quota is exceeded",
   EROFS: "the file system is read-only",
   EIO: "the disk reports an error",
 };
@@ -12,7 +12,7 @@ const SENTENCES: Readonly<Record<string, string>> = {
 export function diskError(errno: number): MeshError {
   return new MeshError(
     "MESH_JOURNAL_DISK",
-    `journal: ${reasonOf(errno)}; nothing durable is accepted until it can be written again`,
+    `journal: ${reasonOf(errno)}; durable messages are refused until it can be written again`,
   );
 }
 

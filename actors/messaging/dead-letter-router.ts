@@ -29,7 +29,7 @@ const CARRIED = FrameFlag.NOTHING | FrameFlag.NUMBER;
 /** The reason given to a rejected ask, by dead-letter code. */
 const REFUSALS: Readonly<Record<number, string>> = {
   [DeadLetterCode.MAILBOX_FULL]: "its mailbox is full",
-  [DeadLetterCode.DROPPED_OLDEST]: "it made room in its mailbox for newer messages",
+  [DeadLetterCode.DROPPED_OLDEST]: "it was evicted from the mailbox by newer messages",
   [DeadLetterCode.STOPPED]: "it has stopped",
   [DeadLetterCode.QUARANTINED]: "it is in quarantine",
   [DeadLetterCode.POISON]:

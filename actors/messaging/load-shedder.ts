@@ -32,7 +32,7 @@ export class LoadShedder {
     // The sender is only reported. Refusing its excess contains the flood, whose cause may be a busy worker.
     const floods = new AbuseCounter(dispatcher, undefined);
     this.#gate.onCutOff = (sender) =>
-      floods.note(sender, "a flood, of which it sent more than its share");
+      floods.note(sender, "its sender exceeded its share during a message flood");
   }
 
   /**

@@ -28,7 +28,8 @@ type Sent = "sent" | "full" | "no-room" | "dropped" | "rejected";
 
 /** Limit on a thread's waiting answers, bytes. Beyond it, an answer is replaced by a refusal. */
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
-const NO_ROOM_TO_ANSWER = "its answer found no room: too many answers wait for the asker's thread";
+const NO_ROOM_TO_ANSWER =
+  "its answer was dropped: too many answers are queued for the asker's thread";
 
 /** A backlog of up to this many sends is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;

@@ -234,7 +234,10 @@ export class SendDeduplicator {
       const note = { kind: "sent", agent, place, sequence, createdMs, digest } as const;
       const slot = keepResource(view.custody, note, ledger.cycle);
       if (slot === FULL)
-        ports.log.warn({ agent }, "no custody to note what a turn has sent: it may be sent again");
+        ports.log.warn(
+          { agent },
+          "custody is full: a turn's sends were not recorded and may be duplicated",
+        );
       else turn.slots.push(slot);
       if (key !== undefined) journal?.sent(key, place, digest);
     }

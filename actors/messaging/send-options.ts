@@ -27,7 +27,7 @@ export function checkTellOptions(options: TellOptions | undefined): void {
   checkBoolean("durable", durable);
   checkBoolean("volatile", volatile);
   if (durable === true && volatile === true)
-    throw new InvalidOptionError("volatile", volatile, "one of durable and volatile");
+    throw new InvalidOptionError("volatile", volatile, "either durable or volatile, not both");
 }
 
 /** Like {@link checkSendOptions}, and also throws for options that only a `tell` may have. */
@@ -39,7 +39,7 @@ export function checkAskOptions(options: AskOptions | undefined): void {
       throw new InvalidOptionError(
         field,
         (options as TellOptions)[field],
-        "a tell that has it, not an ask",
+        "no value: this option applies to tell, not to ask",
       );
   }
 }

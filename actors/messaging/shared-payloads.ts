@@ -103,7 +103,7 @@ export class SharedPayloads {
     if (held[frame + FRAME_HASH] !== hash) {
       throw new MeshError(
         "MESH_OPERATION_OVER",
-        "the operation's payload is gone: it was over before this agent's turn",
+        "the operation's payload is gone: the operation ended before this agent's turn",
       );
     }
     const from = (frame + FRAME_DATA) * 4;

@@ -296,7 +296,7 @@ function heardOf(sent: Sent): A2aHeard {
     case TASK_STATE.inputRequired:
       return { kind: "working", taskId: id, why: `needs input: ${why}` };
     case TASK_STATE.authRequired:
-      return { kind: "working", taskId: id, why: `needs somebody to log in: ${why}` };
+      return { kind: "working", taskId: id, why: `requires a login: ${why}` };
     default:
       return { kind: "working", taskId: id, why: why || "works" };
   }

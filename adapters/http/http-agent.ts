@@ -87,7 +87,7 @@ class HttpEndpoint {
         throw new MeshError("MESH_REMOTE_REFUSED", `${originOf(url)}: ${heard.why}`);
       if (heard.kind === "again") failed++;
       if (!isBound && (failed >= attempts || attempt >= MAX_POLLS)) {
-        const sentence = `${originOf(url)} has not done it in ${attempt} attempts: ${heard.why}`;
+        const sentence = `${originOf(url)} failed after ${attempt} attempts: ${heard.why}`;
         throw new MeshError("MESH_REMOTE_UNAVAILABLE", sentence);
       }
       ctx.waitsFor(`${originOf(url)}: ${heard.why}`);

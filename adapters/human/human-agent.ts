@@ -95,7 +95,10 @@ function putAside(
   const { itemId } = question;
   if (!state.waiting.has(itemId)) {
     if (state.waiting.size >= MAX_WAITING)
-      throw new MeshError("MESH_INBOX_FULL", `${MAX_WAITING} questions wait for this person`);
+      throw new MeshError(
+        "MESH_INBOX_FULL",
+        `${MAX_WAITING} questions are already waiting for this person`,
+      );
     state.waiting.add(itemId);
     const settle = (outcome: InboxItem | MeshError): void => {
       state.waiting.delete(itemId);

@@ -19,7 +19,7 @@ export function readQuestion(
   const said = (typeof message === "string" ? { text: message } : Object(message)) as HumanQuestion;
   const { text, id, about, replyTo } = said;
   if (typeof text !== "string" || text === "")
-    throw new TypeError(`text: expected what is asked, got ${typeof text}`);
+    throw new TypeError(`text: expected the question as a string, got ${typeof text}`);
   if (id !== undefined && !(typeof id === "string" && id !== "" && id.length <= MAX_ID))
     throw new TypeError(`id: expected text of at most ${MAX_ID} characters, got ${typeof id}`);
   const leftMs = ctx.envelope.deadlineMs - ctx.clock.nowMs();

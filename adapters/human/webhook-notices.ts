@@ -43,7 +43,7 @@ export class WebhookNotices {
   /** Sends a notification. The receiver can deduplicate by `id`. */
   send(id: string, notice: unknown): void {
     if (this.#under >= MAX_NOTICES) {
-      this.#ports.log.warn({ notice: id }, `dropped: ${MAX_NOTICES} notices are on their way`);
+      this.#ports.log.warn({ notice: id }, `dropped: ${MAX_NOTICES} notices are already in flight`);
       return;
     }
     this.#under++;
@@ -76,7 +76,10 @@ export class WebhookNotices {
     if (this.#closed) return;
     if (attempt >= ATTEMPTS) {
       this.#under--;
-      log.warn({ notice: id, why, to: originOf(this.#target.url) }, "nobody took the notice");
+      log.warn(
+        { notice: id, why, to: originOf(this.#target.url) },
+        "the webhook notice could not be delivered",
+      );
       return;
     }
     const wait = setTimeout(

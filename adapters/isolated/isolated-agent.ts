@@ -102,7 +102,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     await program.ready();
     if (state.generation === program.generation) return;
     if (state.snapshot === undefined && state.turned)
-      throw new MeshError("MESH_ISOLATED", "its state has ended with its process");
+      throw new MeshError("MESH_ISOLATED", "the agent's state was lost when its process exited");
     const { snapshot } = state;
     const { generation } = program;
     const made =

@@ -91,7 +91,7 @@ async function load(url: string, options: unknown): Promise<void> {
     await module.configure?.(options);
     behavior = (module.createAgent?.(options) ?? module.default) as Behavior;
     if (typeof behavior?.init !== "function" || typeof behavior.receive !== "function")
-      throw new TypeError("it exports no behavior by default (defineAgent({ init, receive }))");
+      throw new TypeError("its default export is not a behavior (defineAgent({ init, receive }))");
     say({
       kind: "ready",
       snapshots: behavior.snapshot !== undefined,
@@ -201,10 +201,10 @@ function contextOf(order: TurnOrder): ActorContext {
   /** Rejects calls made after the turn has ended, which could be attributed to another turn. */
   const checkOpen = (name: string): void => {
     if (!openTurns.has(number))
-      throw new MeshError("MESH_ISOLATED", `${name}: the turn is over in which this began`);
+      throw new MeshError("MESH_ISOLATED", `${name}: called after its turn ended`);
   };
   const missing = (name: string) => (): never => {
-    throw new MeshError("MESH_ISOLATED", `${name}: not of an agent with a process of its own`);
+    throw new MeshError("MESH_ISOLATED", `${name}: not available to isolated agents`);
   };
   const ask = (to: number | string, message: unknown, options?: object): Promise<unknown> =>
     new Promise((resolve, reject) => {

@@ -143,7 +143,7 @@ export class IsolatedProcess {
     this.#look = setInterval(() => this.#weigh(child), LOOK_MS).unref();
     const reader = new FrameReader(this.#limits.frameBytes, checkValues);
     await new Promise<void>((resolve, reject) => {
-      const late = (): void => this.#kill(child, `no sign of it within ${START_MS} ms`);
+      const late = (): void => this.#kill(child, `it did not start within ${START_MS} ms`);
       const timer = setTimeout(late, START_MS);
       this.#failStart = (error) => {
         clearTimeout(timer);
@@ -152,11 +152,11 @@ export class IsolatedProcess {
       const hear = (said: unknown): void => {
         checkExpansion(said);
         const saying = readSaying(said);
-        if (saying === undefined) throw new RangeError("it said what there is not to say");
+        if (saying === undefined) throw new RangeError("it sent an invalid protocol message");
         if (saying.kind === "unloadable")
           throw new Error(`it cannot load its module: ${saying.text}`);
         if (saying.kind === "stray") {
-          if (--this.#strays < 0) throw new RangeError("a flood of stray errors");
+          if (--this.#strays < 0) throw new RangeError("too many unhandled errors");
           reportStrayError(reviveError(saying.error));
         } else if (saying.kind !== "ready") this.#hear(saying);
         else {
@@ -196,9 +196,9 @@ export class IsolatedProcess {
   #hear(saying: Exclude<Saying, { kind: "ready" | "unloadable" | "stray" }>): void {
     const turn = this.#turns.get(saying.turn);
     // The process may send only in an open turn, and therefore only as that turn's agent.
-    if (turn === undefined) throw new RangeError("it spoke in a turn that is not open");
+    if (turn === undefined) throw new RangeError("it sent a message outside a turn");
     if (++turn.said > SAYINGS_PER_TURN)
-      throw new RangeError(`more than ${SAYINGS_PER_TURN} sayings in a turn`);
+      throw new RangeError(`more than ${SAYINGS_PER_TURN} protocol messages in a turn`);
     if (saying.kind !== "done" && saying.kind !== "failed") {
       turn.say(saying);
       return;

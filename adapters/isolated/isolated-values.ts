@@ -23,7 +23,7 @@ export function checkValues(bytes: Buffer): void {
   let at = 0;
   let values = 0;
   for (let due = 1; due > 0; due--) {
-    if (at >= bytes.length) throw new RangeError("a value without its end");
+    if (at >= bytes.length) throw new RangeError("a truncated value");
     if (++values > MAX_VALUES) throw new RangeError(`a frame of more than ${MAX_VALUES} values`);
     const token = bytes[at++];
     if (token < 0x80 || token >= 0xe0) continue;

@@ -74,7 +74,7 @@ export class BudgetShares {
     } catch (error) {
       // An unconfirmed reservation is not used, and returned amounts are reported with the next write.
       if (!this.#isApart && (error as MeshError).code !== "MESH_NOT_JOINED")
-        this.#log.warn({ error: String(error) }, "nothing more can be taken from budgets");
+        this.#log.warn({ error: String(error) }, "cannot reserve more from the shared budgets");
       this.#isApart = true;
     } finally {
       this.#isWriting = false;

@@ -29,7 +29,10 @@ test("the bound of a prompt counts its bytes, and that of an answer is asked for
 });
 
 test("what is no prompt is named", () => {
-  assert.throws(() => chatRequest({ messages: [] }, DEFAULTS), /^messages: expected a list/);
+  assert.throws(
+    () => chatRequest({ messages: [] }, DEFAULTS),
+    /^messages: expected a non-empty list/,
+  );
   assert.throws(() => chatRequest({ prompt: "x", maxTokens: 0 }, DEFAULTS), /^maxTokens: expected/);
   assert.throws(() => chatRequest(undefined, DEFAULTS), /^prompt: expected text, got undefined/);
 });

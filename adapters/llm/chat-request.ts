@@ -90,7 +90,9 @@ function promptOf(
     const isOne = (one: { role?: unknown; content?: unknown } | null): boolean =>
       typeof one?.role === "string" && typeof one.content === "string";
     if (Array.isArray(messages) && messages.length > 0 && messages.every(isOne)) return messages;
-    throw new TypeError("messages: expected a list of { role, content } of text, not empty");
+    throw new TypeError(
+      "messages: expected a non-empty list of { role, content } with string values",
+    );
   }
   const content =
     prompt ?? (typeof message === "string" ? message : JSON.stringify(message, withCollections));

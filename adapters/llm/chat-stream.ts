@@ -73,8 +73,7 @@ export function isWhole({ finish, done, pieces }: ChatStream): boolean {
 }
 
 function mustBeWhole(seen: ChatStream): void {
-  if (!isWhole(seen))
-    throw new MeshError("MESH_REMOTE_BROKEN", "the stream broke off before its end");
+  if (!isWhole(seen)) throw new MeshError("MESH_REMOTE_BROKEN", "the stream ended prematurely");
 }
 
 /** The initial, empty stream state. */
@@ -91,7 +90,7 @@ function take(data: string, seen: ChatStream, nowMs: () => number): void {
   if (error || errorCode)
     throw new MeshError(
       "MESH_REMOTE_BROKEN",
-      `the endpoint says: ${String(error?.message ?? text)}`,
+      `the endpoint reported: ${String(error?.message ?? text)}`,
     );
   for (const { delta, message, finish_reason } of choices ?? []) {
     const piece = (delta ?? message)?.content;

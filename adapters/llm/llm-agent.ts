@@ -198,7 +198,7 @@ class ChatEndpoint {
       if ("call" in reserved) return reserved.call;
       const { refusal } = reserved;
       if (refusal.final || ctx.clock.nowMs() >= untilMs) return refusal;
-      ctx.waitsFor(`budget of ${refusal.node}: calls under way may use all that is left`);
+      ctx.waitsFor(`budget of ${refusal.node}: calls in flight have reserved the remainder`);
       await ctx.timers.sleep(LOOK_MS * (1 + 4 * ctx.random.next()));
     }
   }
@@ -292,7 +292,10 @@ class ChatEndpoint {
     this.#pause.begin(nowMs + pauseMs);
     if (isNew) this.#onPause();
     if (isNew && strikes === this.#settings.attempts)
-      ctx.log.warn({ why, pauses: strikes }, "agent.llm: nobody gets through, its agents wait");
+      ctx.log.warn(
+        { why, pauses: strikes },
+        "agent.llm: the endpoint is unreachable; its agents are waiting",
+      );
     return { kind: "crowded", why, cost: NOTHING };
   }
 }
@@ -349,7 +352,8 @@ export function attend(
 function readSettings(read: KindOptions): LlmSettings {
   const url = read.url("url");
   const model = read.text("model");
-  if (url === undefined) throw new InvalidOptionError("agent.llm.url", url, "the base of an API");
+  if (url === undefined)
+    throw new InvalidOptionError("agent.llm.url", url, "the base URL of an API");
   if (model === undefined) throw new InvalidOptionError("agent.llm.model", model, "a model");
   const price = read.within("price", ["input", "output"]);
   const dollars = (name: string): number =>

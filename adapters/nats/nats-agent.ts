@@ -80,7 +80,7 @@ class NatsEndpoint {
       if (heard.kind === "again") failed++;
       if (heard.kind === "transit") polls++;
       if (!isBound && (failed >= attempts || polls >= MAX_POLLS)) {
-        const sentence = `not done in ${failed + polls} attempts: ${heard.why}`;
+        const sentence = `failed after ${failed + polls} attempts: ${heard.why}`;
         throw new MeshError("MESH_REMOTE_UNAVAILABLE", sentence);
       }
       ctx.waitsFor(heard.why);
@@ -92,7 +92,7 @@ class NatsEndpoint {
   async #attempt(place: string, body: string, ctx: ActorContext): Promise<Heard> {
     const { prefix, presenceMs, timeoutMs } = this.#settings;
     if (presenceMs !== undefined && !this.#line.isHere(place, presenceMs)) {
-      const silence = `nobody was heard of at ${prefix}.here for ${presenceMs} ms`;
+      const silence = `no presence announcement on ${prefix}.here for ${presenceMs} ms`;
       return { kind: "away", why: this.#line.trouble ?? silence };
     }
     const subject = `${prefix}.ask.${place}`;

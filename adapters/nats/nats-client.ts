@@ -89,7 +89,7 @@ export class NatsClient {
     const bytes = Buffer.from(body);
     const most = connection.info?.max_payload ?? 1024 * 1024;
     if (bytes.length > most) {
-      const why = `the message has ${bytes.length} bytes, and the server takes ${most}`;
+      const why = `the message has ${bytes.length} bytes, and the server accepts at most ${most}`;
       return { kind: "refused", why };
     }
     try {
@@ -100,7 +100,7 @@ export class NatsClient {
       if (up.aborted) return { kind: "away", why: this.#why };
       const { cause, name } = error as Error;
       if (name === "NoResponders" || (cause as Error | undefined)?.name === "NoResponders")
-        return { kind: "away", why: `nobody listens at ${subject}` };
+        return { kind: "away", why: `no responders on ${subject}` };
       if (name === "TimeoutError")
         return { kind: "silent", why: `no answer at ${subject} within ${timeoutMs} ms` };
       return { kind: "silent", why: wordsOf(error) };
@@ -155,13 +155,14 @@ export class NatsClient {
   #isUp(): void {
     this.#up = serverIsUp();
     if (this.#logged !== undefined)
-      this.#log.info({}, "agent.nats: the NATS server is there again");
+      this.#log.info({}, "agent.nats: reconnected to the NATS server");
     this.#logged = undefined;
   }
 
   #down(why: string): void {
     this.#why = why;
-    if (this.#logged !== why) this.#log.warn({ why }, "agent.nats: no server, its agents wait");
+    if (this.#logged !== why)
+      this.#log.warn({ why }, "agent.nats: no server is reachable; its agents are waiting");
     this.#logged = why;
     this.#up?.abort();
     this.#up = undefined;

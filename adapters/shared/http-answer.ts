@@ -47,7 +47,7 @@ export function understand({ status, body }: HttpReply, isRepeated = false): Und
   try {
     said = body === "" ? undefined : JSON.parse(body);
   } catch {
-    return { kind: "refused", why: `${status} with a body that is no JSON` };
+    return { kind: "refused", why: `${status} with a body that is not JSON` };
   }
   const { state, value, conflict: detail } = Object(said) as Record<string, unknown>;
   if (status === OUTSTANDING && isRepeated && state !== -1 && !isDetail(detail ?? said))
@@ -62,7 +62,7 @@ export function understand({ status, body }: HttpReply, isRepeated = false): Und
 /** The human-readable text of a refusal. */
 export function refusalOf(status: number, said: string): string {
   const isElsewhere = status >= 300 && status < 400;
-  const why = isElsewhere ? "leads elsewhere, where nobody follows: give the URL of there" : said;
+  const why = isElsewhere ? "redirects are not followed: configure the final URL" : said;
   return `${status} ${why}`.trim();
 }
 

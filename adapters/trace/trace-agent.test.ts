@@ -80,7 +80,10 @@ function median(values: readonly number[]): number {
 }
 
 test("an agent before its traces says what is missing", () => {
-  assert.throws(() => agent(1, "CLASS_A_EDGE"), /agent-1: the traces are not read yet.*configure/);
+  assert.throws(
+    () => agent(1, "CLASS_A_EDGE"),
+    /agent-1: the traces are not loaded yet.*configure/,
+  );
 });
 
 describe("on the shipped traces", () => {
@@ -224,7 +227,10 @@ describe("on traces of one's own", () => {
     for (const traces of [7, "", null]) {
       const error: unknown = await configure({ traces } as never).catch((reason) => reason);
       assert.instanceOf(error, InvalidOptionError);
-      assert.match(error.message, /^agentOptions\.traces: expected the path of a folder of traces/);
+      assert.match(
+        error.message,
+        /^agentOptions\.traces: expected the path of a directory of traces/,
+      );
     }
   });
 });

@@ -48,7 +48,7 @@ export async function configure(options?: TraceAgentOptions): Promise<void> {
     throw new InvalidOptionError(
       "agentOptions.traces",
       directory,
-      "the path of a folder of traces",
+      "the path of a directory of traces",
     );
   }
   mix = await loadTraceMix(directory);
@@ -121,6 +121,6 @@ function asksForSample(message: unknown): boolean {
 function tracesOf(ctx: ActorContext): ClassTraces {
   if (mix !== undefined) return mix[ctx.impedanceClass];
   throw new Error(
-    `${ctx.address}: the traces are not read yet, call \`configure\` before \`init\``,
+    `${ctx.address}: the traces are not loaded yet: call \`configure\` before \`init\``,
   );
 }

@@ -256,7 +256,7 @@ export function defineAgent(behavior: Behavior): Behavior {
   }
   if (behavior.adoptContext !== undefined && behavior.context === undefined)
     throw new TypeError(
-      "defineAgent: `adoptContext` needs `context`, which tells what was adopted",
+      "defineAgent: `adoptContext` needs `context`, which returns the adopted context",
     );
   if (behavior.durable === true && behavior.snapshot === undefined) {
     throw new TypeError("defineAgent: `durable` needs `snapshot` and `restore`");

@@ -38,7 +38,7 @@ export class PayloadTooLargeError extends MeshError {
   constructor(bytes: number, maxBytes: number) {
     super(
       "MESH_PAYLOAD_TOO_LARGE",
-      `payload is ${bytes} bytes, the mesh takes at most ${maxBytes} (maxPayloadBytes)`,
+      `payload is ${bytes} bytes, the mesh accepts at most ${maxBytes} (maxPayloadBytes)`,
     );
   }
 }

@@ -323,6 +323,6 @@ function checkBalance({ counts, messages, operations }: Cut): void {
   throw new CutError(
     "counts",
     `accepted ${accepted} is not handled ${handled} + expired ${expired} + dead-lettered ${deadLettered} + ` +
-      `in flight ${inFlight}, of which ${held} are there`,
+      `in flight ${inFlight}, of which ${held} are present`,
   );
 }

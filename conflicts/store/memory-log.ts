@@ -246,7 +246,7 @@ export class MemoryLog implements ConflictFile {
 /** The fault for an expected signer or head, which an in-memory log cannot have. */
 function unheld(expected: unknown): string | undefined {
   if (expected === undefined) return undefined;
-  return "this log is in memory: nobody signs it, and it had no head that could be noted";
+  return "this log is in memory: it is unsigned and has no head to compare";
 }
 
 /** Breaks ties by id, as the other logs do. */

@@ -86,7 +86,7 @@ export class PostgresConnections {
     }
     if (this.#closed) {
       destroy(client);
-      throw this.#error("it was closed while it was being reached");
+      throw this.#error("it was closed while connecting");
     }
     this.#writer = client;
     this.#say(undefined);
@@ -141,7 +141,7 @@ export class PostgresConnections {
       );
     if (encoding !== "UTF8")
       throw this.#error(`expected a database of encoding UTF8, got ${String(encoding)}`);
-    if (replica === true) throw this.#error("expected a server that takes writes, got a replica");
+    if (replica === true) throw this.#error("expected a server that accepts writes, got a replica");
     // The setting can differ per session. When it is off, a reply does not mean that the data is on disk.
     if (sync === "off") await client.query("SET synchronous_commit = on");
     // Keepalives let the server release our session and lock soon after our machine disappears.
@@ -163,7 +163,7 @@ export class PostgresConnections {
         throw new MeshError(
           "MESH_DATA_IN_USE",
           `store.node: another process writes as node ${this.#node} to ${this.#plan.shown}; ` +
-            "give each node a name of its own",
+            "give each node a unique name",
         );
       await pause(LOCK_TRY_MS);
     }
@@ -214,33 +214,33 @@ function isOfServer(error: unknown): boolean {
 function sentenceFor({ code = "", message }: PgFailure, hasPassword: boolean): string {
   switch (code) {
     case "ECONNREFUSED":
-      return "expected a PostgreSQL server there, got nobody: the connection was refused";
+      return "the connection was refused: check that PostgreSQL is listening there";
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return "expected the name of a machine, got one that nobody knows";
+      return "the host name could not be resolved";
     case "28000":
       return /client certificate/.test(message)
-        ? "expected a certificate of its authority (sslcert and sslkey in the address), got none"
-        : `expected to be let in by its pg_hba.conf, got a refusal: ${message}`;
+        ? "the server requires a client certificate: set sslcert and sslkey in the URL"
+        : `the server's pg_hba.conf rejected the connection: ${message}`;
     case "28P01":
       return hasPassword
-        ? "expected a user and a password that the server knows, got others"
+        ? "authentication failed: check the user and the password"
         : `expected a password (${STORE_PASSWORD}), got none`;
     case "3D000":
-      return "expected a database that exists, got none of this name";
+      return "the database does not exist";
     case "42501":
       return (
         `expected a role that may read and append in ${SCHEMA_NAME} (docs/deployment.md has its grants), ` +
-        `or one that may make its tables: ${message}`
+        `or one that may create its tables: ${message}`
       );
     case "53300":
-      return "expected room for one more connection, got none (max_connections of the server)";
+      return "the server has too many connections (max_connections)";
     case "57P03":
-      return "expected a server that takes connections, got one that starts or stops";
+      return "the server is starting or shutting down";
     case "":
       if (/password must be a (non-empty )?string/.test(message))
         return `expected a password (${STORE_PASSWORD}), got none`;
-      if (/timeout/i.test(message)) return "expected an answer within its time, got none";
+      if (/timeout/i.test(message)) return "the server did not answer in time";
       return `the connection broke: ${message}`;
     default:
       return message === "" ? code : `${message} (${code})`;

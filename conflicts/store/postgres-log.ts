@@ -387,7 +387,7 @@ export class PostgresLog implements ConflictLog {
         const columns = columnsOf(body);
         const wrong = COLUMNS.find((name) => (row[name] ?? null) !== columns[name]);
         if (wrong !== undefined)
-          return `node ${node}: entry ${after}: its column ${wrong} is not what its text says`;
+          return `node ${node}: entry ${after}: its column ${wrong} does not match its text`;
       }
       if (rows.length < PAGE) return undefined;
     }
@@ -444,15 +444,15 @@ export class PostgresLog implements ConflictLog {
 
   #mustWrite(): ChainHead {
     if (this.#known !== undefined) return this.#known;
-    throw new MeshError("MESH_STORE", `store ${this.#shown}: it was opened to be read only`);
+    throw new MeshError("MESH_STORE", `store ${this.#shown}: it was opened read-only`);
   }
 
   #cut(known: ChainHead, found: ChainHead): MeshError {
     return new MeshError(
       "MESH_CONFLICTS_CUT",
-      `store ${this.#shown}: expected the ${known.count} entries that node ${this.node} was told are safe, ` +
-        `got ${found.count}${found.count < known.count ? "" : " of which some are another's"}: it was cut, changed ` +
-        "or put back. `conflicts verify` tells more; give the node another name to begin a new chain",
+      `store ${this.#shown}: expected the ${known.count} entries that node ${this.node} has committed, ` +
+        `got ${found.count}${found.count < known.count ? "" : " of which some differ"}: the log was truncated, modified ` +
+        "or rolled back. Run `conflicts verify` for details; rename the node to start a new chain",
     );
   }
 }

@@ -178,7 +178,7 @@ async function mustKnow(db: Pick<PgClient, "query">): Promise<number> {
   if (version <= SCHEMA_VERSION) return version;
   throw new MeshError(
     "MESH_STORE",
-    `store: expected tables of version ${SCHEMA_VERSION} or less, got ${version}: a newer mesh-30k made them`,
+    `store: expected tables of version ${SCHEMA_VERSION} or less, got ${version}: a newer mesh-30k created them`,
   );
 }
 

@@ -37,7 +37,7 @@ export class SignedCheck {
     this.#signature = signature;
     const { head } = this.#expected;
     if (number !== head?.count || hash === head.hash) return true;
-    this.#fault = `entry ${number}: not the one whose hash was noted`;
+    this.#fault = `entry ${number}: does not match the noted hash`;
     return false;
   }
 
@@ -59,12 +59,12 @@ export class SignedCheck {
     this.#fault ??= this.#chain.end();
     if (this.#fault !== undefined) return this.#fault;
     if (head !== undefined && count < head.count)
-      return `entry ${count + 1}: cut off; the head that was noted is of ${head.count}`;
+      return `entry ${count + 1}: truncated; the noted head is entry ${head.count}`;
     if (count === EMPTY_CHAIN.count) return undefined;
     const { signer } = this;
     if (signer === undefined)
       return (
-        `entry ${count}: the last one, and nobody has signed it; a log of before logs were signed is taken over by ` +
+        `entry ${count}: the last entry is not signed; an unsigned log is adopted by ` +
         "the first mesh that starts on it"
       );
     const other = [signer, anchor?.signer].find(

@@ -231,8 +231,8 @@ export class SqliteLog implements ConflictFile {
   #cut(fault: string): MeshError {
     return new MeshError(
       "MESH_CONFLICTS_CUT",
-      `${this.#anchorPath}: ${fault}: the log of conflicts was cut, changed or put back. ` +
-        "`conflicts verify` tells more; move its files away to begin a new one",
+      `${this.#anchorPath}: ${fault}: the conflict log was truncated, modified or rolled back. ` +
+        "Run `conflicts verify` for details; move its files away to start a new log",
     );
   }
 
@@ -244,7 +244,7 @@ export class SqliteLog implements ConflictFile {
     const { count, hash } = anchor as Anchored;
     const row = this.#sql("SELECT hash FROM log WHERE seq = ?").get(count);
     if (count > 0 && row?.hash !== hash)
-      return `the log had ${count} entries, it has ${row === undefined ? head.count : "another one in the last place"}`;
+      return `the log had ${count} entries, it has ${row === undefined ? head.count : "a different last entry"}`;
     // The anchor's signature covers the entries up to it. Later entries need their own.
     if (count === head.count) return undefined;
     const signer = headSigner(nativeSignatures, NAME, head, signature);
@@ -492,7 +492,7 @@ function takeLock(dataDir: string): SqliteDatabase {
     lock.close();
     throw new MeshError(
       "MESH_DATA_IN_USE",
-      `dataDir: another mesh keeps its log of conflicts in ${dataDir}; give each mesh a folder of its own`,
+      `dataDir: another mesh keeps its conflict log in ${dataDir}; give each mesh a separate directory`,
       { cause: error },
     );
   }

@@ -62,11 +62,7 @@ function readUrl(text: unknown): URL {
   const url = new URL(text);
   const shown = withoutPassword(text);
   if (url.protocol !== "postgres:" && url.protocol !== "postgresql:")
-    throw new InvalidOptionError(
-      "store",
-      shown,
-      `${EXPECTED} (its beginning is ${url.protocol}//)`,
-    );
+    throw new InvalidOptionError("store", shown, `${EXPECTED} (it starts with ${url.protocol}//)`);
   if (url.hostname === "" && !url.searchParams.has("host"))
     throw new InvalidOptionError("store", shown, `${EXPECTED} (it has no host)`);
   if (url.pathname.length < 2)

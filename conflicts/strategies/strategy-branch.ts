@@ -48,8 +48,8 @@ export async function strategyBranch(at: Case): Promise<Finding> {
     step: meet ?? "Identify convergence points",
     found:
       places.length === 0
-        ? `the branches meet in all ${compared.length}`
-        : `they meet in ${met} of ${compared.length}; not at ${places.join(", ")}`,
+        ? `the branches agree in all ${compared.length}`
+        : `they agree in ${met} of ${compared.length}; not at ${places.join(", ")}`,
   });
   if (torn.length > 0) {
     const outcome = `irreconcilable at ${places.join(", ")}`;
@@ -58,8 +58,8 @@ export async function strategyBranch(at: Case): Promise<Finding> {
   const value = compareBranches(expected, received);
   const whole = value.contradictions.length === 0;
   const outcome = whole
-    ? "one context is behind the other: put together"
-    : "the contexts differ, and come to the same: either may stand";
+    ? "one context is behind the other: merged"
+    : "the contexts differ but give the same results: either is valid";
   return { state: "resolved", outcome, steps, value: whole ? value.merged : received };
 }
 

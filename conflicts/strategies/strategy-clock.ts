@@ -33,7 +33,7 @@ export async function strategyClock(at: Case): Promise<Finding> {
     step: verify ?? "Verify causal ordering",
     found:
       inversions.length === 0
-        ? "no clock contradicts the stamps"
+        ? "no clock contradicts the timestamps"
         : inversions
             .map(({ cause, effect, byMs }) => `${effect.agent} ${byMs} ms before ${cause.agent}`)
             .join("; "),
@@ -42,13 +42,13 @@ export async function strategyClock(at: Case): Promise<Finding> {
   steps.push({ step: identify ?? "Identify clock drift source", found: blame ?? "none found" });
   steps.push({
     step: rebuild ?? "Rebuild causal chain",
-    found: `${chainText(ordered)}; brought about by ${chainText([...chain].reverse())}`,
+    found: `${chainText(ordered)}; caused by ${chainText([...chain].reverse())}`,
   });
   if (drift === undefined || remaining.length > 0) {
     const outcome =
       inversions.length === 0
-        ? "no event's clock contradicts its stamp: the paradox is not one of time"
-        : (blame ?? "which clock is off cannot be told from these events");
+        ? "no event's clock contradicts its timestamp: clock drift is not the cause"
+        : (blame ?? "these events do not show which clock is off");
     return { state: "review", outcome, steps, value: ordered };
   }
   ports.lines.warn({ conflict: record.conflictId, ...drift }, "a clock is off");

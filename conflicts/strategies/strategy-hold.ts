@@ -21,50 +21,50 @@ export async function strategyHold(at: Case): Promise<Finding> {
   const [hold, rerequest, compare, letGo] = record.strategy.steps;
   if (record.source === undefined || source < 0) {
     const from = record.via === "operation" ? "the mesh's own memory" : "outside the mesh";
-    steps.push({ step: hold ?? "Lead traffic around the source", found: `it came from ${from}` });
-    const outcome = `the payload came from ${from}: nobody can be asked for it again`;
+    steps.push({ step: hold ?? "Route traffic around the source", found: `it came from ${from}` });
+    const outcome = `the payload came from ${from}: it cannot be requested again`;
     return { state: "review", outcome, steps };
   }
   ports.holds.hold(record.source, record.conflictId);
   steps.push({
-    step: hold ?? "Lead traffic around the source",
+    step: hold ?? "Route traffic around the source",
     found: `${record.source} is avoided`,
   });
   const again = await at.look(source, { hook: "resend", messageId: record.messageId });
   const step = rerequest ?? "Request the payload again";
   if (again?.found === undefined) {
-    steps.push({ step, found: `${record.source} does not send it again` });
-    const outcome = `${record.source} is held: it cannot give the payload again`;
+    steps.push({ step, found: `${record.source} did not resend it` });
+    const outcome = `${record.source} stays routed around: it cannot resend the payload`;
     return { state: "review", outcome, steps };
   }
   steps.push({ step, found: "it came" });
   const hash = hashOf(again.found);
   const matches = hash === String(record.expected).toLowerCase();
   steps.push({
-    step: compare ?? "Compare its hash with what was promised",
+    step: compare ?? "Compare its hash with the expected hash",
     found: `${hash} ${matches ? "is" : "is not"} what was promised`,
   });
   if (!matches) {
-    const outcome = `${record.source} is held: what it sent again is not what was promised either`;
+    const outcome = `${record.source} stays routed around: the resent payload does not match the expected hash either`;
     return { state: "review", outcome, steps };
   }
   const status = await ports.tell(record.agent, again.found, at.priority);
-  const last = letGo ?? "Let the source go when they match";
+  const last = letGo ?? "Release the source if the hashes match";
   if (status !== "accepted") {
     steps.push({ step: last, found: `${record.agent} did not get it: ${status}` });
-    const outcome = `the payload came again, and ${record.agent} could not be given it: ${status}`;
+    const outcome = `the payload was resent, but could not be delivered to ${record.agent}: ${status}`;
     return { state: "review", outcome, steps };
   }
-  steps.push({ step: last, found: `${record.agent} has it; ${record.source} is let go` });
-  return { state: "resolved", outcome: "the payload came again as it was promised", steps };
+  steps.push({ step: last, found: `${record.agent} has it; ${record.source} is released` });
+  return { state: "resolved", outcome: "the payload was resent with the expected hash", steps };
 }
 
 async function holdOperation(at: Case, operation: number): Promise<Finding> {
   const { record, steps, ports, agent } = at;
   const [hold, rerequest, compare, letGo] = record.strategy.steps;
   steps.push({
-    step: hold ?? "Lead traffic around the source",
-    found: "the copy in the mesh's memory is given to nobody else",
+    step: hold ?? "Route traffic around the source",
+    found: "the copy in the mesh's memory is withheld from other agents",
   });
   const review = (found: string, outcome: string): Finding => {
     steps.push({ step: rerequest ?? "Request the payload again", found });
@@ -74,23 +74,23 @@ async function holdOperation(at: Case, operation: number): Promise<Finding> {
   switch (resend.kind) {
     case "over":
       return review(
-        "the operation's time is over",
-        "the payload came damaged, and too late to be sent again",
+        "the operation's deadline has passed",
+        "the payload arrived corrupted, too late to be resent",
       );
     case "forgotten":
       return review(
-        "the orchestrator knows it no more",
-        "the payload came damaged, and cannot be had again",
+        "the orchestrator no longer has it",
+        "the payload arrived corrupted and cannot be resent",
       );
     case "damaged-again":
       return review(
-        "it has been sent again before",
-        "the payload came damaged twice: the mesh's memory is in doubt",
+        "it was already resent once",
+        "the payload arrived corrupted twice: the mesh's memory may be faulty",
       );
     case "changed":
       return review(
-        `its hash is ${resend.hash} by now`,
-        "whoever sent the operation has changed its payload since",
+        `its hash is now ${resend.hash}`,
+        "the caller modified the payload after starting the operation",
       );
     case "sent":
       break;
@@ -101,21 +101,21 @@ async function holdOperation(at: Case, operation: number): Promise<Finding> {
   const became = ["CONFLICT", "TRANSIT", "READY"][state + 1];
   steps.push({
     step: rerequest ?? "Request the payload again",
-    found: `sent again to ${agents} agents`,
+    found: `resent to ${agents} agents`,
   });
   steps.push({
-    step: compare ?? "Compare its hash with what was promised",
-    found: "it is what was promised",
+    step: compare ?? "Compare its hash with the expected hash",
+    found: "the hashes match",
   });
   steps.push({
-    step: letGo ?? "Let the source go when they match",
+    step: letGo ?? "Release the source if the hashes match",
     found: `${record.agent}: ${became}`,
   });
   if (state === 0)
-    return { state: "review", outcome: `${record.agent} was not heard of by the deadline`, steps };
+    return { state: "review", outcome: `${record.agent} did not answer by the deadline`, steps };
   return {
     state: "resolved",
-    outcome: `the payload came again as it was promised: ${became}`,
+    outcome: `the payload was resent with the expected hash: ${became}`,
     steps,
   };
 }

@@ -54,7 +54,7 @@ export async function strategyProvenance(at: Case): Promise<Finding> {
     step: prefer ?? "Prefer value with stronger provenance",
     found:
       preference === undefined
-        ? "neither is stronger by what is known"
+        ? "neither is known to be stronger"
         : `${preference.preferred}, ${preference.because}`,
   });
   if (preference === undefined) {
@@ -69,7 +69,7 @@ export async function strategyProvenance(at: Case): Promise<Finding> {
     step: update ?? "Update weaker source",
     found: told.length === 0 ? "its source is outside of the mesh" : `told ${told.join(", ")}`,
   });
-  const outcome = `the ${preference.preferred} value holds: ${preference.because}`;
+  const outcome = `the ${preference.preferred} value is preferred: ${preference.because}`;
   return { state: "resolved", outcome, steps, value: record[preference.preferred] };
 }
 
@@ -130,7 +130,7 @@ async function traceOf(
   for (const id of ids) {
     const { messages, origin } = await wayOf(at, id);
     if (origin === undefined) {
-      told.push(`${id} (not to be traced further than ${messages} messages)`);
+      told.push(`${id} (traceable for only ${messages} messages)`);
       continue;
     }
     traced = true;
@@ -145,7 +145,7 @@ async function traceOf(
   // An agent that holds a value without naming its origin counts as a source itself, with no further provenance.
   if (ids.length === 0 && value === at.record.expected) {
     sources.add(at.record.agent);
-    told.push(`${at.record.agent} itself, which does not say from where`);
+    told.push(`${at.record.agent} itself, which names no source`);
   }
   const reliability = meanReliability(at, [...sources]);
   if (held.length > 0) told.push(`held by ${held.length} others`);
@@ -192,6 +192,6 @@ function meanReliability({ ports }: Case, sources: readonly string[]): number {
 function divergenceOf(expected: Traced, received: Traced): string {
   const shared = expected.sources.filter((source) => received.sources.includes(source));
   return shared.length > 0
-    ? `after ${shared.join(", ")}, which both are from`
+    ? `after ${shared.join(", ")}, their common origin`
     : "at the origins: they have none in common";
 }

@@ -16,25 +16,25 @@ export async function strategyReroute(at: Case): Promise<Finding> {
   const [repair, give] = record.strategy.steps;
   const named = namesOf(record.expected).filter((name) => ports.capabilities.bitOf(name) >= 0);
   if (isAboutToken(record.expected)) {
-    steps.push({ step: "Let who sent it do without", found: "it had no token for what it asked" });
-    return { state: "resolved", outcome: "refused, and nobody else was asked to do it", steps };
+    steps.push({ step: "Reject the sender's request", found: "it had no token for the request" });
+    return { state: "resolved", outcome: "refused, and not rerouted", steps };
   }
   if (named.length === 0) {
     const outcome = "the conflict does not name a capability of this mesh as what was expected";
     return { state: "review", outcome, steps };
   }
   steps.push({
-    step: repair ?? "Take the capability off the agent that lacks it",
+    step: repair ?? "Remove the capability from the agent that lacks it",
     found: await takeOff(at, named),
   });
   const step = give ?? "Give the task to an agent that has it";
   if (record.via !== "tell") {
-    steps.push({ step, found: `whoever sent the ${record.via} has heard of the conflict` });
+    steps.push({ step, found: `the sender of the ${record.via} was notified of the conflict` });
     return { state: "resolved", outcome: `${record.agent} no longer has it`, steps };
   }
   const held = await at.held();
   if (held === undefined) {
-    steps.push({ step, found: "the message is not held any more" });
+    steps.push({ step, found: "the message is no longer quarantined" });
     return { state: "review", outcome: "the task itself is gone", steps };
   }
   const { agent, answer } = await ports.delegate(held.value, {

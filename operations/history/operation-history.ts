@@ -117,8 +117,8 @@ export class OperationHistory implements GatherWatcher {
     }
     throw new MeshError(
       "MESH_NOT_TRACED",
-      `trace: nothing is remembered of operation ${operationId}: ` +
-        `those that are out and the last ${MAX_ENDED} that have ended are`,
+      `trace: no record of operation ${operationId}: ` +
+        `only running operations and the last ${MAX_ENDED} finished ones are kept`,
     );
   }
 

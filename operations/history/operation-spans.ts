@@ -92,7 +92,7 @@ class TierSpans {
     );
     this.#telemetry.event(tier.span, "leads have their parts", plannedMs);
     this.#telemetry.event(tier.span, "reported", reportedMs);
-    if (arrivedMs === undefined) this.#telemetry.failed(tier.span, `no last report: ${end}`);
+    if (arrivedMs === undefined) this.#telemetry.failed(tier.span, `no final report: ${end}`);
     this.#sectors.set(hop.address, tier);
     return tier;
   }

@@ -177,7 +177,7 @@ export function attemptAfter(
     const why =
       shut.length === 0
         ? "every agent was READY or in CONFLICT"
-        : `no traffic may go to those that are left, ${shut.length} in all`;
+        : `traffic is blocked to all ${shut.length} remaining agents`;
     throw new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
   }
   const { next: _, turn: __, ...rest } = attempt;

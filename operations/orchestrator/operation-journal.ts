@@ -121,7 +121,7 @@ export class OperationJournal {
       const { messageId, agents, kind } = operation;
       log.info({ operation: messageId, kind, agents: agents.length }, "operation goes on");
       run(operation).catch((error) =>
-        log.warn({ operation: messageId, error: String(error) }, "operation could not go on"),
+        log.warn({ operation: messageId, error: String(error) }, "operation could not be resumed"),
       );
     }
   }

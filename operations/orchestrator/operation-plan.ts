@@ -52,7 +52,7 @@ export function planOperation(operation: Operation, nowMs: number): OperationPla
   if (typeof operation !== "object" || operation === null)
     throw new InvalidOptionError("operation", operation, "an object with at least `payload`");
   if (!("payload" in operation))
-    throw new InvalidOptionError("payload", undefined, "a value, undefined if need be");
+    throw new InvalidOptionError("payload", undefined, "a value, which may be undefined");
   checkSendOptions(operation);
   const verb = operation.verb ?? "sync";
   if (!VERBS.includes(verb))

@@ -126,9 +126,9 @@ export class PriorityPhases {
     expiresMs: number,
   ): MeshError | undefined {
     if (agents.length === 0)
-      return new MeshError("MESH_NOBODY", `no traffic may go to any of ${shut.length} agents`);
+      return new MeshError("MESH_NOBODY", `traffic is blocked to all ${shut.length} agents`);
     if (this.#ports.dispatcher.ports.clock.nowMs() < expiresMs) return undefined;
-    return new MeshError("MESH_NOBODY_IN_TIME", "ttlMs: it was over before their turn");
+    return new MeshError("MESH_NOBODY_IN_TIME", "ttlMs: it expired before their turn");
   }
 
   /** Removes the latest phase from the journal and from cuts, once it is replaced or the cascade is over. */

@@ -180,7 +180,7 @@ export class ScatterGather {
     const gate = view.gates.take(operation, plan.threshold);
     if (gate < 0) {
       this.#dispatcher.giveBack(held.slot);
-      throw new MeshError("MESH_TOO_MANY_OPERATIONS", "too many operations are out at once");
+      throw new MeshError("MESH_TOO_MANY_OPERATIONS", "too many operations are running at once");
     }
     const wantsValues = (plan.flags & OperationFlag.ANSWERS) !== 0;
     const gather = new Gather(operation, plan, shares, held, gate, wantsValues);

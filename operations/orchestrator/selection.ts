@@ -147,7 +147,7 @@ export class Selector {
     try {
       return bitsOf(this.#capabilities, names);
     } catch (error) {
-      const expected = `what agents here can do (${this.#capabilities.names.join(", ") || "nothing"})`;
+      const expected = `capabilities of this mesh (${this.#capabilities.names.join(", ") || "nothing"})`;
       if (error instanceof RangeError)
         throw new InvalidOptionError("requiresCapabilities", names.join(", "), expected);
       throw error;

@@ -22,7 +22,7 @@ class Unheard<V> extends Error {
   readonly won: Won<V>;
 
   constructor(won: Won<V>) {
-    super("nothing was heard of the agent in time");
+    super("the agent did not answer in time");
     this.won = won;
   }
 }

@@ -158,7 +158,9 @@ describe("a frozen mesh as bytes", () => {
     );
     for (const length of [0, 7, 127, 128, 400, whole.length - 1])
       expect(() => decodeCut(whole.subarray(0, length))).toThrow(CutError);
-    expect(() => decodeCut(Buffer.concat([whole, Buffer.alloc(1)]))).toThrow(/cut off or grown/);
+    expect(() => decodeCut(Buffer.concat([whole, Buffer.alloc(1)]))).toThrow(
+      /truncated or has trailing bytes/,
+    );
   });
 
   test("names the section that is not what was written", () => {
@@ -167,9 +169,9 @@ describe("a frozen mesh as bytes", () => {
     // The state of agent 3 begins 8 bytes into its section, which the table's second entry places.
     const at = whole.readDoubleLE(128 + 64 + 16);
     torn[at + 8] ^= 1;
-    expect(() => decodeCut(torn)).toThrow("snapshots: its SHA-256 is another than was written");
+    expect(() => decodeCut(torn)).toThrow("snapshots: its SHA-256 does not match");
     expect(() => decodeCut(Buffer.from("a file of somebody else".repeat(20)))).toThrow(
-      "header: this is no frozen mesh",
+      "header: this is not a frozen mesh",
     );
   });
 

@@ -322,12 +322,12 @@ function formOf(payload: CutMessage["payload"]): number {
 /** The sections by name, each verified against its digest. */
 function readTable(bytes: Buffer): Readonly<Record<SectionName, Buffer>> {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
-    throw new CutError("header", "this is no frozen mesh");
+    throw new CutError("header", "this is not a frozen mesh");
   const version = bytes.readUInt32LE(8);
   if (version !== CUT_FILE_VERSION)
     throw new CutError(
       "header",
-      `layout: expected ${CUT_FILE_VERSION}, got ${version}: it is of another version of mesh-30k`,
+      `layout: expected ${CUT_FILE_VERSION}, got ${version}: it was written by another version of mesh-30k`,
     );
   const count = bytes.readUInt32LE(12);
   if (count !== SECTIONS.length)
@@ -336,12 +336,12 @@ function readTable(bytes: Buffer): Readonly<Record<SectionName, Buffer>> {
   if (length !== bytes.length)
     throw new CutError(
       "header",
-      `expected ${length} bytes, got ${bytes.length}: it is cut off or grown`,
+      `expected ${length} bytes, got ${bytes.length}: it is truncated or has trailing bytes`,
     );
   const table = bytes.subarray(HEADER_BYTES, HEADER_BYTES + TABLE_BYTES);
   const digest = digestOf([bytes.subarray(0, DIGEST_AT), table]);
   if (!digest.equals(bytes.subarray(DIGEST_AT, SIGNATURE_AT)))
-    throw new CutError("header", "its SHA-256 is another than was written");
+    throw new CutError("header", "its SHA-256 does not match");
   if (bytes.subarray(SIGNATURE_AT, HEADER_BYTES).some((byte) => byte !== 0))
     throw new CutError("signature", "it is signed, which this version cannot check");
   return readSections(bytes, table);
@@ -357,10 +357,10 @@ function readSections(bytes: Buffer, table: Buffer): Readonly<Record<SectionName
     const from = entry.readDoubleLE(NAME_BYTES);
     const length = entry.readDoubleLE(NAME_BYTES + 8);
     if (from !== at || !Number.isInteger(length) || length < 0 || at + length > bytes.length)
-      throw new CutError(name, `does not lie where it should: ${length} bytes at ${from}`);
+      throw new CutError(name, `is at the wrong offset: ${length} bytes at ${from}`);
     const section = bytes.subarray(at, at + length);
     if (!digestOf([section]).equals(entry.subarray(NAME_BYTES + 16)))
-      throw new CutError(name, "its SHA-256 is another than was written");
+      throw new CutError(name, "its SHA-256 does not match");
     sections[name] = section;
     at += length;
   }
@@ -373,7 +373,7 @@ function parse(part: SectionName, section: Buffer): unknown {
   try {
     return JSON.parse(section.toString());
   } catch (error) {
-    throw new CutError(part, `is no JSON: ${(error as Error).message}`);
+    throw new CutError(part, `is not JSON: ${(error as Error).message}`);
   }
 }
 
@@ -381,7 +381,7 @@ function decodeOperations(section: Buffer): Cut["operations"] {
   const operations = parse("operations", section);
   if (Array.isArray(operations) && operations.every(({ progress }) => Array.isArray(progress)))
     return operations;
-  throw new CutError("operations", "lacks what every part has");
+  throw new CutError("operations", "a sector operation lacks required fields");
 }
 
 function encodeGathers(gathers: Cut["gathers"]): Buffer {
@@ -400,7 +400,7 @@ function decodeGathers(section: Buffer): Cut["gathers"] {
   const isWhole =
     Array.isArray(gathers) &&
     gathers.every(({ payload, shares }) => typeof payload === "string" && Array.isArray(shares));
-  if (!isWhole) throw new CutError("gathers", "lacks what every operation has");
+  if (!isWhole) throw new CutError("gathers", "an operation lacks required fields");
   return gathers.map(({ payload, ...gather }) => ({
     ...gather,
     payload: new Uint8Array(Buffer.from(payload, "base64")),
@@ -418,7 +418,7 @@ function readAbout(section: Buffer): About {
     (about.guards === undefined || Array.isArray(about.guards.circuits)) &&
     typeof about.counts === "object";
   if (isWhole) return about;
-  throw new CutError("about", "lacks what every cut has");
+  throw new CutError("about", "lacks required fields");
 }
 
 /** Splits a section into pieces of the given lengths, which must add up to its size. */

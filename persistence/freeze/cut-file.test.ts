@@ -13,7 +13,7 @@ test.skipIf(process.platform === "win32")(
     for (const path of [empty, folder, "/dev/zero"])
       assert.match(
         String(await readCut(path).catch(String)),
-        /expected a frozen mesh, found another thing/,
+        /expected a frozen mesh, found something else/,
       );
     rmSync(folder, { recursive: true });
   },

@@ -24,7 +24,7 @@ export async function mustBeFree(path: string): Promise<void> {
   if (found === undefined || (found.isFile() && found.size === 0)) return;
   const isOurs = found.isFile() && isCut(await beginningOf(path));
   if (!isOurs)
-    throw new CutError(path, "expected a new file or a frozen mesh, found another thing");
+    throw new CutError(path, "expected a new file or a frozen mesh, found something else");
 }
 
 async function beginningOf(path: string): Promise<Uint8Array> {
@@ -86,7 +86,7 @@ export async function readCut(path: string): Promise<Cut> {
     const found = await file.stat();
     // A device, or another file that reports no size, could be read forever.
     if (!found.isFile() || found.size === 0)
-      throw new CutError(path, "expected a frozen mesh, found another thing");
+      throw new CutError(path, "expected a frozen mesh, found something else");
     const { size } = found;
     if (size > MAX_CUT_BYTES)
       throw new CutError(path, `expected at most ${MAX_CUT_BYTES} bytes, got ${size}`);

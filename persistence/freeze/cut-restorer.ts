@@ -206,7 +206,7 @@ function noRoom(custodyBytes: number): InvalidOptionError {
   return new InvalidOptionError(
     "custodyBytes",
     custodyBytes,
-    "more, for what the cut holds does not fit into it",
+    "a larger size, because the contents of the cut do not fit",
   );
 }
 

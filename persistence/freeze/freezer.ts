@@ -169,7 +169,7 @@ export class Freezer {
   cut(): Cut {
     const frozen = this.#frozen;
     if (frozen === undefined)
-      throw new MeshError("MESH_NOT_FROZEN", "cut: only a frozen mesh has a state to take");
+      throw new MeshError("MESH_NOT_FROZEN", "cut: only a frozen mesh has a state to capture");
     if (this.#isGoing) throw new MeshError("MESH_FREEZE_BUSY", "cut: the mesh is being thawed");
     const late = this.#late();
     if (late.length > 0) throw new MeshError("MESH_FREEZE_LATE", `cut: ${sentenceOf(late)}`);
@@ -253,7 +253,7 @@ export class Freezer {
       throw new InvalidOptionError(
         "file",
         file,
-        "none: a part of a mesh goes on being sent to, so its state alone is none to start from",
+        "no file: a partly frozen mesh keeps receiving messages, so a mesh cannot be started from that state",
       );
     const startMs = this.#now();
     const { frozen, suspended } = await this.parts.pause(scope, startMs, timeoutMs);
@@ -456,7 +456,7 @@ export function mustBeWhole(frozen: readonly Frozen[]): void {
   if (part === undefined) return;
   throw new MeshError(
     "MESH_FROZEN",
-    `cut: ${part.scope} is frozen by itself and would go on with the mesh: thaw it first, or freeze all`,
+    `cut: ${part.scope} is frozen separately and would resume with the mesh: thaw it first, or freeze all`,
   );
 }
 
@@ -465,7 +465,7 @@ export function sentenceOf(late: readonly LateWorker[]): string {
   return late
     .map(({ worker, address, sinceMs }) => {
       const who = address === undefined ? "" : `, held up by ${address}`;
-      return `${worker} has not come to a boundary for ${Math.round(sinceMs)} ms${who}`;
+      return `${worker} has not reached a turn boundary for ${Math.round(sinceMs)} ms${who}`;
     })
     .join("; ");
 }

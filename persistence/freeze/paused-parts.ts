@@ -107,8 +107,8 @@ export class PausedParts {
       // Throws a clearer error for an unknown address.
       selectRange(this.#view.topology, scope);
       const names = [...this.#parts.keys()].join(", ");
-      const what = names === "" ? "no part of the mesh is" : `what is: ${names}`;
-      const how = whole ? " by itself, but with the whole mesh: thaw that" : `; ${what}`;
+      const what = names === "" ? "no part of the mesh is frozen" : `frozen parts: ${names}`;
+      const how = whole ? " separately, but with the whole mesh: thaw the mesh" : `; ${what}`;
       throw new MeshError("MESH_NOT_FROZEN", `thaw: ${scope} is not frozen${how}`);
     }
     const startMs = this.#now();

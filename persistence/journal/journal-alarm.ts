@@ -38,7 +38,7 @@ export class JournalAlarm {
   /** The writer's thread has crashed and will not be restarted. */
   crashed({ message }: Error): void {
     clearTimeout(this.#steady);
-    const sentence = "the journal's writer has ended: nothing durable is accepted";
+    const sentence = "the journal writer has exited: durable messages are refused";
     this.#log.error({ error: message }, sentence);
     this.#raise(`${sentence} (${message})`, "stop", 0);
   }

@@ -256,6 +256,6 @@ function mismatch(folder: string, theirs: string, mine: string): MeshError {
   return new MeshError(
     "MESH_JOURNAL_MISMATCH",
     `dataDir: ${folder} holds the states and messages of ${theirs}, not of ${mine}; ` +
-      "start the same mesh, or start afresh and set the journal aside",
+      "start the same mesh, or set the journal aside and start empty (start --fresh, or fresh: true)",
   );
 }

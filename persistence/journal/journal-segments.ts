@@ -37,7 +37,7 @@ export class JournalCorruptError extends MeshError {
     super(
       "MESH_JOURNAL_CORRUPT",
       `journal: ${file} is damaged at byte ${offset}: ${fault}; nothing was changed. ` +
-        "Restore the file, or start afresh and set the journal aside",
+        "Restore the file, or set the journal aside and start empty (start --fresh, or fresh: true)",
     );
     this.file = file;
     this.offset = offset;
@@ -147,7 +147,7 @@ function readSegment(
   const size = memory.bytes.length;
   const stop = end ?? size;
   if (stop > size)
-    throw new JournalCorruptError(name, size, `it ends here, and ${stop} bytes of it count`);
+    throw new JournalCorruptError(name, size, `it ends here, but ${stop} bytes were committed`);
   let { sequence, ordinal } = first;
   let offset = SEGMENT_BYTES;
   while (offset < stop) {
@@ -171,9 +171,9 @@ function faultOfOrder(
   sequence: number,
   ordinal: number | undefined,
 ): string | undefined {
-  if (batch.sequence !== sequence) return `batch ${batch.sequence} where ${sequence} is due`;
+  if (batch.sequence !== sequence) return `batch ${batch.sequence} where ${sequence} was expected`;
   if (ordinal !== undefined && batch.ordinal !== ordinal)
-    return `entry ${batch.ordinal} where ${ordinal} is due`;
+    return `entry ${batch.ordinal} where ${ordinal} was expected`;
   return undefined;
 }
 

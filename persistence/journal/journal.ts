@@ -227,7 +227,7 @@ export class MeshJournal implements Journal {
       alarm.crashed(error);
     });
     if (this.cut !== undefined || this.#restored.tornBytes > 0)
-      log.info({ ...this.#restored }, "went on from the journal");
+      log.info({ ...this.#restored }, "recovered from the journal");
     if (inherited.length > 0) await this.#until(() => this.status().batches > 0);
   }
 
@@ -326,7 +326,7 @@ export function openJournal(
   throw new InvalidOptionError(
     "dataDir",
     dataDir,
-    `a folder, for the agents of ${moduleName(modules[promised])} are durable`,
+    `a directory, because the agents of ${moduleName(modules[promised])} are durable`,
   );
 }
 
@@ -385,6 +385,6 @@ function setAside(folder: string): void {
 function notEmpty(folder: string): MeshError {
   return new MeshError(
     "MESH_JOURNAL_NOT_EMPTY",
-    `from: ${folder} holds states or messages of its own; start afresh and set the journal aside, or without the cut`,
+    `from: ${folder} already holds states or messages; set the journal aside (start --fresh, or fresh: true), or start without the cut`,
   );
 }

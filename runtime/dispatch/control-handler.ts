@@ -50,7 +50,7 @@ export class ControlHandler {
         asker !== view.topology.orchestrator &&
         !isOwnBusiness(request, asker, this.#dispatcher.view.topology)
       )
-        throw new Error(`the agent at ${asker} may not order ${request.verb}`);
+        throw new Error(`the agent at ${asker} may not request ${request.verb}`);
       const answer = this.#carryOut(target, request, asker);
       if (id === 0) return;
       if (answer instanceof Promise) {
@@ -159,7 +159,7 @@ export class ControlHandler {
   #giveUp(lead: number): boolean {
     const { roles, view } = this.#dispatcher;
     const cluster = clusterOf(view.topology, lead);
-    return view.seats.adopterOf(cluster) >= 0 || roles.adopt(cluster, "given up by order");
+    return view.seats.adopterOf(cluster) >= 0 || roles.adopt(cluster, "given up on request");
   }
 
   /** Only suspended turns can be open here, because requests are handled between turns. */

@@ -44,7 +44,7 @@ export async function readBehavior(
   return { module, behavior: behaviorOf(url, module, options, host), shared };
 }
 
-const NO_DESK = "main runs no agents, and answers none of its own calls";
+const NO_DESK = "the main thread runs no agents and cannot call its own handlers";
 
 /** Imports and configures a module, and creates its behavior. */
 export async function loadBehavior(

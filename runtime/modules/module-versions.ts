@@ -38,7 +38,7 @@ export class ModuleVersions {
       await this.pin(place).catch(({ message: error }: Error) =>
         this.#log.warn(
           { module, error },
-          "the version that runs cannot be copied: its file counts",
+          "the running version could not be copied: using its original file",
         ),
       );
     }

@@ -118,7 +118,7 @@ export class Reloads {
       name,
       known.length > 0
         ? `one of ${known.join(", ")}`
-        : "agents of a module file, not isolated ones: this mesh has none",
+        : "a reloadable agent module, but this mesh has none (isolated agents cannot be reloaded): start it with --agent FILE",
     );
   }
 
@@ -206,7 +206,7 @@ export class Reloads {
     goBack();
     await this.#order(back, (thread, reply) => {
       // Its successor starts with the old version.
-      if ("why" in reply) workers.kill(thread, `it did not change back: ${reply.why}`);
+      if ("why" in reply) workers.kill(thread, `it did not roll back: ${reply.why}`);
       // From now on the worker's own snapshots apply.
       else states.delete(thread);
     });

@@ -74,7 +74,7 @@ export function serveAdapterServices(
     try {
       const desk = module === MAIN_DESK ? own : (await desks)[module];
       if (desk?.call === undefined)
-        throw new MeshError("MESH_NO_DESK", `module ${module} has nobody on main to call`);
+        throw new MeshError("MESH_NO_DESK", `module ${module} has no main-thread handler`);
       reply = { kind: "reply", id, value: await desk.call(request) };
     } catch (error) {
       const { code = "MESH_DESK", message } = error as MeshError;

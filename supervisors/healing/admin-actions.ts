@@ -125,7 +125,7 @@ export class AdminActions {
       throw new MeshError(
         "MESH_NO_RESET",
         `restore: no states of ${JSON.stringify(options.restore)} are kept on ${[...unknown].join(", ")}: ` +
-          `the id is wrong, or the copies are gone. ${restarted} states were brought back; use a backup for the rest`,
+          `the id is wrong, or the copies are gone. ${restarted} states were restored; use a backup for the rest`,
       );
     }
     return {
@@ -150,7 +150,7 @@ export class AdminActions {
     mustGo("kill");
     const index = this.#holderOf(target) ?? resolve(dispatcher, target);
     if (dispatcher.view.registry.state[index] === VACANT_SEAT)
-      throw new UnknownActorError(target, "an agent: this place is vacant");
+      throw new UnknownActorError(target, "an agent: this slot is vacant");
     const reply = await this.request(index, { verb: "kill" }, REQUEST_MS);
     if (reply === undefined)
       throw new MeshError(
@@ -185,6 +185,7 @@ function restartOrder({ keepState = false, restore, ...rest }: RestartOptions): 
   if (restore === undefined) return { verb: keepState ? "restart-keeping-state" : "restart" };
   if (typeof restore !== "string")
     throw new InvalidOptionError("restore", restore, "the resetId of an earlier restart");
-  if (keepState) throw new InvalidOptionError("keepState", keepState, "it or restore, not both");
+  if (keepState)
+    throw new InvalidOptionError("keepState", keepState, "either keepState or restore, not both");
   return { verb: "undo-restart", restore };
 }

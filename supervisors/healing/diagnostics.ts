@@ -98,7 +98,7 @@ export class Diagnostics {
     // Remote sectors are placed on thread 0 here, and are healed by their own node.
     const ranges = named.filter(({ from }) => placement[from] !== 0);
     if (!isMesh && ranges.length === 0)
-      throw new MeshError("MESH_NODE_SILENT", `heal: ${target} is on its way to another node`);
+      throw new MeshError("MESH_NODE_SILENT", `heal: ${target} is migrating to another node`);
     const threads = new Set(ranges.map(({ from }) => placement[from]));
     const name = isMesh ? "mesh" : target;
     return { target: name, ranges, threads, places: [name] };

@@ -15,7 +15,7 @@ export function healCircuits(circuits: MeshCircuits): HealCircuits {
         .map((address) => {
           const threat = circuits.heldFor(address);
           const hold = threat === undefined ? "" : `, held for ${threat}`;
-          return { address, why: `keeps traffic away: its circuit is open${hold}` };
+          return { address, why: `blocks traffic: its circuit is open${hold}` };
         }),
     reset: (address) => void circuits.reset(address),
   };

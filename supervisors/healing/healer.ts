@@ -215,7 +215,7 @@ export class Healer {
       return;
     }
     if (treated === undefined) {
-      course.failed.set(subject, `did nothing within ${REQUEST_MS / 1000} s`);
+      course.failed.set(subject, `did not respond within ${REQUEST_MS / 1000} s`);
       return;
     }
     course.restarted += treated.restarted.length;
@@ -230,7 +230,7 @@ export class Healer {
     for (const place of misinformed)
       course.failed.set(
         addressOf(topology, from + place),
-        `has not taken the context of ${loan.from}`,
+        `did not adopt the context of ${loan.from}`,
       );
   }
 

@@ -169,7 +169,7 @@ export class MeshCircuits implements Circuits {
   pass(address: string): void {
     if (!this.#held.delete(address)) return;
     const place = this.#placeOf(address, false);
-    this.#tree.reset(place, this.#nowMs(), "its sector is another node's");
+    this.#tree.reset(place, this.#nowMs(), "its sector runs on another node");
     this.#ports.routes.setCircuit(place, "OPEN", 0, this.#stride);
   }
 
@@ -251,7 +251,7 @@ export class MeshCircuits implements Circuits {
     if (this.#held.has(address))
       throw new MeshError(
         "MESH_HELD",
-        `${address}: its circuit is held open for a threat: lift that`,
+        `${address}: its circuit is held open for a threat: lift the threat first`,
       );
     this.#tree.reset(place, this.#nowMs(), "reset by the operator");
     return this.#statusOf(place);

@@ -189,7 +189,7 @@ export class FailureClassifier implements FailureReport {
     }
     for (const agent of back) {
       routes.setMark(agent, 1, RouteMark.SPIKE, false);
-      log.info({ agent: addressOf(topology, agent) }, "let in again after an impedance spike");
+      log.info({ agent: addressOf(topology, agent) }, "readmitted after an impedance spike");
     }
     for (const cluster of clusters) {
       if (placement[cluster * topology.agentsPerCluster] === 0) continue;
@@ -266,7 +266,7 @@ export class FailureClassifier implements FailureReport {
   }
 }
 
-const SILENT = "3 asks on end were not answered, and nothing was handled in between";
+const SILENT = "3 consecutive asks were not answered, and nothing was handled in between";
 
 function spikeOf(registry: Registry, agent: number): string {
   const [score, usual] = [registry.score[agent], registry.baselineScore[agent]].map(Math.round);

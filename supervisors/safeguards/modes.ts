@@ -186,7 +186,7 @@ export class MeshModes implements Modes {
       throw this.#refusal(`${operation}: expected ${most}, got ${agents}`);
     }
     if (priority < leastPriority) {
-      if (leastPriority === 3) throw this.#refusal(`${operation}: only priority 3 goes on`);
+      if (leastPriority === 3) throw this.#refusal(`${operation}: only priority 3 is allowed`);
       await this.#waitForBetter(wish);
       return this.run(wish, work);
     }
@@ -238,9 +238,14 @@ export class MeshModes implements Modes {
     const { approve } = this.#ports.operators;
     const what = `${operation} on ${agents} agents needs a person's consent`;
     if (approve === undefined)
-      throw new MeshError("MESH_APPROVAL", `${what} in mode ${this.mode}: nobody can be asked`);
+      throw new MeshError(
+        "MESH_APPROVAL",
+        `${what} in mode ${this.mode}: no approver is configured`,
+      );
     if (this.#approvals >= MAX_APPROVALS)
-      throw this.#refusal(`${what}: ${MAX_APPROVALS} others wait for one already`);
+      throw this.#refusal(
+        `${what}: ${MAX_APPROVALS} other operations are already awaiting approval`,
+      );
     const term = this.#term.signal;
     const signal = wanted === undefined ? term : AbortSignal.any([wanted, term]);
     this.#approvals++;
@@ -276,7 +281,7 @@ export class MeshModes implements Modes {
     // With several nodes, only one raises the alert.
     if (alert && rank > rankOf(from) && this.leads()) this.#alert(to, atMs);
     // Scheduled operations were admitted when they needed no approval.
-    if (this.limits.halted) this.callOff?.(this.#refusal("what was planned is called off"));
+    if (this.limits.halted) this.callOff?.(this.#refusal("scheduled operations are cancelled"));
     this.#release();
   }
 
@@ -288,7 +293,7 @@ export class MeshModes implements Modes {
     const share = `${(this.#activeRate * 100).toFixed(1)} % of the agents are active`;
     tell(`mode ${mode}: ${share}; ${MODES[rankOf(mode)].restrictions.join("; ")}`);
     if (operators.preserve === undefined) {
-      tell(`mode ${mode}: the state is not preserved, for nothing was given to preserve it with`);
+      tell(`mode ${mode}: the state is not preserved, because no destination is configured`);
       return;
     }
     operators.preserve(mode).catch((error) => {

@@ -85,7 +85,7 @@ export class OperatorGuard {
     if (id === undefined) return;
     throw new MeshError(
       "MESH_HELD",
-      `thaw: the mesh is frozen because of ${id}: a person looks (threats show ${id}) and lifts it first ` +
+      `thaw: the mesh is frozen because of ${id}: review it (threats show ${id}) and lift it first ` +
         `(threats lift ${id}, at the console of its machine)`,
     );
   }
@@ -127,7 +127,7 @@ export class OperatorGuard {
     if (id === undefined) return;
     throw new MeshError(
       "MESH_SUSPENDED",
-      `${name} is suspended because of ${id} and may only look, and freeze the whole mesh; see threats show ${id}`,
+      `${name} is suspended because of ${id} and may only run read-only commands or freeze the whole mesh; see threats show ${id}`,
     );
   }
 
@@ -142,7 +142,8 @@ export class OperatorGuard {
       decision: freezes ? "freeze" : "escalate",
     });
     if (!freezes) {
-      if (isNew) book.respond(threat.id, "told only: this is the owner, without credential", true);
+      if (isNew)
+        book.respond(threat.id, "reported only: this is the owner, who has no credential", true);
       return;
     }
     if (this.#suspended.get(who.name) === threat.id) return;
@@ -162,7 +163,7 @@ export class OperatorGuard {
       this.#freezing = false;
       for (const hold of this.#holds) {
         if (book.get(hold)?.answeredMs === undefined)
-          book.respond(hold, "the mesh is frozen, its state preserved where it can be", true);
+          book.respond(hold, "the mesh is frozen, and its state is saved if possible", true);
       }
     };
     if (this.#freezing) return;

@@ -169,7 +169,7 @@ export class ThreatResponder implements Threats {
       if (sectorOf(topology, indexOfAddress(topology, subject)) !== sector) continue;
       this.#places.delete(threat.id);
       this.#ports.circuits.pass(subject);
-      const reason = "its sector is another node's, which isolates it";
+      const reason = "its sector runs on another node, which isolates it";
       this.#book.close(threat, { state: "over", liftedMs: this.#nowMs(), reason });
     }
   }
@@ -223,7 +223,7 @@ export class ThreatResponder implements Threats {
     if (by.trim() === "")
       throw new MeshError(
         "MESH_NO_PERSON",
-        `${id}: expected the name of who lifts it, got nothing`,
+        `${id}: expected the name of the person lifting it, got nothing`,
       );
     this.#operators.mustBeTrusted(by);
     const closed = this.#book.close(threat, {
@@ -269,10 +269,10 @@ export class ThreatResponder implements Threats {
       decision: thread === 0 ? "escalate" : "replace-worker",
     });
     if (thread === 0) {
-      this.#book.respond(threat.id, "told only: the process itself cannot be replaced", true);
+      this.#book.respond(threat.id, "reported only: the process itself cannot be replaced", true);
       return;
     }
-    this.#ports.replace(thread, `${threat.id}: what it signed does not hold`);
+    this.#ports.replace(thread, `${threat.id}: its signatures failed verification`);
     this.#book.respond(threat.id, "replaced by another thread with another session key", true);
   }
 
@@ -363,12 +363,11 @@ export class ThreatResponder implements Threats {
     const { way, moved, reports, clusters } = move;
     const evidence =
       `${moved} of ${reports} reports of ${clusters} clusters within 10 s are far ${way} than usual, ` +
-      "and the mesh has not seen it";
+      "which the mesh's own measurements do not confirm";
     const what = { kind: "timing_attack", subject: "mesh", evidence } as const;
     const { threat } = this.#enter({ ...what, decision: "lock-weights" });
     routes.lockWeights(true);
-    const response =
-      "impedance weights are locked: what agents say of their own timing does not count";
+    const response = "impedance weights are locked: self-reported timings are ignored";
     this.#book.respond(threat.id, response, true);
   }
 
@@ -391,11 +390,11 @@ export class ThreatResponder implements Threats {
     if (news.state === "begins") {
       const evidence =
         `${Math.round(rate)} messages a second, usually ${Math.round(usual)} at most, ` +
-        `and no room for ${refused} of them`;
+        `and no capacity for ${refused} of them`;
       const what = { kind: "denial_of_service", subject: "mesh", evidence } as const;
       const entered = this.#enter({ ...what, decision: "shed" });
       const response =
-        "low priorities are refused first where there is no room, and whoever sends most";
+        "when mailboxes are full, low priorities and the heaviest senders are refused first";
       this.#book.respond(entered.threat.id, response, true);
     }
   }

@@ -84,7 +84,8 @@ export class CanaryRamp {
       this.#refused.set(agent, "has reported a conflict");
     }
     if (bad.length <= MOST_CONFLICTED * this.#tried.length) return;
-    for (const agent of this.#waiting) this.#refused.set(agent, "was not let in any more");
-    this.#halted = `${bad.length} of the ${this.#tried.length} agents that were let in first have reported conflicts`;
+    for (const agent of this.#waiting)
+      this.#refused.set(agent, "was not admitted because the ramp halted");
+    this.#halted = `${bad.length} of the ${this.#tried.length} canary agents have reported conflicts`;
   }
 }

@@ -197,7 +197,7 @@ export class Scaling implements Scale {
       const { action: other, phase, done, total } = this.#under;
       throw new MeshError(
         "MESH_SCALING",
-        `scale: expected to be alone, but ${other} is ${phase}: ${done} of ${total} agents`,
+        `scale: only one scaling runs at a time, and ${other} is ${phase}: ${done} of ${total} agents`,
       );
     }
     this.#ports.mustGo("scale");
@@ -359,11 +359,11 @@ export class Scaling implements Scale {
     const where = within ?? "the mesh";
     const cure =
       topology.growth === 0
-        ? "it was started without a reserve: start it with --growth N (topology.growth), afresh where it has states"
-        : `its reserve of ${topology.growth} (topology.growth) is filled that far`;
+        ? "it was started without a reserve: start it with --growth N (topology.growth), and with --fresh if it has stored states"
+        : `its reserve of ${topology.growth} (topology.growth) has no more free slots`;
     return new MeshError(
       "MESH_NO_ROOM",
-      `scale: count: expected at most ${free}, for so many places of ${where} are free, got ${count}; ${cure}`,
+      `scale: count: expected at most ${free}, the number of free slots in ${where}, got ${count}; ${cure}`,
     );
   }
 
@@ -371,7 +371,7 @@ export class Scaling implements Scale {
     const most = within === undefined ? Math.max(0, found - 1) : found;
     return new MeshError(
       "MESH_NO_ROOM",
-      `scale: count: expected at most ${most}, for ${within ?? "the mesh"} has ${found} agents and one must ` +
+      `scale: count: expected at most ${most}, because ${within ?? "the mesh"} has ${found} agents and one must ` +
         `be left in the mesh, got ${count}`,
     );
   }

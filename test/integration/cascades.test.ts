@@ -286,7 +286,7 @@ describe("second attempts", () => {
     const second = await first.resume();
     expect(second).toMatchObject({ selected: 2, addressed: 1, ready: 1, skipped: 1 });
     expect([...second.plan()]).toEqual([{ status: "SKIP", address: who[0], reason: "avoided" }]);
-    await expect(second.resume()).rejects.toThrow(/no traffic may go to those that are left, 1/);
+    await expect(second.resume()).rejects.toThrow(/traffic is blocked to all 1 remaining/);
     mesh.route.allow(who[0]);
     await mesh.mode.set("EMERGENCY");
     await expect(second.resume()).rejects.toMatchObject({ code: "MESH_MODE" });

@@ -363,8 +363,8 @@ describe("a folder", () => {
     await expect(start()).rejects.toMatchObject({
       code: "MESH_DATA_IN_USE",
       message:
-        `dataDir: ${dataDir} is in use by another mesh of this process; ` +
-        "stop it, or give this mesh a folder of its own",
+        `dataDir: ${dataDir} is in use by another mesh in this process; ` +
+        "stop it, or give this mesh a separate directory",
     });
     expect(await call(mesh, AGENT, { do: "books" })).toBeDefined();
   });
@@ -413,7 +413,7 @@ describe("without a folder", () => {
   ])("%s is refused", async (_, options) => {
     await using mesh = await startMesh("puppet");
     await expect(mesh.ask(AGENT, { do: "seen" }, options as never)).rejects.toThrow(
-      "a tell that has it, not an ask",
+      "no value: this option applies to tell, not to ask",
     );
   });
 });
@@ -434,6 +434,6 @@ test("a volatile message is not delivered again when its worker dies, another on
   expect(messages.deadLettered).toBe(3);
   expect(mesh.deadLetters.summary().total.volatile).toBe(3);
   expect(() => mesh.tell(first, 1, { volatile: true, durable: true })).toThrow(
-    "one of durable and volatile",
+    "either durable or volatile, not both",
   );
 });

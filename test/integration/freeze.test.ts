@@ -236,7 +236,7 @@ describe("freeze and thaw", () => {
     expect(addressed).toBe(AGENTS - 5);
     await expect(mesh.freeze("sector-1/cluster-1")).rejects.toThrow(/is frozen already/);
     await expect(mesh.thaw("sector-2")).rejects.toThrow(
-      /sector-2 is not frozen; what is: sector-1/,
+      /sector-2 is not frozen; frozen parts: sector-1/,
     );
     await expect(mesh.thaw("sector-99")).rejects.toThrow(/no actor "sector-99"/);
     await mesh.freeze("sector-1/cluster-1/agent-2");
@@ -246,7 +246,7 @@ describe("freeze and thaw", () => {
     await mesh.freeze("sector-1");
     await mesh.freeze();
     expect(await mesh.thaw("sector-1")).toMatchObject({ agents: 0 });
-    await expect(mesh.thaw("sector-1")).rejects.toThrow(/by itself, but with the whole mesh/);
+    await expect(mesh.thaw("sector-1")).rejects.toThrow(/separately, but with the whole mesh/);
     await mesh.thaw();
     await mesh.freeze("sector-1");
     expect(await mesh.thaw()).toMatchObject({ scope: "all", agents: AGENTS / 4 });
@@ -324,7 +324,7 @@ describe("freeze and thaw", () => {
       { worker: "worker-1", address: "sector-1/cluster-1/agent-4" },
     ]);
     expect(hasty.preserved).toBeUndefined();
-    expect(() => mesh.cut()).toThrow(/worker-1 has not come to a boundary .*agent-4/);
+    expect(() => mesh.cut()).toThrow(/worker-1 has not reached a turn boundary .*agent-4/);
     await until("its successor stands", () => mesh.status().workers[0].state === "frozen");
     expect(await part).toMatchObject({ agents: AGENTS / 4, late: [{ worker: "worker-1" }] });
     await mesh.thaw();
@@ -346,7 +346,7 @@ describe("freeze and thaw", () => {
     const back = new Promise((resolve) => mesh.on("workerBack", resolve));
     await mesh.kill("worker-1");
     await lost;
-    expect(() => mesh.cut()).toThrow(/worker-1 has not come to a boundary/);
+    expect(() => mesh.cut()).toThrow(/worker-1 has not reached a turn boundary/);
     await back;
     await until("both stand", () => mesh.status().workers.every(({ state }) => state === "frozen"));
     expect(hashOf(mesh.cut())).toBe(before);

@@ -89,8 +89,11 @@ describe("an agent in a process of its own", () => {
     ["garbage", /its process has ended/],
     ["bloat", /a frame of 8388604 bytes/],
     ["huge", /a frame of 2147483647 bytes/],
-    ["forge", /it spoke in a turn that is not open/],
-    ["flood", /more than 10000 sayings in a turn|a turn of more than 1000 ms|MiB of memory/],
+    ["forge", /it sent a message outside a turn/],
+    [
+      "flood",
+      /more than 10000 protocol messages in a turn|a turn of more than 1000 ms|MiB of memory/,
+    ],
   ];
   test.each(worst)(
     "that does its worst (%s) fails as any agent, and others are served",
@@ -223,7 +226,7 @@ test("a process that says what it must not before it is ready is reported, and s
 test.each([
   ["export default {", /it cannot load its module: Unexpected end of input/],
   ["throw new Error('no key')", /it cannot load its module: no key/],
-  ["export const init = 1", /it cannot load its module: it exports no behavior by default/],
+  ["export const init = 1", /it cannot load its module: its default export is not a behavior/],
 ])("a process whose module cannot be loaded says why: %s", async (text, why) => {
   const reach = { read: [], network: false, allowWithoutNamespaces: true, dataDir: undefined };
   const limits = { memoryMb: 128, turnMs: 1_000, frameBytes: 1_024, reach };
@@ -252,5 +255,5 @@ test("a turn that is begun behind the last word of a process that has died fails
   // So that both of its words come in one piece.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
   await first;
-  await expect(turn()).rejects.toThrow(/it said what there is not to say/);
+  await expect(turn()).rejects.toThrow(/it sent an invalid protocol message/);
 });

@@ -92,7 +92,7 @@ describe("a full mailbox", () => {
     mesh.tell(TARGET, { do: "dawdle", ms: 300, id: "busy" });
     await until("its turn", async () => (await mesh.inspect(TARGET)).current?.suspended === true);
     const asked = mesh.ask(TARGET, { do: "echo", value: 1 }, { priority: 0 });
-    const refused = expect(asked).rejects.toThrow(/made room in its mailbox for newer messages/);
+    const refused = expect(asked).rejects.toThrow(/evicted from the mailbox by newer messages/);
     for (let id = 0; id < BOUND; id++) mesh.tell(TARGET, { do: "note", id });
     await refused;
     await settled(mesh);

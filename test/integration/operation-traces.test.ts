@@ -133,9 +133,7 @@ describe("what is remembered", () => {
       ids.push((await mesh.scatterGather(operation, { select: LATE })).operationId);
     }
     expect((await mesh.traces.operation(ids[1])).operationId).toBe(ids[1]);
-    await expect(mesh.traces.operation(ids[0])).rejects.toThrow(
-      /nothing is remembered of operation/,
-    );
+    await expect(mesh.traces.operation(ids[0])).rejects.toThrow(/no record of operation/);
     await expect(mesh.traces.operation("last", { within: "sector-9" })).rejects.toThrow(/no actor/);
     for (const limit of [0, 1.5, 10_001])
       await expect(mesh.traces.operation("last", { limit })).rejects.toThrow(
@@ -163,6 +161,6 @@ describe("the command", () => {
     await expect(command({ target: LATE, limit: 2 })).rejects.toThrow(
       /^trace: limit: expected the id of an operation/,
     );
-    await expect(command({ target: "1-a-1" })).rejects.toThrow(/nothing is remembered/);
+    await expect(command({ target: "1-a-1" })).rejects.toThrow(/no record of/);
   });
 });

@@ -51,7 +51,7 @@ describe("a mesh with a reserve", () => {
       code: "MESH_UNDELIVERABLE",
     });
 
-    await expect(mesh.kill("sector-1/cluster-3/agent-1")).rejects.toThrow(/this place is vacant/);
+    await expect(mesh.kill("sector-1/cluster-3/agent-1")).rejects.toThrow(/this slot is vacant/);
     expect(await mesh.restart("sector-1")).toEqual({ restarted: 10 });
 
     // What it would do it says, and does nothing; and where it has no room.
@@ -134,7 +134,7 @@ describe("a mesh with a reserve", () => {
       },
     });
     const result = await adding;
-    expect(result.halted).toMatch(/^1 of the \d+ agents that were let in first/);
+    expect(result.halted).toMatch(/^1 of the \d+ canary agents/);
     expect(result.complete).toBe(false);
     expect(result.conflicts).toBe(1);
     expect(result.heldBack).toContainEqual({

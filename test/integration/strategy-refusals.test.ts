@@ -49,7 +49,7 @@ describe("a payload that came again, and was refused", () => {
     sendTorn(HASH, neighbour);
     const [{ state, resolution, record }] = await spoken();
     expect(state).toBe("review");
-    expect(resolution?.outcome).toMatch(/could not be given it: dropped/);
+    expect(resolution?.outcome).toMatch(/could not be delivered to \S+: dropped/);
     expect(avoided()).toEqual([B]);
     await mesh.circuits.reset("sector-3/cluster-1");
     const again = await mesh.conflicts.resolve(record.conflictId, { by: "anna" });
@@ -69,7 +69,7 @@ describe("a payload that came again, and was refused", () => {
     await mesh.mode.set("FULL");
     const [{ state, resolution }] = await spoken();
     expect(state).toBe("review");
-    expect(resolution?.outcome).toMatch(/could not be given it: rejected/);
+    expect(resolution?.outcome).toMatch(/could not be delivered to \S+: rejected/);
   });
 });
 
@@ -128,7 +128,7 @@ describe("the source of a damaged payload", () => {
     const [{ itemId }] = await mesh.inbox.list();
     if (how === "a word") await mesh.conflicts.resolve(record.conflictId, { outcome: "new cable" });
     else await mesh.inbox[how](itemId);
-    await until("it is let go", () => avoided().length === 0);
+    await until("it is released", () => avoided().length === 0);
   });
 
   test("is held again by a mesh that starts on the folder", async () => {

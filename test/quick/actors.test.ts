@@ -109,7 +109,7 @@ describe("messages and answers", () => {
 
   test("a payload that is too large is refused at the sender, with both sizes", async () => {
     expect(() => mesh.tell(HERE, "x".repeat(70_000))).toThrow(
-      /payload is 7\d{4} bytes, the mesh takes at most 65536/,
+      /payload is 7\d{4} bytes, the mesh accepts at most 65536/,
     );
     await expect(mesh.ask(HERE, "x".repeat(70_000))).rejects.toMatchObject({
       code: "MESH_PAYLOAD_TOO_LARGE",

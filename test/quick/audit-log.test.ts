@@ -131,7 +131,7 @@ describe("somebody who can write its folder", () => {
       assert.isNotNull(await faultOf(), name);
     }
     put(new Map());
-    assert.match((await faultOf()) ?? "", /cut off/);
+    assert.match((await faultOf()) ?? "", /truncated/);
   });
 
   test("is found when they make all hashes anew, for they cannot sign", async () => {
@@ -145,7 +145,7 @@ describe("somebody who can write its folder", () => {
       return writeLine(head.count, head.hash, text);
     });
     put(new Map([...whole, [name, `${first}\n${forged.join("")}`]]));
-    assert.match((await faultOf()) ?? "", /checkpoint is not signed|anchor was written/);
+    assert.match((await faultOf()) ?? "", /checkpoint is not signed|recorded in the anchor/);
   });
 
   test("is found by a head that was noted and a key that was pinned, when they begin it anew", async () => {
@@ -161,7 +161,7 @@ describe("somebody who can write its folder", () => {
       /^signer: expected/,
     );
     const noted = await checkAudit(paths, { head: { count: last, hash: head } });
-    assert.match(noted.fault ?? "", /not the one whose hash was noted/);
+    assert.match(noted.fault ?? "", /does not match the noted hash/);
   });
 
   test("leaves a mark that a start does not wipe away", async () => {

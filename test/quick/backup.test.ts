@@ -149,7 +149,7 @@ test("a frozen mesh is backed up as it stands, and a part that is frozen stays s
   await mesh.thaw();
   await mesh.freeze("sector-2");
   await expect(run("backup", { to: join(root, "part") })).rejects.toThrow(
-    /sector-2 is frozen by itself/,
+    /sector-2 is frozen separately/,
   );
   expect(mesh.status().frozen).toHaveLength(1);
   await mesh.thaw();

@@ -215,7 +215,7 @@ describe("a log in an SQLite file", () => {
       );
       const found = verifyLater(dataDir);
       assert.isTrue(found.ok, found.fault);
-      assert.match(verifyLater(dataDir, { head }).fault ?? "", /the head that was noted is of 15/);
+      assert.match(verifyLater(dataDir, { head }).fault ?? "", /the noted head is entry 15/);
       assert.isTrue(verifyLater(dataDir, { signers: ["another", signer as string] }).ok);
       assert.match(verifyLater(dataDir, { signers: ["another"] }).fault ?? "", /expected another/);
     });
@@ -272,14 +272,14 @@ describe("a log in an SQLite file", () => {
       writeFileSync(anchor, torn);
       assert.isTrue(verifyLater(dataDir).ok);
       asOwner(dataDir, "DELETE FROM log WHERE seq > 5");
-      assert.match(verifyLater(dataDir).fault ?? "", /cut off/);
+      assert.match(verifyLater(dataDir).fault ?? "", /truncated/);
     });
   }
 
   describe("that was begun before logs were signed", () => {
     test("is taken over as it is, says so, and is signed from there on", () => {
       const dataDir = unsigned();
-      assert.match(verifyLater(dataDir).fault ?? "", /taken over by the first mesh/);
+      assert.match(verifyLater(dataDir).fault ?? "", /adopted by the first mesh/);
       const first = new SqliteLog(dataDir);
       assert.equal(first.takenOver, 15);
       assert.lengthOf(first.list({}), 10);
@@ -300,7 +300,7 @@ describe("a log in an SQLite file", () => {
     });
 
     for (const [what, statement, fault] of [
-      ["cut off", "DELETE FROM log WHERE seq > 12", /the anchor says that it had 15/],
+      ["cut off", "DELETE FROM log WHERE seq > 12", /but the anchor records 15/],
       ["changed", "UPDATE log SET body = '{}' WHERE seq = 4", /entry 4: its hash/],
     ] as const)
       test(`is not taken over when it was ${what}`, () => {
@@ -321,7 +321,7 @@ describe("a log in an SQLite file", () => {
   test("of two meshes on one folder the second is told, and the first goes on", () => {
     const dataDir = newFolder();
     const log = new SqliteLog(dataDir);
-    assert.throws(() => new SqliteLog(dataDir), /another mesh keeps its log/);
+    assert.throws(() => new SqliteLog(dataDir), /another mesh keeps its conflict log/);
     log.append([conflict(1)]);
     log.close();
     new SqliteLog(dataDir).close();

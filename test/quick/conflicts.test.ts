@@ -103,8 +103,8 @@ describe("a conflict", () => {
       return found.length === 2 ? found : undefined;
     });
     const missing = new Map(all.map(({ record }) => [record.agent, record.missing]));
-    assert.match(missing.get(A) ?? "", /message is too long/);
-    assert.match(missing.get(B) ?? "", /details cannot be told|message is too long/);
+    assert.match(missing.get(A) ?? "", /message is too large/);
+    assert.match(missing.get(B) ?? "", /details could not be encoded|message is too large/);
   });
 
   test("of a flood is recorded each and all, however fast they come", async () => {
@@ -143,7 +143,7 @@ describe("a strategy", () => {
     assert.equal(state, "resolved");
     assert.equal(
       resolution?.outcome,
-      "the contexts differ, and come to the same: either may stand",
+      "the contexts differ but give the same results: either is valid",
     );
     assert.match(resolution?.steps[0].found ?? "", /two branches in each of .*agent-1.*agent-3/);
     assert.match(resolution?.steps[2].found ?? "", /meet in all 3/);
@@ -186,7 +186,10 @@ describe("a strategy", () => {
     const { state, record, resolution } = await resolvedOne();
     // Both come from outside in the end: one origin each, so that the nearer decides.
     assert.equal(state, "resolved", JSON.stringify(resolution));
-    assert.match(resolution?.outcome ?? "", /the expected value holds: nearer origin: 2 against 3/);
+    assert.match(
+      resolution?.outcome ?? "",
+      /the expected value is preferred: nearer origin: 2 against 3/,
+    );
     assert.equal(resolution?.value, "hot");
     assert.equal(record.source, D);
     assert.equal(record.causationId.split("#")[0], C);
@@ -230,7 +233,7 @@ describe("a strategy", () => {
     });
     assert.match(
       mine.resolution?.outcome ?? "",
-      /received value holds: more independent sources: 3/,
+      /received value is preferred: more independent sources: 3/,
     );
     const { conflictId } = mine.record;
     const signals = await found("A is told", async () => {
@@ -392,7 +395,7 @@ describe("with a data folder", () => {
     const { ok, takenOver } = await mesh.conflicts.verify();
     assert.deepEqual({ ok, takenOver }, { ok: true, takenOver: 1 });
     const told = mesh.incidents().filter(({ subject }) => subject === "conflict-log");
-    assert.match(told[0]?.error ?? "", /written before logs were signed/);
+    assert.match(told[0]?.error ?? "", /adopted without verification/);
   });
 
   test("conflicts, quarantine and the inbox are there again when the mesh is", async () => {

@@ -126,7 +126,7 @@ describe("a mesh that starts from a cut", () => {
     const whole = cutOf([], [messageTo(3, 1, 5), messageTo(3, 2, 6)], 4);
     await expect(
       startMesh("puppet", { from: { ...whole, messages: whole.messages.slice(1) } }),
-    ).rejects.toThrow(/counts: accepted 6 .* of which 1 are there/);
+    ).rejects.toThrow(/counts: accepted 6 .* of which 1 are present/);
     await expect(startMesh("puppet", { from: { ...whole, version: 1 as 2 } })).rejects.toThrow(
       "version: expected 2, got 1",
     );

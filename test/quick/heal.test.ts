@@ -210,7 +210,7 @@ describe("a context that was lost", () => {
     const result = await mesh.heal(CLUSTER);
     expect(result).toMatchObject({ replaced: 2, healthy: false, contexts: [] });
     expect(result.failed.map(({ subject }) => subject)).toEqual([ONE, TWO]);
-    const why = /has not taken the context of sector-2\/cluster-1\/agent-\d/;
+    const why = /did not adopt the context of sector-2\/cluster-1\/agent-\d/;
     expect(result.failed[0].why).toMatch(why);
   });
 });
@@ -256,7 +256,7 @@ test.each([
     expect(await mesh.heal(target)).toMatchObject({
       healthy: false,
       circuits: [],
-      failed: [{ subject: above, why: expect.stringMatching(/^keeps traffic away/) }],
+      failed: [{ subject: above, why: expect.stringMatching(/^blocks traffic/) }],
     });
     expect(mesh.circuits.state(above).state).toBe("OPEN");
   },

@@ -170,7 +170,7 @@ describe("an answer", () => {
     await using mesh = await start(other.url, { maxResponseBytes: 1000 });
     const [two, three] = ["sector-1/cluster-1/agent-2", "sector-1/cluster-1/agent-3"];
     assert.match(await failure(mesh.ask(ONE, "no")), /403 \{"reason":"not you"\}/);
-    assert.match(await failure(mesh.ask(two, "elsewhere")), /: 302 leads elsewhere/);
+    assert.match(await failure(mesh.ask(two, "elsewhere")), /: 302 redirects are not followed/);
     assert.match(await failure(mesh.ask(three, "long")), /more than 1000 bytes \(maxResponseBytes/);
     assert.lengthOf(other.heard, 3);
   });
@@ -300,7 +300,7 @@ test.each([
 test.each([
   [{ htp: {} }, "agent: expected"],
   [{ http: { url: "http://a" }, trace: {} }, "agent: expected one kind"],
-  [{ CLASS_A_EDGE: { trace: {} } }, "agent.CLASS_B_SERVERLESS: expected agents of this class"],
+  [{ CLASS_A_EDGE: { trace: {} } }, "agent.CLASS_B_SERVERLESS: expected a module for this class"],
 ])("agents that are none are named: %j", async (agent, sentence) => {
   const error = await failure(createMesh({ ...SMALL, agent: agent as never }));
   assert.include(error, sentence);

@@ -153,7 +153,7 @@ describe("a question to a person", () => {
   });
 
   test.each([
-    [{ txt: "?" }, /text: expected what is asked, got undefined/],
+    [{ txt: "?" }, /text: expected the question as a string, got undefined/],
     [{ text: "?", replyTo: "sector-9" }, /replyTo: expected the address of an agent, got sector-9/],
   ])(
     "that is none is a failure of its asker's making, with its reason: %j",

@@ -273,7 +273,7 @@ test("what a dead worker's call held is spent, and its message is answered", asy
 });
 
 test.each([
-  [{ model: "m" }, "agent.llm.url: expected the base of an API"],
+  [{ model: "m" }, "agent.llm.url: expected the base URL of an API"],
   [{ url: "http://a" }, "agent.llm.model: expected a model"],
   [
     { url: "http://a", model: "m", budget: { mesh: { eur: 1 } } },

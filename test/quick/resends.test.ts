@@ -73,12 +73,12 @@ test("what is still as it was promised goes to all that had it damaged, once, un
   for (const finding of findings)
     expect(finding).toMatchObject({
       state: "resolved",
-      outcome: "the payload came again as it was promised: READY",
+      outcome: "the payload was resent with the expected hash: READY",
     });
   expect(findings[0].steps.map(({ found }) => found)).toEqual([
-    "the copy in the mesh's memory is given to nobody else",
-    "sent again to 8 agents",
-    "it is what was promised",
+    "the copy in the mesh's memory is withheld from other agents",
+    "resent to 8 agents",
+    "the hashes match",
     "agent 0: READY",
   ]);
   expect(seen).toEqual(new Array(8).fill({ text: "as it was sent" }));
@@ -90,7 +90,7 @@ test("what its sender has changed since is not sent, and people decide", async (
   sent.payload.text = "something else";
   const finding = await resolve(sent, 0);
   expect(finding.state).toBe("review");
-  expect(finding.outcome).toMatch(/changed its payload since/);
+  expect(finding.outcome).toMatch(/modified the payload after/);
   expect(seen).toEqual([]);
 });
 
@@ -114,7 +114,7 @@ test("when its time is over, or nobody knows the operation any more, people deci
   const seen: unknown[] = [];
   const sent = await damagedOperation(seen, 200);
   sent.threads.clock.nowMs += 300;
-  expect((await resolve(sent, 0)).outcome).toMatch(/too late to be sent again/);
+  expect((await resolve(sent, 0)).outcome).toMatch(/too late to be resent/);
   const { resends } = sent;
   expect(await resends.again(12_345, 0, "00")).toEqual({ kind: "forgotten" });
   expect(seen).toEqual([]);

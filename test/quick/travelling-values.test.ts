@@ -90,7 +90,8 @@ describe("whatever can travel", () => {
   async function isHeld(value: unknown): Promise<void> {
     const { record } = await recorded({}, { value });
     const held = await mesh.quarantine.show(record.conflictId);
-    if (held === undefined) assert.match(record.missing ?? "", /cannot be held: .* 200 levels/);
+    if (held === undefined)
+      assert.match(record.missing ?? "", /cannot be quarantined: .* 200 levels/);
     else assert.deepEqual((held.value as { value: unknown }).value, travelled(value));
   }
 

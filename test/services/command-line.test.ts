@@ -272,7 +272,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
     assert.match(missing.talk, /nowhere.mesh does not exist/);
     // A file that is no frozen mesh: the copy says so, and the asker hears it.
     const wrong = await run("fork", join(cwd, ".mesh-30k", "mesh.pid"));
-    assert.match(wrong.talk, /the copy has not started: .*this is no frozen mesh/);
+    assert.match(wrong.talk, /the copy has not started: .*this is not a frozen mesh/);
     assert.notInclude(readdirSync(join(cwd, ".mesh-30k", "forks")), "fork-3");
   } finally {
     try {

@@ -88,7 +88,7 @@ describe("a message", () => {
     await using mesh = await start("no", { maxResponseBytes: 1_000 });
     assert.match(await failure(mesh.ask(ONE, "no")), /no\.ask\.1\.1\.1: 403 not you/);
     const [two, three] = ["sector-1/cluster-1/agent-2", "sector-1/cluster-1/agent-3"];
-    assert.match(await failure(mesh.ask(two, "broken")), /no JSON/);
+    assert.match(await failure(mesh.ask(two, "broken")), /that is not JSON/);
     assert.match(await failure(mesh.ask(three, "long")), /2000 bytes, more than 1000/);
     assert.lengthOf(raw.asked, 3);
     raw.stop();
@@ -166,7 +166,7 @@ test("a server that refuses the login is logged once, and `why` names it when th
     assert.notInclude(said[0], "wrong");
     await using mesh = await start("let.in", { url: own.url.replace("://", "://ann:right@") });
     await mesh.ask(ONE, "hello", { timeoutMs: 2_000 });
-    assert.match(await waitedFor(mesh), /nobody listens at let\.in/);
+    assert.match(await waitedFor(mesh), /no responders on let\.in/);
   } finally {
     await own.stop();
   }

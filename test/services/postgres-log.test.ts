@@ -262,7 +262,7 @@ describe("a log in PostgreSQL", () => {
     const log = await open(forged);
     await log.append(Array.from({ length: 15 }, (_, n) => conflict(n, { expected: "forged" })));
     await log.close();
-    assert.match((await verifyLater(forged, dataDir)).fault ?? "", /entry 15: not the one/);
+    assert.match((await verifyLater(forged, dataDir)).fault ?? "", /entry 15: does not match/);
     const elsewhere = await verifyLater(forged);
     assert.isTrue(elsewhere.ok);
     assert.notEqual(elsewhere.chains?.[0].signer, signer);
@@ -276,7 +276,7 @@ describe("a log in PostgreSQL", () => {
       "ALTER TABLE mesh_30k.log DISABLE TRIGGER USER; UPDATE mesh_30k.log SET signature = NULL",
       forged,
     );
-    assert.match((await verifyLater(forged)).fault ?? "", /nobody has signed it/);
+    assert.match((await verifyLater(forged)).fault ?? "", /is not signed/);
   });
 
   test("a file of its name that a crash has left empty is written again", async () => {
@@ -412,7 +412,7 @@ describe("nodes that share a store", () => {
 
 describe("a store that cannot be had", () => {
   for (const [url, expected] of [
-    ["mysql://u:secret1@h/d", /store: expected postgres:.*beginning is mysql:/],
+    ["mysql://u:secret1@h/d", /store: expected postgres:.*starts with mysql:/],
     ["not an address", /store: expected postgres:.*got "not an address"/],
     ["postgres://u:secret1@h", /it has no database/],
     ["postgres:///d", /it has no host/],
@@ -440,11 +440,7 @@ describe("a store that cannot be had", () => {
   });
 
   for (const [what, change, expected] of [
-    [
-      "a wrong password",
-      { password: "wrong-one" },
-      /expected a user and a password that the server knows/,
-    ],
+    ["a wrong password", { password: "wrong-one" }, /authentication failed/],
     [
       "no password",
       { password: undefined },
@@ -453,10 +449,10 @@ describe("a store that cannot be had", () => {
     [
       "no server",
       { url: "postgres://u@127.0.0.1:1/d" },
-      /127\.0\.0\.1:1\/d: expected a PostgreSQL server there/,
+      /127\.0\.0\.1:1\/d: the connection was refused/,
     ],
-    ["no machine", { url: "postgres://u@mesh.invalid/d" }, /expected the name of a machine/],
-    ["no database", { url: "/none" }, /expected a database that exists/],
+    ["no machine", { url: "postgres://u@mesh.invalid/d" }, /host name could not be resolved/],
+    ["no database", { url: "/none" }, /the database does not exist/],
   ] as const) {
     test(`${what}: the error says what was expected and never a password`, async () => {
       const url = "url" in change ? change.url : "";

@@ -155,7 +155,7 @@ test("start says which store it could not have, never its password, and does not
   const size = "--sectors 1 --clusters 1 --agents 3 --workers 1 --no-repl --log silent".split(" ");
   const code = await person.run("start", ...size, "--data", join(root, "cli"), "--store", url);
   assert.notEqual(code, 0);
-  assert.match(person.talk, /expected a user and a password that the server knows/);
+  assert.match(person.talk, /authentication failed/);
   assert.notInclude(person.talk + person.out, "wrong-one");
 });
 
@@ -185,11 +185,11 @@ test("a store that asks for certificates lets in who has one of its authority, a
     );
   };
   await until("certificates", async () => (await opened(own, own)) === "in");
-  assert.match(await opened(own), /expected a certificate of its authority/);
+  assert.match(await opened(own), /requires a client certificate/);
   assert.match(await opened(own, foreign), /certificate|alert|connection broke/);
   assert.match(await opened(foreign, own), /self-signed|verify/);
   assert.match(await opened(join(root, "none"), own), /no such file .*none\/ca\.pem/);
   const plain = readStore({ url: server.url(), password: OWNER_PASSWORD }, {}) as StorePlan;
   const error = await PostgresLog.open({ store: plain, dataDir: undefined }).catch((e) => e);
-  assert.match(error.message, /expected to be let in by its pg_hba.conf, .*no encryption/);
+  assert.match(error.message, /pg_hba.conf rejected the connection: .*no encryption/);
 }, 60_000);

@@ -33,7 +33,7 @@ test("are upgraded by their owner, with all that they have; who may only write i
     "ALTER TABLE mesh_30k.log DROP COLUMN signature; DELETE FROM mesh_30k.migrations WHERE version > 1",
     DATABASE,
   );
-  await expect(open("mesh_writer", "w")).rejects.toThrow(/one that may make its tables.*owner/);
+  await expect(open("mesh_writer", "w")).rejects.toThrow(/one that may create its tables.*owner/);
   await (await open(OWNER, OWNER_PASSWORD)).close();
   const version = server.sql("SELECT max(version) FROM mesh_30k.migrations", DATABASE);
   expect(version).toBe(String(SCHEMA_VERSION));

@@ -71,7 +71,7 @@ export function fakeThreats(): Threats {
     rule: "kills",
     detectedMs: SINCE_MS,
     answeredMs: SINCE_MS + 40,
-    evidence: ["kills: 13 kills, and more than 12 are not usual; last: kill worker-1"],
+    evidence: ["kills: 13 kills, above the usual maximum of 12; last: kill worker-1"],
     responses: ["mallory is suspended", "the mesh is frozen"],
     state: "open",
   };

@@ -48,7 +48,7 @@ function secretOfUser(path: string): string {
   } catch (error) {
     throw new MeshError(
       "MESH_JOIN_SECRET",
-      `${path}: expected to keep the secret of this user's nodes there, or MESH_JOIN_SECRET: ${error}`,
+      `${path}: cannot store the join secret here; fix the path or set MESH_JOIN_SECRET: ${error}`,
     );
   }
   return Buffer.from(readOwnFile(path)).toString().trim();

@@ -116,6 +116,6 @@ describe("nodes with copies of the same keys", () => {
     const bytes = readFileSync(orders);
     bytes[bytes.length - 3] ^= 1;
     writeFileSync(orders, bytes);
-    assert.throws(() => b.restart(), /orders: expected orders that a node of this mesh signed/);
+    assert.throws(() => b.restart(), /orders: expected key orders signed by a node of this mesh/);
   });
 });

@@ -66,7 +66,10 @@ export class TokenIssuer {
     if (held === undefined)
       throw new MeshError("MESH_TOKEN", "token: expected a token, got other bytes");
     if (!livesThere(holder) || held.holderRow !== holder)
-      throw new MeshError("MESH_TOKEN", "token: expected one that this agent holds, got another's");
+      throw new MeshError(
+        "MESH_TOKEN",
+        "token: expected one that this agent holds, got another agent's",
+      );
     const store = this.#store();
     const { publicKey } = certificateOf(store.identities.agents[holder]);
     const isOurs = Buffer.compare(publicKey, held.holderKey) === 0;
@@ -77,12 +80,15 @@ export class TokenIssuer {
     const ttlMs = ttlOf(wish);
     const notAfterMs =
       ttlMs === undefined ? held.notAfterMs : Math.min(held.notAfterMs, notBeforeMs + ttlMs);
-    if (notAfterMs <= notBeforeMs) throw new MeshError("MESH_TOKEN", "token: its time is over");
+    if (notAfterMs <= notBeforeMs) throw new MeshError("MESH_TOKEN", "token: expired");
     const { from, to } = rows;
     const grant = { ...this.#grantOf(store, wish, nowMs), from, to, notBeforeMs, notAfterMs };
     const next = attenuateToken(signable, grant, signerOf(holder));
     if (typeof next !== "string") return next;
-    const why = next === "depth" ? `it was passed on ${MAX_TOKEN_LINKS - 1} times already` : next;
+    const why =
+      next === "depth"
+        ? `already delegated ${MAX_TOKEN_LINKS - 1} times, which is the limit`
+        : next;
     throw new MeshError("MESH_TOKEN", `token: ${why}`);
   }
 

@@ -218,7 +218,7 @@ describe("a chain of certificates", () => {
     assert.throws(bad({ serial: 0 }), /serial: expected a whole number from 1/);
     assert.throws(bad({ from: 5, to: 5 }), /to: expected a whole number from 6/);
     assert.throws(bad({ publicKey: new Uint8Array(3) }), /publicKey: expected 32 bytes, got 3/);
-    assert.throws(bad({ from: 5, to: 6, thread: 1 }), /not those of a agent certificate/);
+    assert.throws(bad({ from: 5, to: 6, thread: 1 }), /invalid for certificate kind agent/);
   });
 });
 

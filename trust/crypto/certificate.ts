@@ -97,7 +97,7 @@ export function issueCertificate(
   bytes.set(sized("publicKey", body.publicKey, PUBLIC_KEY_BYTES), 64);
   bytes.set(sized("issuerId", issuerId, KEY_ID_BYTES), 96);
   const fault = formFault(readFields(bytes));
-  if (fault) throw new RangeError(`thread, epoch: not those of a ${body.kind} certificate`);
+  if (fault) throw new RangeError(`thread, epoch: invalid for certificate kind ${body.kind}`);
   bytes.set(issuer.sign(signedBytesOf(bytes)), BODY_BYTES);
   return bytes;
 }

@@ -285,7 +285,7 @@ export class OperatorWatch {
     known.badSignatures.put(`${this.#serial++}`, 1, nowMs);
     const bad = known.badSignatures.count(nowMs);
     if (bad < LIMITS.badSignatures) return undefined;
-    return alarmOf("signatures", `${bad} signatures in a session did not hold`, who);
+    return alarmOf("signatures", `${bad} signatures in a session failed verification`, who);
   }
 
   #known(name: string): Known {
@@ -301,14 +301,14 @@ export class OperatorWatch {
     if (origins === undefined || who.local || origins.includes(who.origin)) return undefined;
     return {
       rule: "origin",
-      why: `${who.origin} is none of the places that ${who.name} acts from`,
+      why: `${who.origin} is not a known origin for ${who.name}`,
     };
   }
 
   #sessions({ sessions }: Known, nowMs: number): Broken | undefined {
     const open = sessions.count(nowMs);
     if (open < 2) return undefined;
-    return { rule: "sessions", why: `${open} sessions of one credential, from different places` };
+    return { rule: "sessions", why: `${open} sessions of one credential, from different origins` };
   }
 
   #hours({ enrolment: { hours } }: Known, act: OperatorAct, nowMs: number): Broken | undefined {
@@ -343,7 +343,7 @@ export class OperatorWatch {
     else if (act.share > LIMITS.wideShare && this.#usesRights(known, act, nowMs))
       known.wide.put(act.command, 1, nowMs);
     if (known.grants.count(nowMs) === 0 || known.wide.count(nowMs) === 0) return undefined;
-    const why = `a grant, and an act on more than half of the mesh within ${LIMITS.grantMs / 1000} s`;
+    const why = `a grant, and an action on more than half of the mesh within ${LIMITS.grantMs / 1000} s`;
     return { rule: "grant", why: `${why}: ${act.command}` };
   }
 
@@ -360,7 +360,8 @@ export class OperatorWatch {
     const acts = known.acts.count(nowMs);
     // An excessive rate must not raise the baseline.
     if (acts <= most) known.baseline.note(nowMs);
-    else return { rule: "rate", why: `${acts} acts within a minute, usually ${usual.toFixed(1)}` };
+    else
+      return { rule: "rate", why: `${acts} actions within a minute, usually ${usual.toFixed(1)}` };
     return undefined;
   }
 
@@ -387,7 +388,7 @@ export class OperatorWatch {
         const percent = Math.round(Math.min(1, removed) * 100);
         return {
           rule: "removal",
-          why: `${percent} % of the mesh out of service by ${places} acts`,
+          why: `${percent} % of the mesh taken out of service by ${places} actions`,
         };
       }
       case "restore":
@@ -441,7 +442,7 @@ interface Broken {
 
 function over(rule: OperatorRule, got: number, most: number, what: string): Broken | undefined {
   if (got <= most) return undefined;
-  return { rule, why: `${Math.ceil(got)} ${what}, and more than ${most} are not usual` };
+  return { rule, why: `${Math.ceil(got)} ${what}, above the usual maximum of ${most}` };
 }
 
 function alarmOf(rule: OperatorRule, why: string, who: Operator): OperatorAlarm {

@@ -20,7 +20,7 @@ test("keys that have ended are renewed before a mesh begins; without the root it
     const { root } = keyPaths(dataDir);
     renameSync(root, `${root}.away`);
     await expect(renewEndedKeys(dataDir, {}, nowMs)).rejects.toThrow(
-      /keys: they ended on .*, and cannot be renewed: .*root.sealed: no such file/,
+      /keys: expired on .*, and cannot be renewed: .*root.sealed: no such file/,
     );
     renameSync(`${root}.away`, root);
     await renewEndedKeys(dataDir, {}, nowMs);

@@ -19,7 +19,7 @@ export async function renewEndedKeys(
   } catch (error) {
     throw new MeshError(
       "MESH_KEYS",
-      `keys: they ended on ${new Date(store.endMs).toISOString()}, and cannot be renewed: ${(error as Error).message}`,
+      `keys: expired on ${new Date(store.endMs).toISOString()}, and cannot be renewed: ${(error as Error).message}`,
       { cause: error },
     );
   }

@@ -41,7 +41,7 @@ export function certificateOf(bytes: Uint8Array): Certificate {
   if (typeof certificate !== "string") return certificate;
   throw new MeshError(
     "MESH_KEYS",
-    `identities: expected a certificate, got bytes of another ${certificate}`,
+    `identities: expected a certificate, got bytes with an invalid ${certificate}`,
   );
 }
 

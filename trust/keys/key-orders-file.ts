@@ -22,7 +22,7 @@ export function readKeyOrders({ orders: path }: KeyPaths, mesh: OfMesh): readonl
   if (!existsSync(path)) return [];
   const bytes = signedBytes(readKeys(path), mesh);
   if (bytes !== undefined) return JSON.parse(Buffer.from(bytes).toString());
-  throw new MeshError("MESH_KEYS", `${path}: expected orders that a node of this mesh signed`);
+  throw new MeshError("MESH_KEYS", `${path}: expected key orders signed by a node of this mesh`);
 }
 
 /** Merges key commands into the file. */

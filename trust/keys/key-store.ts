@@ -452,7 +452,7 @@ function refuseExisting({ identities, folder }: KeyPaths): void {
   if (existsSync(identities))
     throw new MeshError(
       "MESH_KEYS",
-      `${folder}: has keys already: rotate them, or move the folder away`,
+      `${folder}: has keys already: rotate them, or move the directory away`,
     );
 }
 

@@ -17,7 +17,7 @@ test("who sets a passphrase later keeps the signer, and no file opens it any mor
   assert.isTrue(existsSync(keyFile));
   assert.deepEqual(logSigner(dataDir, LATER).publicKey, publicKey);
   assert.isFalse(existsSync(keyFile));
-  assert.throws(() => logSigner(dataDir, {}), /give MESH_KEYS_PASSPHRASE/);
+  assert.throws(() => logSigner(dataDir, {}), /set MESH_KEYS_PASSPHRASE/);
   assert.isFalse(existsSync(keyFile));
   assert.deepEqual(logSigner(dataDir, LATER).publicKey, publicKey);
 });

@@ -70,8 +70,8 @@ function openSeed({ folder, sealed: path }: SignerPaths, env: KeyEnvironment): U
   } catch (error) {
     throw new MeshError(
       "MESH_KEYS_SEALED",
-      `${path}: ${(error as Error).message}: give MESH_KEYS_PASSPHRASE or MESH_KEYS_FILE as it was when the ` +
-        "logs of this folder were begun, or move them and audit/ away",
+      `${path}: ${(error as Error).message}: set MESH_KEYS_PASSPHRASE or MESH_KEYS_FILE to the value used when the ` +
+        "logs in this directory were created, or move them and audit/ away",
       { cause: error },
     );
   }

@@ -61,7 +61,10 @@ export function unseal(
 ): Uint8Array {
   const bytes = Buffer.from(sealed);
   if (bytes.length < HEAD_BYTES + TAG_BYTES || bytes.readUInt32BE(0) !== MAGIC)
-    throw new MeshError("MESH_KEYS_SEALED", `${purpose}: expected a sealed file, got another`);
+    throw new MeshError(
+      "MESH_KEYS_SEALED",
+      `${purpose}: expected a sealed file, got a different format`,
+    );
   if (bytes[4] !== VERSION)
     throw new MeshError(
       "MESH_KEYS_SEALED",

@@ -250,7 +250,7 @@ export class TierCertificates {
     if (this.exists)
       throw new MeshError(
         "MESH_CERTS",
-        `${this.folder}: has an authority already: rotate it (certs rotate ca), or move the folder away`,
+        `${this.folder}: has an authority already: rotate it (certs rotate ca), or move the directory away`,
       );
   }
 
@@ -258,7 +258,7 @@ export class TierCertificates {
     if (!this.exists)
       throw new MeshError(
         "MESH_CERTS",
-        `${this.folder}: expected an authority, got none: certs init makes one`,
+        `${this.folder}: no certificate authority found: create one with certs init`,
       );
   }
 }
@@ -273,7 +273,7 @@ function mustBe({ name, hosts, tier, days }: TierRequest): void {
     throw new InvalidOptionError(
       "hosts",
       "nothing",
-      "names or addresses under which the server is connected to",
+      "the host names or addresses that clients use to reach the server",
     );
   if (!Number.isInteger(days) || days < 1 || days > MOST_DAYS)
     throw new InvalidOptionError("days", days, `a whole number from 1 to ${MOST_DAYS}`);

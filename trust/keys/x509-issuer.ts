@@ -76,7 +76,7 @@ function loadX509(): X509Package {
   } catch (error) {
     throw new MeshError(
       "MESH_NO_X509",
-      "certs: expected the packages @peculiar/x509 and reflect-metadata, which make certificates, got none: " +
+      "certs: the packages @peculiar/x509 and reflect-metadata are not installed: " +
         "npm install @peculiar/x509@2 reflect-metadata",
       { cause: error },
     );

@@ -37,7 +37,7 @@ test("who brings forged tokens has no more verified, and others have", () => {
     forged[forged.length - 1] ^= 1;
     expect(checks.check(forged, 1, atMs)).toBe("signature");
   }
-  expect(checks.check(trust.grant(WISH, nowMs), 1, atMs)).toBe("too many that were forged");
+  expect(checks.check(trust.grant(WISH, nowMs), 1, atMs)).toBe("too many forged tokens");
   expect(checks.check(trust.grant(WISH, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
 });
 

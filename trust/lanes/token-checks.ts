@@ -14,7 +14,7 @@ const MOST_BUDGETS = 1_024;
 /** A short, readable reason for rejecting a token. */
 export type TokenRefusal = string;
 /** The reason given, without verifying, when the sender's recent tokens were forged. */
-const TOO_MANY_REFUSED = "too many that were forged";
+const TOO_MANY_REFUSED = "too many forged tokens";
 /**
  * The rejection reasons that indicate forgery. An honest sender can meet the other reasons any number of times, and
  * they are detected before any signature is verified.
