@@ -38,6 +38,12 @@ export interface BatchSigner {
   sign(draft: DraftMemory, word: number, count: number, target: number, urgent: boolean): void;
 }
 
+/** Sees committed batches just before their reader can. It must not write to them. */
+export interface BatchObserver {
+  /** The header is at `word`, and `count` frames for thread `target` follow it. */
+  onBatch(memory: DraftMemory, word: number, count: number, target: number, urgent: boolean): void;
+}
+
 /** A lane's destination. */
 interface LaneEnd {
   readonly target: number;
@@ -50,6 +56,7 @@ interface LaneEnd {
  */
 export class OutLane {
   readonly ring: Ring;
+  observer: BatchObserver | undefined = undefined;
   #draft: DraftMemory;
   readonly #source: number;
   readonly #epoch: number;
@@ -143,6 +150,7 @@ export class OutLane {
 
   /** Makes the prepared batch visible. */
   publish(): void {
+    this.observer?.onBatch(this.ring, this.#batch, this.#count, this.#end.target, this.#end.urgent);
     this.#batch = FULL;
     this.#count = 0;
     this.ring.publish();
@@ -233,6 +241,11 @@ export class Lanes {
     if (signer !== undefined && this.#signer === undefined)
       for (const lane of this.#out) lane.writeApart();
     this.#signer = signer;
+  }
+
+  /** Shows every batch published from now on to `observer`. */
+  observe(observer: BatchObserver): void {
+    for (const lane of this.#out) lane.observer = observer;
   }
 
   /** Prepares each lane's open batch for publication; true if any has frames. */

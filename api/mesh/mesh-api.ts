@@ -93,7 +93,7 @@ export interface MeshStatus {
   readonly lastCascadeMs?: number;
   /** `frozen` only when the whole mesh is frozen. */
   readonly state: "starting" | "running" | "frozen" | "stopping" | "stopped";
-  /** Signing between threads; absent when signing is off. */
+  /** Keys and signatures; absent with `trust: "off"`. */
   readonly trust?: TrustStatus;
   /** Where the conflict log is stored, and whether it is reachable. */
   readonly store?: StoreStatus;
@@ -544,9 +544,9 @@ export interface MeshOptions {
   /** Interval for writing changed states to disk, ms. A crash can lose this much of their changes. Default 1,000. */
   readonly checkpointMs?: number;
   /**
-   * Which messages the sending thread signs and the receiving thread verifies: `all` that cross threads, those that
-   * enter the process and are forwarded (`boundary`), or none (`off`). Uses the keys from `keys init`, or else
-   * ephemeral keys. Default "all".
+   * Which messages are signed and verified: those between `nodes`, also those from the main thread (`boundary`), `all`
+   * that cross a thread, or none (`off`). Revocation, tokens and evidence work at every level except `off`. Uses the
+   * keys from `keys init`, or else ephemeral keys. Default "nodes".
    */
   readonly trust?: TrustLevel;
   /**

@@ -3,12 +3,15 @@ import type { Evidence } from "./trust-types.ts";
 
 export type { Evidence };
 
-/** Which messages are signed by the sending thread and verified by the receiving thread. */
+/** Which messages are signed by their sender and verified by their receiver. */
 export type TrustLevel =
   /** Every message that crosses a thread, a process or a machine. */
   | "all"
   /** Messages from other nodes and from the main thread, through which all outside input enters. */
   | "boundary"
+  /** Messages between nodes, the default. Threads of one process share memory, and sign only for `evidence`. */
+  | "nodes"
+  /** None. There is no revocation, token or evidence either. */
   | "off";
 
 /** Why a batch, or one of its frames, is refused; in the order of the checks. */
@@ -48,7 +51,7 @@ export interface TrustStatus {
   readonly kept: boolean;
   /** When the next automatic key rotation is due, ms since the epoch; only for stored keys. */
   readonly nextRotationMs?: number;
-  /** When the certificates expire, ms since the epoch. Unless they are renewed, message delivery stops then. */
+  /** When the certificates expire, ms since the epoch. Unless they are renewed, signed messages are refused then. */
   readonly endMs?: number;
   /** Why the rotation that is due failed; it is retried every hour. */
   readonly rotationError?: string;
@@ -104,8 +107,7 @@ export interface Trust {
   refresh(): void;
   /**
    * Issues a capability token with which one agent may call guarded actions (`guarded`, docs/agents.md). The targets'
-   * sector or the root signs it. InvalidOptionError for an invalid request, MESH_KEYS without a key store, MESH_TOKEN
-   * if the trust level is not `all`.
+   * sector or the root signs it. InvalidOptionError for an invalid request, MESH_KEYS without a key store.
    *
    * A token has at most four links, each no wider than the one before. It is valid only for its holder, and ends when
    * any holder or granter is revoked.

@@ -28,7 +28,7 @@ export const tokensCommand: MeshCommand = meshCommand({
     "names. Send it to the holder in a message; the holder attaches it to what it sends (docs/agents.md). narrow " +
     "passes a subset of it to another agent, as its holder could, at most three times. A token ends when it " +
     "expires, or immediately when `keys revoke` revokes any of its holders. Needs keys in the data folder (`keys " +
-    "init`) and trust: all. Exit code 1 if the token shown is not valid.",
+    "init`) and a trust level other than off. Exit code 1 if the token shown is not valid.",
   parameters: {
     action: {
       schema: choice(ACTIONS),
@@ -90,7 +90,7 @@ export const tokensCommand: MeshCommand = meshCommand({
   run: ({ mesh }, { action, subject, to = "", capabilities = [], audience, ttl }): Outcome => {
     const { trust } = mesh;
     if (trust === undefined)
-      throw new ConsoleError("MESH_TOKEN", "tokens: expected a mesh with trust: all, got off");
+      throw new ConsoleError("MESH_TOKEN", "tokens need a trust level other than off");
     if (action === "show") return outcomeOf(trust, Buffer.from(subject, "base64url"));
     const wish: TokenRequest = {
       to: action === "grant" ? subject : to,

@@ -40,7 +40,7 @@ export const evidenceCommand: MeshCommand = meshCommand({
   name: "evidence",
   help: "Wait for an agent's next message, sent or received, and print proof of it for a third party.",
   details:
-    "The message must cross threads, and trust must be all (the default). Prints JSON with the message, its " +
+    "The message must cross threads, and trust must not be off. Prints JSON with the message, its " +
     "proof and the certificate chain; `verify` can check it anywhere. If the data folder has keys, the sender's " +
     "own identity vouches for the message; otherwise its thread does. Exit code 1 if no such message came in " +
     "time.",

@@ -326,7 +326,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     choice(PREDICTOR_KINDS),
   ),
   trust: setting(
-    `what is signed and verified: ${TRUST_LEVELS.join(", ")} (default: all)`,
+    `what is signed and verified: ${TRUST_LEVELS.join(", ")} (default: nodes)`,
     "level",
     choice(TRUST_LEVELS),
   ),

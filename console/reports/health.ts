@@ -252,10 +252,12 @@ function keyLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
   const why = rotationError === undefined ? "" : `: ${rotationError}`;
   if (nowMs >= endMs)
-    return [line("keys", "critical", `ended, and no message is delivered${why}`, "keys rotate")];
+    return [
+      line("keys", "critical", `ended, and no signed message is delivered${why}`, "keys rotate"),
+    ];
   if (rotationError === undefined)
     return [line("keys", "ok", `renewed by themselves from ${dayOf(nextRotationMs)} on`, "")];
-  const found = `due, and cannot be renewed; from ${dayOf(endMs)} on no message is delivered${why}`;
+  const found = `due, and cannot be renewed; from ${dayOf(endMs)} on no signed message is delivered${why}`;
   const grade = endMs - nowMs < LAST_DAYS_OF_KEYS * DAY_MS ? "critical" : "attention";
   return [line("keys", grade, found, "keys rotate")];
 }

@@ -101,7 +101,7 @@ export function readOptions(options: MeshOptions): Settings {
     fresh: oneOf("fresh", options.fresh ?? false, [true, false]),
     checkpointMs: number("checkpointMs", options.checkpointMs ?? 1000, 10, 3_600_000),
     watch: readWatch(options.watch),
-    trust: oneOf("trust", options.trust ?? "all", TRUST_LEVELS),
+    trust: oneOf("trust", options.trust ?? "nodes", TRUST_LEVELS),
     values: oneOf("values", options.values ?? "convert", VALUE_MODES),
     log: oneOf("log", options.log ?? "info", LOG_LEVELS),
     logBodies: oneOf("logBodies", options.logBodies ?? false, [true, false]),

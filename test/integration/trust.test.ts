@@ -47,9 +47,9 @@ function refused(mesh: Mesh): number {
 }
 
 describe("trust", () => {
-  test("off: nothing is signed, and status says nothing of it; by default all is", async () => {
+  test("off: nothing is signed, and status says nothing of it; the default is nodes", async () => {
     await using usual = await startMesh("puppet");
-    expect(usual.status().trust?.level).toBe("all");
+    expect(usual.status().trust?.level).toBe("nodes");
     await using mesh = await startMesh("puppet", { trust: "off" });
     expect(mesh.trust).toBeUndefined();
     expect(mesh.status().trust).toBeUndefined();
@@ -128,111 +128,122 @@ describe("trust", () => {
     expect(before).toBeGreaterThan(0);
     expect(refused(mesh)).toBe(0);
     expect(mesh.status().trust?.level).toBe("boundary");
-    // A message between workers proves nothing to an outsider; one that comes in does.
+    // Evidence comes from an unsigned lane as well as from a signed one.
     const message = { do: "nothing" };
-    const unsigned = mesh.trust?.evidence(FAR, { withinMs: 500 });
-    for (let i = 0; i < 50; i++) await call(mesh, NEAR, { do: "tell", to: FAR, message });
-    expect(await unsigned).toBeUndefined();
+    const unsigned = mesh.trust?.evidence(FAR, { withinMs: 20_000 });
+    await call(mesh, NEAR, { do: "tell", to: FAR, message });
+    expect(await unsigned).toBeDefined();
     const signed = mesh.trust?.evidence(FAR, { withinMs: 20_000 });
     mesh.tell(FAR, message);
     expect(await signed).toBeDefined();
   });
 
-  test("with keys in the data folder a revoked agent is heard no more, until its keys are renewed", async () => {
-    const dataDir = join(root, "revoked");
-    const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
-    await KeyStore.init(dataDir, shape, process.env);
-    await using mesh = await startMesh("puppet", { trust: "all", dataDir });
-    expect(mesh.trust?.status().kept).toBe(true);
-    const say = (id: number): Promise<unknown> =>
-      call(mesh, NEAR, { do: "tell", to: FAR, message: { do: "note", id } });
-    await say(1);
-    await until(
-      "heard",
-      async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 1,
-    );
-    const told = command(mesh, "evidence", { address: NEAR, within: 20_000 });
-    await call(mesh, NEAR, { do: "tell", to: FAR, message: { do: "nothing" } });
-    const file = join(root, "message.json");
-    await writeFile(file, JSON.stringify(await told));
-    const list = (await keys(mesh, { action: "list" })) as { root: string };
-    const good = await verify(file, "--root", list.root);
-    expect([good.code, good.talk]).toEqual([0, ""]);
-    expect(good.out).toMatch(/^HOLDS: (tell|ask) from /);
-    const foreign = await verify(file, "--root", "0".repeat(32));
-    expect([foreign.code, foreign.out]).toEqual([1, "DOES NOT HOLD: root\n"]);
-    await writeFile(file, JSON.stringify({ ...((await told) as object), index: 1 }));
-    const bent = await verify(file, "--json");
-    expect([bent.code, JSON.parse(bent.out)]).toMatchObject([1, { holds: false, reason: "proof" }]);
-    // Main asked it; the first message that NEAR itself sends to another thread is its own word.
-    const own = command(mesh, "evidence", { address: FAR, within: 20_000 });
-    await say(0);
-    await writeFile(file, JSON.stringify(await own));
-    expect((await verify(file, "--data", dataDir)).out).toContain(
-      `HOLDS: tell from ${NEAR} to ${FAR}`,
-    );
-    expect((await verify(file)).out).toContain("the sender's own identity delegated to the key");
-    await until(
-      "heard",
-      async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 2,
-    );
-    await mesh.restart(FAR);
-    await say(1);
-    await until(
-      "heard after the restart",
-      async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 1,
-    );
-    // One turn is open when it comes: neither what it says then nor its answer counts, on its own thread either.
-    const note = { do: "note", id: 2 };
-    const late = mesh.ask(NEAR, { do: "ask", to: BESIDE, message: note, afterMs: 1_000 });
-    const lateError = late.catch((error: Error) => error.message);
-    await until("a turn", async () => (await mesh.inspect(NEAR)).current?.suspended === true);
-    expect(await keys(mesh, { action: "revoke", scope: NEAR })).toMatchObject({
-      agents: 1,
-      states: { revoked: 1 },
-      revocations: 1,
-    });
-    expect((await takePicture(mesh, async () => {})).away).toEqual([NEAR]);
-    expect(await lateError).toContain("its keys were revoked while it worked");
-    await until("a dead letter", () => mesh.deadLetters.list({ reason: "untrusted" }).length === 1);
-    expect(await call(mesh, BESIDE, { do: "seen" })).toEqual([]);
-    await expect(say(2)).rejects.toThrow("its keys are revoked");
-    await until("a dead letter", () => mesh.deadLetters.list({ reason: "revoked" }).length === 1);
-    expect(mesh.trust?.status().refused.revoked).toBe(2);
-    // Evidence of before holds no more, whatever whoever hands it over has left out of it.
-    expect((await verify(file)).out).toContain("Whether the sender was revoked since is not known");
-    for (const part of [{}, { identity: [] }]) {
-      await writeFile(file, JSON.stringify({ ...((await own) as object), ...part }));
-      const dead = await verify(file, "--data", dataDir);
-      expect([dead.code, dead.out]).toEqual([1, "DOES NOT HOLD: identity: revoked\n"]);
-    }
-    // Nobody is led there.
-    expect(mesh.findBestAgents("puppet", 40, 1_000)).not.toContain(NEAR);
-    const payload = { do: "nothing" };
-    expect(await mesh.broadcast(payload)).toMatchObject({ addressed: 39, ready: 39, skipped: 1 });
-    const gathered = await mesh.scatterGather({ payload, at: "now" });
-    expect(gathered).toMatchObject({ selected: 40, ready: 39, skipped: 1 });
-    const skip = { status: "SKIP", address: NEAR, reason: "revoked" };
-    expect([...gathered.plan()].filter(({ status }) => status === "SKIP")).toEqual([skip]);
-    await expect(mesh.scatterGather({ payload }, { select: NEAR })).rejects.toThrow(
-      "the keys of 1 are revoked",
-    );
-    // Others are heard everywhere.
-    await call(mesh, BESIDE, { do: "tell", to: FAR, message: { do: "note", id: 3 } });
-    await until(
-      "heard",
-      async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 2,
-    );
-    expect(await keys(mesh, { action: "rotate", scope: NEAR })).toMatchObject({
-      states: { valid: 1 },
-    });
-    await say(4);
-    await until(
-      "heard again",
-      async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 3,
-    );
-    expect(await call(mesh, FAR, { do: "seen" })).toEqual([1, 3, 4]);
-  });
+  test.each(["nodes", "all"] as const)(
+    "%s: with keys in the data folder a revoked agent is heard no more, until its keys are renewed",
+    async (trust) => {
+      const dataDir = join(root, `revoked-${trust}`);
+      const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
+      await KeyStore.init(dataDir, shape, process.env);
+      await using mesh = await startMesh("puppet", { trust, dataDir });
+      expect(mesh.trust?.status().kept).toBe(true);
+      const say = (id: number): Promise<unknown> =>
+        call(mesh, NEAR, { do: "tell", to: FAR, message: { do: "note", id } });
+      await say(1);
+      await until(
+        "heard",
+        async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 1,
+      );
+      const told = command(mesh, "evidence", { address: NEAR, within: 20_000 });
+      await call(mesh, NEAR, { do: "tell", to: FAR, message: { do: "nothing" } });
+      const file = join(root, "message.json");
+      await writeFile(file, JSON.stringify(await told));
+      const list = (await keys(mesh, { action: "list" })) as { root: string };
+      const good = await verify(file, "--root", list.root);
+      expect([good.code, good.talk]).toEqual([0, ""]);
+      expect(good.out).toMatch(/^HOLDS: (tell|ask) from /);
+      const foreign = await verify(file, "--root", "0".repeat(32));
+      expect([foreign.code, foreign.out]).toEqual([1, "DOES NOT HOLD: root\n"]);
+      await writeFile(file, JSON.stringify({ ...((await told) as object), index: 1 }));
+      const bent = await verify(file, "--json");
+      expect([bent.code, JSON.parse(bent.out)]).toMatchObject([
+        1,
+        { holds: false, reason: "proof" },
+      ]);
+      // Main asked it; the first message that NEAR itself sends to another thread is its own word.
+      const own = command(mesh, "evidence", { address: FAR, within: 20_000 });
+      await say(0);
+      await writeFile(file, JSON.stringify(await own));
+      expect((await verify(file, "--data", dataDir)).out).toContain(
+        `HOLDS: tell from ${NEAR} to ${FAR}`,
+      );
+      expect((await verify(file)).out).toContain("the sender's own identity delegated to the key");
+      await until(
+        "heard",
+        async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 2,
+      );
+      await mesh.restart(FAR);
+      await say(1);
+      await until(
+        "heard after the restart",
+        async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 1,
+      );
+      // One turn is open when it comes: neither what it says then nor its answer counts, on its own thread either.
+      const note = { do: "note", id: 2 };
+      const late = mesh.ask(NEAR, { do: "ask", to: BESIDE, message: note, afterMs: 1_000 });
+      const lateError = late.catch((error: Error) => error.message);
+      await until("a turn", async () => (await mesh.inspect(NEAR)).current?.suspended === true);
+      expect(await keys(mesh, { action: "revoke", scope: NEAR })).toMatchObject({
+        agents: 1,
+        states: { revoked: 1 },
+        revocations: 1,
+      });
+      expect((await takePicture(mesh, async () => {})).away).toEqual([NEAR]);
+      expect(await lateError).toContain("its keys were revoked while it worked");
+      await until(
+        "a dead letter",
+        () => mesh.deadLetters.list({ reason: "untrusted" }).length === 1,
+      );
+      expect(await call(mesh, BESIDE, { do: "seen" })).toEqual([]);
+      await expect(say(2)).rejects.toThrow("its keys are revoked");
+      await until("a dead letter", () => mesh.deadLetters.list({ reason: "revoked" }).length === 1);
+      expect(mesh.trust?.status().refused.revoked).toBe(2);
+      // Evidence of before holds no more, whatever whoever hands it over has left out of it.
+      expect((await verify(file)).out).toContain(
+        "Whether the sender was revoked since is not known",
+      );
+      for (const part of [{}, { identity: [] }]) {
+        await writeFile(file, JSON.stringify({ ...((await own) as object), ...part }));
+        const dead = await verify(file, "--data", dataDir);
+        expect([dead.code, dead.out]).toEqual([1, "DOES NOT HOLD: identity: revoked\n"]);
+      }
+      // Nobody is led there.
+      expect(mesh.findBestAgents("puppet", 40, 1_000)).not.toContain(NEAR);
+      const payload = { do: "nothing" };
+      expect(await mesh.broadcast(payload)).toMatchObject({ addressed: 39, ready: 39, skipped: 1 });
+      const gathered = await mesh.scatterGather({ payload, at: "now" });
+      expect(gathered).toMatchObject({ selected: 40, ready: 39, skipped: 1 });
+      const skip = { status: "SKIP", address: NEAR, reason: "revoked" };
+      expect([...gathered.plan()].filter(({ status }) => status === "SKIP")).toEqual([skip]);
+      await expect(mesh.scatterGather({ payload }, { select: NEAR })).rejects.toThrow(
+        "the keys of 1 are revoked",
+      );
+      // Others are heard everywhere.
+      await call(mesh, BESIDE, { do: "tell", to: FAR, message: { do: "note", id: 3 } });
+      await until(
+        "heard",
+        async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 2,
+      );
+      expect(await keys(mesh, { action: "rotate", scope: NEAR })).toMatchObject({
+        states: { valid: 1 },
+      });
+      await say(4);
+      await until(
+        "heard again",
+        async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 3,
+      );
+      expect(await call(mesh, FAR, { do: "seen" })).toEqual([1, 3, 4]);
+    },
+  );
 
   test("what a revoked agent and its child said before, and nobody has handled yet, is not handled", async () => {
     const dataDir = join(root, "waiting");
@@ -265,7 +276,7 @@ describe("trust", () => {
     const dataDir = join(root, "untold");
     const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
     const store = await KeyStore.init(dataDir, shape, process.env);
-    await using mesh = await startMesh("puppet", { trust: "all", dataDir });
+    await using mesh = await startMesh("puppet", { dataDir });
     const state = (): Promise<unknown> =>
       mesh.ask(NEAR, { do: "seen" }).then(() => "heard", String);
     expect(await state()).toBe("heard");
@@ -279,7 +290,7 @@ describe("trust", () => {
     const dataDir = join(root, "children");
     const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
     await KeyStore.init(dataDir, shape, process.env);
-    await using mesh = await startMesh("puppet", { trust: "all", dataDir });
+    await using mesh = await startMesh("puppet", { dataDir });
     const child = (await call(mesh, NEAR, { do: "spawn" })) as number;
     const grandchild = (await call(mesh, child, { do: "spawn" })) as number;
     const other = (await call(mesh, BESIDE, { do: "spawn" })) as number;
@@ -308,7 +319,7 @@ describe("trust", () => {
 
   test("keys that were made beside a running mesh are not used yet, and revoking by them fails", async () => {
     const dataDir = join(root, "beside");
-    await using mesh = await startMesh("puppet", { trust: "all", dataDir });
+    await using mesh = await startMesh("puppet", { dataDir });
     expect(await keys(mesh, { action: "init" })).toMatchObject({ agents: 40, unused: true });
     await expect(keys(mesh, { action: "revoke", scope: NEAR })).rejects.toThrow(
       /nobody was revoked: this mesh was started without these keys/,
@@ -353,7 +364,7 @@ describe("trust", () => {
     const dataDir = join(root, "forged");
     const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
     await KeyStore.init(dataDir, shape, process.env);
-    await using mesh = await startMesh("till", { trust: "all", dataDir });
+    await using mesh = await startMesh("till", { dataDir });
     const honest = "sector-2/cluster-1/agent-1";
     const bring = async (sender: string, times: number): Promise<void> => {
       const token = mesh.trust?.grant({ to: sender, capabilities: ["refund"] }) as Uint8Array;
@@ -387,7 +398,7 @@ describe("trust", () => {
       /expected the keys of a mesh of 4 × 2 × 5, got 1 × 1 × 2/,
     );
     await expect(startMesh("puppet", { trust: "some" as "all" })).rejects.toThrow(
-      /trust: expected one of all, boundary, off, got "some"/,
+      /trust: expected one of all, boundary, nodes, off, got "some"/,
     );
   });
 });

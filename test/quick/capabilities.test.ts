@@ -28,7 +28,7 @@ beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), "mesh-tokens-"));
   const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
   await KeyStore.init(dataDir, shape, process.env);
-  mesh = await startMesh("till", { trust: "all", dataDir });
+  mesh = await startMesh("till", { dataDir });
 });
 afterAll(async () => {
   await mesh.stop();
@@ -229,6 +229,6 @@ describe("what a message requires", () => {
 });
 
 test("without keys there are no tokens, and the error says how there are", async () => {
-  await using other = await startMesh("till", { trust: "all" });
+  await using other = await startMesh("till");
   expect(() => other.trust?.grant({ to: CLERK, capabilities: ["refund"] })).toThrow(/keys init/);
 });

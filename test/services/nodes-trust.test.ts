@@ -87,7 +87,7 @@ describe("two nodes and somebody else at their server", () => {
     await tellB(100);
     await until("all arrived", async () => (await total(b, inB)) === 100);
     const [one, two] = await Promise.all([a, b].map((node) => node.do<MeshStatus>("status")));
-    assert.equal(one.trust?.level, "all");
+    assert.equal(one.trust?.level, "nodes");
     assert.equal(one.trust?.root, two.trust?.root);
     for (const node of [a, b])
       assert.deepEqual([...new Set(Object.values(await refusals(node)))], [0]);

@@ -286,8 +286,6 @@ export class MeshTrust {
   }
 
   #granting(): KeyStore {
-    if (this.plan.level !== "all")
-      throw new MeshError("MESH_TOKEN", `tokens need trust: all, got ${this.plan.level}`);
     if (!this.#kept)
       throw new MeshError(
         "MESH_KEYS",

@@ -32,7 +32,8 @@ export function passOn(
   thread: number,
   request: unknown,
 ): Uint8Array {
-  if (desk === undefined) throw new MeshError("MESH_TOKEN", "tokens need trust: all, got off");
+  if (desk === undefined)
+    throw new MeshError("MESH_TOKEN", "tokens need a trust level other than off");
   return desk.passOn(thread, request as PassOnRequest);
 }
 

@@ -1,7 +1,9 @@
 import { BATCH_BYTES } from "../../mailbox/batch.ts";
+import { FRAME_SOURCE, FRAME_TARGET, FRAME_TYPE, FrameKind } from "../../mailbox/frame.ts";
 
 /**
- * Shared memory in which a verifying thread hands evidence to main: one message from or to an actor, with its proof.
+ * Shared memory in which a thread hands evidence to main: one message from or to an actor, with its proof. On a signed
+ * lane that thread is the reader, on an unsigned lane the writer.
  *
  *   word 0       1     2        3       4       5        6      8
  *        ├ state ┼ row ┼ thread ┼ index ┼ frame ┼ levels ┼ lane ┼ header (128) ┼ frame ┼ levels by length ┤
@@ -107,6 +109,13 @@ export class EvidenceTap {
     Atomics.store(words, STATE, State.IDLE);
     return testimony;
   }
+}
+
+/** Whether the frame at `word` is a tell or an ask from or to `row`. */
+export function isMessageOf(words: Int32Array, word: number, row: number): boolean {
+  const kind = words[word + FRAME_TYPE] & 0xff;
+  if (kind !== FrameKind.TELL && kind !== FrameKind.ASK) return false;
+  return words[word + FRAME_SOURCE] === row || words[word + FRAME_TARGET] === row;
 }
 
 function rounded(length: number): number {

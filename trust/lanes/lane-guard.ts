@@ -30,7 +30,7 @@ import type { FrameMemory, Ring } from "../../mailbox/ring.ts";
 import { HashTree } from "../crypto/hash-tree.ts";
 import { SignedBatch } from "../crypto/signed-batch.ts";
 import { VerificationBudget } from "../crypto/verification-budget.ts";
-import { EvidenceTap } from "./evidence-tap.ts";
+import { EvidenceTap, isMessageOf } from "./evidence-tap.ts";
 import { SessionKeys } from "./session-keys.ts";
 import {
   COUNT_REFUSED,
@@ -259,9 +259,7 @@ export class LaneGuard {
     const { words, bytes } = this.#copy;
     for (let index = 0; index < this.#count; index++) {
       const at = this.#words[index];
-      const kind = words[at + FRAME_TYPE] & 0xff;
-      if (kind !== FrameKind.TELL && kind !== FrameKind.ASK) continue;
-      if (words[at + FRAME_SOURCE] !== row && words[at + FRAME_TARGET] !== row) continue;
+      if (!isMessageOf(words, at, row)) continue;
       this.#tap.leave({
         thread: this.#source,
         index,

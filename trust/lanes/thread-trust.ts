@@ -23,9 +23,11 @@ export interface TrustedThread {
   readonly children?: readonly PlacedChild[] | undefined;
 }
 
-/** One thread's side of trust: signs the batches that it publishes and verifies those that it receives. */
+/** One thread's side of trust: signs and verifies the lanes that the trust level names, and checks tokens. */
 export class ThreadTrust {
-  readonly #signer: LaneSigner | undefined;
+  /** Whether every batch that this thread publishes is signed. */
+  readonly signs: boolean;
+  readonly #signer: LaneSigner;
   /** By incoming lane; undefined where nothing is verified. */
   readonly guards: readonly (LaneGuard | undefined)[];
   readonly tokens: TokenChecks;
@@ -38,15 +40,20 @@ export class ThreadTrust {
     this.#memory = memory;
     this.#thread = thread;
     this.tokens = new TokenChecks(plan, memory);
-    const guarded = (source: number): boolean => plan.level === "all" || source === 0;
+    const isSigned = (source: number): boolean =>
+      plan.level === "all" || (plan.level === "boundary" && source === 0);
+    this.signs = isSigned(thread);
+    this.#signer = new LaneSigner(plan, memory, thread, session);
+    if (this.signs) lanes.signer = this.#signer;
+    else lanes.observe(this.#signer);
     // Computed locally, because the placement in shared memory lists only the agents now on this node and any thread
     // could write it. A sector that arrives from another node always runs on the same thread.
-    const placement = placeIndices(topology, threads - 1, children);
-    if (guarded(thread)) this.#signer = new LaneSigner(plan, memory, thread, session);
-    lanes.signer = this.#signer;
-    this.guards = lanes.incoming.map((lane) =>
-      guarded(lane.id >>> 1) ? new LaneGuard(plan, memory, lane, thread, placement) : undefined,
-    );
+    let placement: Uint8Array | undefined;
+    this.guards = lanes.incoming.map((lane) => {
+      if (!isSigned(lane.id >>> 1)) return undefined;
+      placement ??= placeIndices(topology, threads - 1, children);
+      return new LaneGuard(plan, memory, lane, thread, placement);
+    });
   }
 
   /** Creates a thread's trust; undefined if trust is off. Throws RangeError if trust is on but there is no session. */
@@ -60,14 +67,9 @@ export class ThreadTrust {
     throw new RangeError("session: expected one where a mesh has trust, got none");
   }
 
-  /** Whether what this thread publishes is signed. */
-  get signs(): boolean {
-    return this.#signer !== undefined;
-  }
-
   /** Switches to a new session key. */
   renew(session: Session): void {
-    this.#signer?.renew(session);
+    this.#signer.renew(session);
   }
 
   /** Whether a message that an agent sent at `saidMs` (since 1970) is void: the agent is revoked, or was later. */
