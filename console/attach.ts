@@ -1,5 +1,5 @@
 /** The `attach` command: opens a REPL on a mesh that runs in another process. */
-import { type FaceCommand, faceCommand, type Parameter } from "./command/command.ts";
+import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command/command.ts";
 import { dataFolder } from "./command/config.ts";
 import { type FrontEnd, say } from "./command/front-end.ts";
 import { choice, text } from "./command/values.ts";
@@ -18,7 +18,7 @@ export const ROLE_PARAMETER: Parameter<Role | undefined> = Object.freeze({
 });
 
 /** `attach [--data DIR] [--role ROLE]`. */
-export const attachCommand: FaceCommand = faceCommand({
+export const attachCommand: FrontEndCommand = frontEndCommand({
   name: "attach",
   help: "Open a REPL on a running mesh. The mesh keeps running when you leave.",
   details:
@@ -39,8 +39,8 @@ export const attachCommand: FaceCommand = faceCommand({
     "attach --role observe",
     "echo status | mesh-30k attach --json",
   ],
-  run: (face, { data, role, ...flags }) =>
-    attach(face, { data, role }, languageModel(face.env, flags)),
+  run: (frontEnd, { data, role, ...flags }) =>
+    attach(frontEnd, { data, role }, languageModel(frontEnd.env, flags)),
   render: () => "",
   toJson: () => undefined,
   exitCode: (outcome) => {
@@ -50,19 +50,19 @@ export const attachCommand: FaceCommand = faceCommand({
 });
 
 async function attach(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   { data, role }: { readonly data: string | undefined; readonly role: Role | undefined },
   model: LanguageModel | undefined,
 ): Promise<ReplOutcome> {
-  const line = await ControlClient.connect(dataFolder(face, data), face.env);
+  const line = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
   if (role !== undefined) line.narrow("socket", role);
-  const repl = new Repl(face, line, model);
+  const repl = new Repl(frontEnd, line, model);
   try {
     if (repl.interactive) {
-      say(face, `attached to process ${line.pid}: help lists commands, .exit or Ctrl-D leaves`);
+      say(frontEnd, `attached to process ${line.pid}: help lists commands, .exit or Ctrl-D leaves`);
     }
     const outcome = await repl.run();
-    if (repl.interactive && !outcome.lost) say(face, "left; the mesh keeps running");
+    if (repl.interactive && !outcome.lost) say(frontEnd, "left; the mesh keeps running");
     return outcome;
   } finally {
     line.close();

@@ -12,11 +12,11 @@ import { readWords } from "./command/arguments.ts";
 import { meshCommandNamed, runOnMesh } from "./command/line.ts";
 import { COMMANDS } from "./commands.ts";
 import { UsageError } from "./terminal/exit.ts";
-import { paintFor } from "./terminal/style.ts";
+import { styleFor } from "./terminal/style.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-conflicts-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
-const plain = paintFor({ isTTY: false } as never, {});
+const plain = styleFor({ isTTY: false } as never, {});
 const LONG = "x".repeat(300);
 const A = "sector-1/cluster-1/agent-1";
 

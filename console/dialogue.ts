@@ -12,7 +12,7 @@ import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
 import { type IncidentReport, isIncidentReport } from "./catalog/incident-command.ts";
 import { notUnderstood } from "./catalog/say-command.ts";
 import { isWhyReport, type WhyReport } from "./catalog/why-command.ts";
-import { whomOf } from "./command/blast-radius.ts";
+import { targetOf } from "./command/blast-radius.ts";
 import type { Command } from "./command/command.ts";
 import type { Call } from "./command/method-call.ts";
 import { isForRepl, type TypedLine } from "./command/typed-line.ts";
@@ -29,13 +29,13 @@ import {
   understandEach,
 } from "./grammar/understand.ts";
 import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
-import { sentenceOf } from "./terminal/exit.ts";
-import type { Paint } from "./terminal/style.ts";
+import { errorMessageOf } from "./terminal/exit.ts";
+import type { Style } from "./terminal/style.ts";
 
 /** What a conversation needs from its front end. */
 export interface DialoguePorts {
   readonly commands: readonly Command[];
-  readonly paint: Paint;
+  readonly style: Style;
   readonly print: (text: string) => void;
   /**
    * Runs a command, prints its data, and returns the data and exit code. Commands confirmed together share an `order`.
@@ -58,7 +58,7 @@ const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+
 /** Quotes, flags and addresses mark a line as a typed command. */
 const AS_TYPED = /["'`]|\s--|\b(?:sector|worker)-\d/;
 /** Maximum number of agents named in an offer. */
-const MOST_NAMED = 10;
+const MAX_NAMED = 10;
 
 /** One conversation. Remembers the last sector or cluster mentioned, its slow agents, and the pending offer. */
 export class Dialogue {
@@ -225,27 +225,27 @@ export class Dialogue {
   async #hear(sentence: string): Promise<number> {
     const meanings = this.#heard(sentence);
     if (meanings.length > 0) return this.#follow(meanings);
-    const { commands, paint, print } = this.#ports;
+    const { commands, style, print } = this.#ports;
     const proposal = await this.#proposed(sentence);
     if (proposal !== undefined) return this.#follow([proposal]);
-    print(notUnderstood(understand(sentence, commands), paint));
+    print(notUnderstood(understand(sentence, commands), style));
     return 1;
   }
 
   /** The language model's proposal. It is shown as a command before anything runs. */
   async #proposed(sentence: string): Promise<Understanding | undefined> {
-    const { commands, paint, print, propose } = this.#ports;
+    const { commands, style, print, propose } = this.#ports;
     try {
       const proposal = await propose?.(sentence, commands);
       if (proposal === undefined) return undefined;
       if (proposal.changes)
         return this.#mayForbid ? undefined : keepingState(proposal, sentence, commands);
       const { command, args } = this.#callOf(proposal);
-      print(`the model proposes: ${paint.bold(writtenCommand(command, args))}`);
+      print(`the model proposes: ${style.bold(writtenCommand(command, args))}`);
       return proposal;
     } catch (error) {
       if (!(error instanceof LanguageModelError)) throw error;
-      print(sentenceOf(error));
+      print(errorMessageOf(error));
       return undefined;
     }
   }
@@ -274,12 +274,12 @@ export class Dialogue {
     const takesPlace = Object.values(command.parameters).some(
       ({ complete }) => complete === "address" || complete === "worker",
     );
-    return meaning.changes && takesPlace && whomOf(args) === "all";
+    return meaning.changes && takesPlace && targetOf(args) === "all";
   }
 
   /** Runs the read-only commands, and offers the changes together with those in `before`. */
   async #follow(meanings: readonly Understanding[], before: readonly Call[] = []): Promise<number> {
-    const { paint, print } = this.#ports;
+    const { style, print } = this.#ports;
     const changes = [...before];
     for (const meaning of meanings) {
       const call = this.#callOf(meaning);
@@ -287,11 +287,11 @@ export class Dialogue {
         changes.push(call);
         continue;
       }
-      print(paint.dim(`running: ${writtenCommand(call.command, call.args)}`));
+      print(style.dim(`running: ${writtenCommand(call.command, call.args)}`));
       const { data, exitCode } = await this.#ports.perform(call);
       this.#remember(call, data);
       if (this.#mayForbid) this.withdraw();
-      else if (isWhyReport(data)) await this.#offerCures(data);
+      else if (isWhyReport(data)) await this.#offerFixes(data);
       else if (this.#offered.length > 0) await this.#forgetAvoided();
       // An ongoing incident does not fail the request: it leads to an offer.
       if (exitCode !== 0 && !(isIncidentReport(data) && this.waitsForYes)) return exitCode;
@@ -303,15 +303,15 @@ export class Dialogue {
 
   /** Shows the commands and what they would affect, and keeps them until the user answers. */
   async #offer(question: string, calls: readonly Call[], reason = ""): Promise<void> {
-    const { print, paint, ask } = this.#ports;
+    const { print, style, ask } = this.#ports;
     this.#offered = [];
     for (const call of calls) {
       const radius = await ask({ ...call, args: { ...call.args, dryRun: true } });
       this.#undoTarget = undoTargetOf(radius) ?? this.#undoTarget;
       if (call === calls[0]) print(reason);
-      print(`  ${paint.bold(writtenCommand(call.command, call.args))}`);
+      print(`  ${style.bold(writtenCommand(call.command, call.args))}`);
       // Let the command render its dry run, because some commands have their own plan format.
-      const shown = call.command.render(radius, paint).replaceAll("\n", "\n    ");
+      const shown = call.command.render(radius, style).replaceAll("\n", "\n    ");
       print(`    ${shown}`);
     }
     print(`${question} (yes or no)`);
@@ -328,11 +328,11 @@ export class Dialogue {
     }
     if (call.command.name !== "status" || !isPlaceReport(data)) {
       this.#rememberNamed(call.args);
-      if (call.command.name === "agents") this.#agents = listedIn(data).slice(0, MOST_NAMED);
+      if (call.command.name === "agents") this.#agents = listedIn(data).slice(0, MAX_NAMED);
       return;
     }
     this.#place = data.target;
-    const suspects = suspectsOf(data, MOST_NAMED);
+    const suspects = suspectsOf(data, MAX_NAMED);
     this.#agents = suspects.map(({ address }) => address);
     const route = this.#ports.commands.find(({ name }) => name === "route");
     if (route === undefined) return;
@@ -345,12 +345,12 @@ export class Dialogue {
 
   /** Makes the command's target the only referent of "it". */
   #rememberNamed(args: Call["args"]): void {
-    const whom = Array.isArray(args.agents) ? args.agents.map(String) : [whomOf(args)];
-    const isAgents = whom.every((name) => name.includes("/agent-"));
-    if (isAgents) this.#agents = whom;
-    if (isAgents && whom.length === 1) this.#place = undefined;
-    if (isAgents || !whom[0]?.startsWith("sector-") || whom[0] === this.#place) return;
-    [this.#place] = whom;
+    const affected = Array.isArray(args.agents) ? args.agents.map(String) : [targetOf(args)];
+    const isAgents = affected.every((name) => name.includes("/agent-"));
+    if (isAgents) this.#agents = affected;
+    if (isAgents && affected.length === 1) this.#place = undefined;
+    if (isAgents || !affected[0]?.startsWith("sector-") || affected[0] === this.#place) return;
+    [this.#place] = affected;
     this.#agents = [];
   }
 
@@ -427,7 +427,7 @@ export class Dialogue {
    * Offers the fix for misassigned tasks: stop routing the capability to the agent class, reassign its current tasks,
    * and allow again the agents that were avoided for being stuck.
    */
-  async #offerCures({ rootCauses }: WhyReport): Promise<void> {
+  async #offerFixes({ rootCauses }: WhyReport): Promise<void> {
     const { commands } = this.#ports;
     const [route, reassign] = ["route", "reassign"].map((wanted) =>
       commands.find(({ name }) => name === wanted),

@@ -58,7 +58,7 @@ describe("what is wrong is named with its cure", () => {
     ["port", { port: { number: 7_300, trouble: "EADDRINUSE" } }, "warn", /another port/],
     ["socket", { socket: { trouble: "too long" } }, "fail", /shorter/],
   ];
-  for (const [name, wrong, grade, cure] of cases) {
+  for (const [name, wrong, grade, fix] of cases) {
     test(`${name}: ${Object.keys(wrong)} ${grade}`, () => {
       const { verdict, checks } = diagnose({ ...WELL, ...wrong });
       assert.equal(verdict, grade);
@@ -67,7 +67,7 @@ describe("what is wrong is named with its cure", () => {
         ill.map((check) => [check.name, check.grade]),
         [[name, grade]],
       );
-      assert.match(String(ill[0].cure), cure);
+      assert.match(String(ill[0].cure), fix);
     });
   }
 });

@@ -2,7 +2,7 @@
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { Host } from "../test/support/host.ts";
 import { renderInspection } from "./reports/inspection.ts";
-import { paint } from "./terminal/style.ts";
+import { createStyle } from "./terminal/style.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 
@@ -145,7 +145,7 @@ test("inspect tells who leads a cluster and coordinates its sector, and what bec
         backup: "worker-2",
       },
     },
-    paint(false),
+    createStyle(false),
   );
   assert.match(page, /lead +held by sector-1\/cluster-1\/agent-1, term 2; failed/);
   assert.include(page, "in the care of sector-1/cluster-2");

@@ -33,32 +33,35 @@ export async function openHttpFrontEnd(
   plan: HttpPlan,
   commands: readonly Command[],
   mesh: Promise<Mesh>,
-  gate: Authorizer = new Authorizer(),
+  authorizer: Authorizer = new Authorizer(),
 ): Promise<HttpFrontEnd> {
   const { address, tokenFile, isNamed, name, tls } = plan;
   const token = tokenFile === undefined ? randomToken() : tokenFromFile(tokenFile);
   const open = (at: ListenAddress): Promise<HttpServer> =>
-    HttpServer.open({ address: at, token, commands, mesh, gate, name, tls });
+    HttpServer.open({ address: at, token, commands, mesh, authorizer, name, tls });
   try {
     const server = await open(address);
-    return { server, sentence: sentenceOf(server, gate) };
+    return { server, sentence: announcementOf(server, authorizer) };
   } catch (error) {
     if (isNamed || codeOf(error) !== "CONSOLE_PORT_TAKEN") throw error;
     const server = await open({ ...address, port: 0 });
-    return { server, sentence: `port ${address.port} is taken; ${sentenceOf(server, gate)}` };
+    return {
+      server,
+      sentence: `port ${address.port} is taken; ${announcementOf(server, authorizer)}`,
+    };
   }
 }
 
 /**
  * The dashboard URL message. If login is required and no operator is enrolled, it holds an invitation for the first.
  */
-function sentenceOf(server: HttpServer, gate: Authorizer): string {
-  const isInvited = gate.options.requireLogin === true && !gate.logins.isEnrolled;
+function announcementOf(server: HttpServer, authorizer: Authorizer): string {
+  const isInvited = authorizer.options.requireLogin === true && !authorizer.logins.isEnrolled;
   if (!isInvited || server.loginOrigin === "") {
-    const isOpen = gate.tokenRole !== "none";
+    const isOpen = authorizer.tokenRole !== "none";
     return `dashboard ${isOpen ? server.url : `${server.loginOrigin || server.origin}/`}`;
   }
-  const word = gate.logins.invite(FIRST_OPERATOR, "admin");
+  const word = authorizer.logins.invite(FIRST_OPERATOR, "admin");
   const minutes = INVITED_MS / 60_000;
   return (
     `dashboard ${server.loginOrigin}/#invitation=${word} enrols the first operator, once, within ${minutes} minutes ` +

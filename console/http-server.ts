@@ -38,9 +38,9 @@ import { RequestAuth } from "./http/request-auth.ts";
 import { RENEWAL_LOOK_MS, TLS_VERSIONS, type TlsFiles } from "./http/tls-files.ts";
 import { McpHttp } from "./mcp/mcp-http.ts";
 import { Authorizer } from "./operator/authorizer.ts";
-import { gateMetrics, metricsOf } from "./reports/metrics.ts";
+import { authorizerMetrics, metricsOf } from "./reports/metrics.ts";
 import { statusDocument } from "./reports/status.ts";
-import { ConsoleError, sentenceOf } from "./terminal/exit.ts";
+import { ConsoleError, errorMessageOf } from "./terminal/exit.ts";
 
 /** Maximum concurrent connections; further ones are closed. */
 const MAX_CONNECTIONS = 128;
@@ -60,7 +60,7 @@ export interface HttpServerOptions {
   /** Resolves when the mesh has started. Until then `/readyz` reports not ready. */
   readonly mesh: Promise<Mesh>;
   /** Authorizes and audits every command. Default: a gate that keeps its state in memory. */
-  readonly gate?: Authorizer | undefined;
+  readonly authorizer?: Authorizer | undefined;
   /** Host name that browsers use. Authenticators are enrolled for this name. */
   readonly name?: string | undefined;
   /** If set, the server accepts only TLS 1.3. */
@@ -72,12 +72,12 @@ export interface HttpServerOptions {
 export class HttpServer {
   readonly #server: Server;
   readonly #options: HttpServerOptions;
-  readonly #admission: RequestAuth;
+  readonly #auth: RequestAuth;
   readonly #assets = new Assets();
   readonly #commands: HttpCommands;
   readonly #mcp: McpHttp;
   readonly #a2a: A2aHttp;
-  readonly #gate: Authorizer;
+  readonly #authorizer: Authorizer;
   readonly #logins: LoginRoutes;
   readonly #nowMs: () => number;
   #mesh: Mesh | undefined;
@@ -90,10 +90,10 @@ export class HttpServer {
     this.#options = options;
     this.#nowMs = options.nowMs ?? (() => systemClock.nowMs());
     const { commands, name, tls, token, address } = options;
-    this.#gate = options.gate ?? new Authorizer();
-    const gate = this.#gate;
-    this.#admission = new RequestAuth({
-      gate,
+    this.#authorizer = options.authorizer ?? new Authorizer();
+    const authorizer = this.#authorizer;
+    this.#auth = new RequestAuth({
+      authorizer,
       token,
       name,
       isTls: tls !== undefined,
@@ -101,13 +101,16 @@ export class HttpServer {
       port: () => this.address.port,
       nowMs: this.#nowMs,
     });
-    const { sessions } = gate.logins;
-    this.#sweeping = setInterval(() => sessions.sweep(gate.nowMs()), SWEEP_MS).unref();
+    const { sessions } = authorizer.logins;
+    this.#sweeping = setInterval(() => sessions.sweep(authorizer.nowMs()), SWEEP_MS).unref();
     this.#commands = new HttpCommands(commands);
-    this.#logins = new LoginRoutes(commands, (request) => this.#admission.place(request));
-    const watch = (from: string): CommandWatch => ({ gate, caller: gate.tokenCaller("mcp", from) });
+    this.#logins = new LoginRoutes(commands, (request) => this.#auth.place(request));
+    const watch = (from: string): CommandWatch => ({
+      authorizer,
+      caller: authorizer.tokenCaller("mcp", from),
+    });
     this.#mcp = new McpHttp({ commands, runner: this.#commands, nowMs: this.#nowMs, watch });
-    this.#a2a = new A2aHttp({ commands, gate, nowMs: this.#nowMs });
+    this.#a2a = new A2aHttp({ commands, authorizer, nowMs: this.#nowMs });
     const limits = {
       headersTimeout: HEADERS_MS,
       requestTimeout: REQUEST_MS,
@@ -131,7 +134,7 @@ export class HttpServer {
     options.mesh.then(
       (mesh) => {
         this.#mesh = mesh;
-        gate.watchedBy(mesh);
+        authorizer.watchedBy(mesh);
         this.#feed = new Feed(mesh, this.#nowMs);
       },
       // The caller that starts the mesh reports the failure.
@@ -152,13 +155,13 @@ export class HttpServer {
             taken ? "CONSOLE_PORT_TAKEN" : "CONSOLE_LISTEN",
             taken
               ? `http: ${where} is taken: name another with --http, or turn it off with --no-http`
-              : `http: cannot listen on ${where}: ${sentenceOf(error)}`,
+              : `http: cannot listen on ${where}: ${errorMessageOf(error)}`,
           ),
         );
       });
       made.#server.listen(port, host, () => resolve());
     });
-    made.#gate.loginOrigin = made.loginOrigin;
+    made.#authorizer.loginOrigin = made.loginOrigin;
     return made;
   }
 
@@ -178,7 +181,7 @@ export class HttpServer {
 
   /** Origin for logins. It uses a host name because WebAuthn rejects IP addresses; "" if there is no name. */
   get loginOrigin(): string {
-    return this.#admission.place().party.origins[0] ?? "";
+    return this.#auth.place().party.origins[0] ?? "";
   }
 
   /** The dashboard URL, including the token. */
@@ -195,7 +198,7 @@ export class HttpServer {
   async close(): Promise<void> {
     clearInterval(this.#renewals);
     clearInterval(this.#sweeping);
-    this.#gate.loginOrigin = undefined;
+    this.#authorizer.loginOrigin = undefined;
     this.#commands.close();
     this.#mcp.close();
     this.#a2a.close();
@@ -210,22 +213,22 @@ export class HttpServer {
 
   async #onRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
-      const { path, query } = this.#admission.admit(request);
+      const { path, query } = this.#auth.admit(request);
       const name = /^\/v1\/commands\/([^/]+)$/.exec(path)?.[1];
       const place = a2aPlaceOf(path);
       if (isLoginPath(path)) await this.#logins.answer(path, request, response);
       else if (path === "/mcp") {
-        this.#admission.program(request, query, "mcp");
+        this.#auth.program(request, query, "mcp");
         allow(request, ["GET", "POST", "DELETE"]);
         await this.#mcp.answer(request, response, this.#running());
       } else if (place !== undefined) await this.#answerA2a(place, query, request, response);
       else if (name === undefined) this.#answer(path, query, request, response);
       else {
-        const { caller } = this.#admission.principal(request, query);
+        const { caller } = this.#auth.principal(request, query);
         const command = this.#commandNamed(name);
         allow(request, ["GET", "HEAD", "POST"]);
         const isWatch = request.headers[BACKGROUND_HEADER] !== undefined;
-        const watch = { gate: this.#gate, caller, isWatch };
+        const watch = { authorizer: this.#authorizer, caller, isWatch };
         await this.#commands.answer(command, request, response, query, this.#running(), watch);
       }
     } catch (error) {
@@ -256,11 +259,11 @@ export class HttpServer {
         sendJson(response, 200, openapiOf(this.#commands.routed));
         return;
       case "/metrics":
-        this.#admission.principal(request, query);
+        this.#auth.principal(request, query);
         this.#metrics(response);
         return;
       case "/v1/commands":
-        this.#admission.principal(request, query);
+        this.#auth.principal(request, query);
         sendJson(response, 200, this.#table());
         return;
       case "/v1/feed":
@@ -288,7 +291,7 @@ export class HttpServer {
     const { where, isCard } = place;
     allow(request, isCard ? ["GET", "HEAD"] : ["POST"]);
     const isOpen = isCard && where === "" && tokenOf(request.headers, query) === undefined;
-    const caller = isOpen ? undefined : this.#admission.program(request, query, "a2a");
+    const caller = isOpen ? undefined : this.#auth.program(request, query, "a2a");
     const { headers } = request;
     // A reverse proxy may terminate TLS.
     const isTls = this.#options.tls !== undefined || headers["x-forwarded-proto"] === "https";
@@ -309,7 +312,7 @@ export class HttpServer {
     try {
       return meshCommandNamed(this.#options.commands, name.slice(0, 100));
     } catch (error) {
-      throw new HttpError(404, "CONSOLE_UNKNOWN_COMMAND", sentenceOf(error), "command");
+      throw new HttpError(404, "CONSOLE_UNKNOWN_COMMAND", errorMessageOf(error), "command");
     }
   }
 
@@ -328,7 +331,7 @@ export class HttpServer {
   }
 
   #metrics(response: ServerResponse): void {
-    const text = metricsOf(this.#running()) + gateMetrics(this.#gate);
+    const text = metricsOf(this.#running()) + authorizerMetrics(this.#authorizer);
     response.writeHead(200, {
       ...SAFE_HEADERS,
       "content-type": "text/plain; version=0.0.4; charset=utf-8",
@@ -353,11 +356,11 @@ export class HttpServer {
     // A client that disconnects during the handshake must not crash the process.
     socket.on("error", () => socket.destroy());
     try {
-      const { path, query } = this.#admission.admit(request);
+      const { path, query } = this.#auth.admit(request);
       if (path !== "/v1/feed") {
         throw new HttpError(404, "CONSOLE_NOT_FOUND", `no WebSocket at ${path.slice(0, 100)}`);
       }
-      const { session } = this.#admission.principal(request, query, "dashboard");
+      const { session } = this.#auth.principal(request, query, "dashboard");
       this.#running();
       const feed = this.#feed as Feed;
       if (feed.viewers >= MAX_VIEWERS) {

@@ -10,7 +10,7 @@ import type { MeshConnection } from "./command/line.ts";
 import { perform, report } from "./command/perform.ts";
 import { COMMANDS } from "./commands.ts";
 import { ControlClient } from "./control/control-client.ts";
-import { EXIT, problemOf, sentenceOf } from "./terminal/exit.ts";
+import { EXIT, errorMessageOf, problemOf } from "./terminal/exit.ts";
 
 /** Conventional flags that map to commands. */
 const ALIASES: Readonly<Record<string, string>> = {
@@ -28,32 +28,32 @@ export async function main(
   argv: readonly string[],
   surroundings: Partial<FrontEnd> = {},
 ): Promise<number> {
-  const face: FrontEnd = { ...processFrontEnd(), ...surroundings };
-  const guards = surroundings.stdout === undefined ? guardProcess(face, argv[0]) : undefined;
+  const frontEnd: FrontEnd = { ...processFrontEnd(), ...surroundings };
+  const guards = surroundings.stdout === undefined ? guardProcess(frontEnd, argv[0]) : undefined;
   try {
-    return await runLine(argv, face);
+    return await runLine(argv, frontEnd);
   } catch (error) {
     // Check `argv` directly, because the arguments may have failed to parse.
-    if (argv.includes("--json")) printJson(face, { error: problemOf(error) });
-    return report(face, error);
+    if (argv.includes("--json")) printJson(frontEnd, { error: problemOf(error) });
+    return report(frontEnd, error);
   } finally {
     guards?.();
   }
 }
 
-async function runLine(argv: readonly string[], face: FrontEnd): Promise<number> {
+async function runLine(argv: readonly string[], frontEnd: FrontEnd): Promise<number> {
   const [first = "help", ...words] = argv;
-  const command = commandNamed(face.commands, ALIASES[first] ?? first);
+  const command = commandNamed(frontEnd.commands, ALIASES[first] ?? first);
   const invocation = readWords(command, words);
-  const told: FrontEnd = { ...face, json: invocation.json, data: invocation.data };
+  const configured: FrontEnd = { ...frontEnd, json: invocation.json, data: invocation.data };
   let line: MeshConnection | undefined;
   const reach = async (): Promise<MeshConnection> => {
-    line = await ControlClient.connect(dataFolder(told, told.data), told.env);
+    line = await ControlClient.connect(dataFolder(configured, configured.data), configured.env);
     return line;
   };
   try {
     const form = invocation.json ? "json" : "page";
-    return await perform(told, { command, invocation, words, form, reach });
+    return await perform(configured, { command, invocation, words, form, reach });
   } finally {
     line?.close();
   }
@@ -97,10 +97,11 @@ function stdinEnds(): boolean {
  * Reports uncaught errors without a stack trace, and exits normally when the reader closes the pipe. Output to a full
  * disk is dropped, except the result of a command other than `start`, which then fails.
  */
-function guardProcess(face: FrontEnd, command: string | undefined): () => void {
+function guardProcess(frontEnd: FrontEnd, command: string | undefined): () => void {
   const onError = (error: unknown): void => {
-    report(face, new Error(`unexpected: ${sentenceOf(error)}`, { cause: error }));
-    if (face.env.MESH_DEBUG === "1") process.stderr.write(`${(error as Error)?.stack ?? error}\n`);
+    report(frontEnd, new Error(`unexpected: ${errorMessageOf(error)}`, { cause: error }));
+    if (frontEnd.env.MESH_DEBUG === "1")
+      process.stderr.write(`${(error as Error)?.stack ?? error}\n`);
     process.exit(EXIT.failure);
   };
   const onClosed = (error: NodeJS.ErrnoException): void => {

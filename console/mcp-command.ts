@@ -1,7 +1,7 @@
 /** The `mcp` command: serves a running mesh to Model Context Protocol clients. */
 import { systemClock } from "../platform/clock.ts";
 import { ROLE_PARAMETER } from "./attach.ts";
-import { type FaceCommand, faceCommand } from "./command/command.ts";
+import { type FrontEndCommand, frontEndCommand } from "./command/command.ts";
 import { dataFolder } from "./command/config.ts";
 import { type FrontEnd, say } from "./command/front-end.ts";
 import type { MeshConnection } from "./command/line.ts";
@@ -13,7 +13,7 @@ import type { Role } from "./operator/role.ts";
 import { ConsoleError } from "./terminal/exit.ts";
 
 /** `mcp [--data DIR]`. */
-export const mcpCommand: FaceCommand = faceCommand({
+export const mcpCommand: FrontEndCommand = frontEndCommand({
   name: "mcp",
   help: "Serve a running mesh to an MCP client over stdin and stdout: commands as tools, agents as resources.",
   details:
@@ -30,33 +30,33 @@ export const mcpCommand: FaceCommand = faceCommand({
     role: ROLE_PARAMETER,
   },
   examples: ["mcp", "mcp --data /srv/mesh", "mcp --role operate"],
-  run: (face, { data, role }) => serve(face, data, role),
+  run: (frontEnd, { data, role }) => serve(frontEnd, data, role),
   render: () => "",
   toJson: () => undefined,
 });
 
 async function serve(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   data: string | undefined,
   role: Role | undefined,
 ): Promise<void> {
   const sdk = await loadMcpSdk();
-  const line = await ControlClient.connect(dataFolder(face, data), face.env);
+  const line = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
   try {
     line.narrow("mcp", role);
-    await serveLine(face, line, sdk);
+    await serveLine(frontEnd, line, sdk);
   } finally {
     line.close();
   }
 }
 
-async function serveLine(face: FrontEnd, line: MeshConnection, sdk: McpSdk): Promise<void> {
-  const { commands, stdin, stdout } = face;
+async function serveLine(frontEnd: FrontEnd, line: MeshConnection, sdk: McpSdk): Promise<void> {
+  const { commands, stdin, stdout } = frontEnd;
   const session = new McpSession({ line, commands, nowMs: () => systemClock.nowMs() });
   const server = await sdk.serveStreams(session, stdin, stdout, (trouble) => {
-    say(face, `mcp: ${trouble.split("\n")[0]}`);
+    say(frontEnd, `mcp: ${trouble.split("\n")[0]}`);
   });
-  say(face, `mcp: serving the mesh of process ${line.pid}`);
+  say(frontEnd, `mcp: serving the mesh of process ${line.pid}`);
   // The client, the mesh or the protocol layer can end the session; the other two must not be left waiting.
   let isEnded = false;
   const end = (): void => {

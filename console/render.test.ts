@@ -4,19 +4,19 @@ import { box } from "./terminal/box.ts";
 import { outline } from "./terminal/outline.ts";
 import { toPlain } from "./terminal/plain.ts";
 import type { Output } from "./terminal/streams.ts";
-import { paint } from "./terminal/style.ts";
+import { createStyle } from "./terminal/style.ts";
 import { facts, table } from "./terminal/table.ts";
 import {
   cutTo,
   escapeControls,
-  tameLines,
-  tamePage,
+  escapeLines,
+  escapePage,
   visibleLength,
 } from "./terminal/text-width.ts";
 import { Ticker } from "./terminal/ticker.ts";
 
-const PLAIN = paint(false);
-const COLOUR = paint(true);
+const PLAIN = createStyle(false);
+const COLOUR = createStyle(true);
 
 test("a box is as wide as its widest line, colours not counted", () => {
   const lines = box("T", [COLOUR.red("x".repeat(60)), "y"], COLOUR).split("\n");
@@ -44,7 +44,7 @@ describe("tables", () => {
 
   test("are cut to the paper, and only there", () => {
     const rows = [["a".repeat(30), "1"]];
-    for (const line of table(columns, rows, "", paint(false, 20)).split("\n")) {
+    for (const line of table(columns, rows, "", createStyle(false, 20)).split("\n")) {
       assert.isAtMost(visibleLength(line), 20);
     }
     assert.include(table(columns, rows, "", PLAIN), "a".repeat(30));
@@ -67,14 +67,14 @@ describe("text of others", () => {
     assert.equal(escapeControls("a\x1b[2Jb\x07\x9bc\r\n\td"), "a\\x1b[2Jb\\x07\\x9bc\\x0d\\n\td");
   });
   test("writes no line of ours: all but its first are set in", () => {
-    assert.equal(tameLines("a\nerror: b\n\n  c"), "a\n  error: b\n  \n  c");
+    assert.equal(escapeLines("a\nerror: b\n\n  c"), "a\n  error: b\n  \n  c");
     const value = "done (3ms)\nmesh> status\nAgents: 0";
     const page = renderAnswer({ state: 1, value }, 12, PLAIN);
     assert.equal(page, "READY done (3ms)\n  mesh> status\n  Agents: 0 (12ms)");
   });
   test("brings a page that it got into as it was nothing but colours", () => {
     const page = `${COLOUR.red("a")}\n\x1b[2J\x9b1mb`;
-    assert.equal(tamePage(page), `${COLOUR.red("a")}\n\\x1b[2J\\x9b1mb`);
+    assert.equal(escapePage(page), `${COLOUR.red("a")}\n\\x1b[2J\\x9b1mb`);
   });
   test("is not read backwards", () => {
     assert.equal(escapeControls("a\u202eb\u2066c\u2028d"), "a\\u202eb\\u2066c\\u2028d");

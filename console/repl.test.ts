@@ -17,8 +17,8 @@ beforeEach(() => {
 });
 
 function session(person: Person, json = false): Repl {
-  const face = { ...person.face, json };
-  return new Repl(face, localLine(fake.mesh, face.commands));
+  const frontEnd = { ...person.face, json };
+  return new Repl(frontEnd, localLine(fake.mesh, frontEnd.commands));
 }
 
 describe("a piped session", () => {

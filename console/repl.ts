@@ -7,7 +7,7 @@ import { createInterface, type Interface } from "node:readline";
 import { type Command, changesWith } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";
-import { type FrontEnd, paintOf, print, printJson, say } from "./command/front-end.ts";
+import { type FrontEnd, print, printJson, say, styleOf } from "./command/front-end.ts";
 import type { MeshConnection } from "./command/line.ts";
 import { type Call, isUnfinishedCall, readCall } from "./command/method-call.ts";
 import { type Form, perform, report } from "./command/perform.ts";
@@ -15,10 +15,10 @@ import { isForRepl, readTyped, type TypedLine } from "./command/typed-line.ts";
 import { Dialogue } from "./dialogue.ts";
 import { type LanguageModel, proposedBy } from "./grammar/language-model.ts";
 import { replyIn } from "./grammar/reply.ts";
-import { codeOf, problemOf, sentenceOf, UsageError } from "./terminal/exit.ts";
+import { codeOf, errorMessageOf, problemOf, UsageError } from "./terminal/exit.ts";
 import { HISTORY_LINES, History, historyPath } from "./terminal/history.ts";
-import { paintFor } from "./terminal/style.ts";
-import { tamePage } from "./terminal/text-width.ts";
+import { styleFor } from "./terminal/style.ts";
+import { escapePage } from "./terminal/text-width.ts";
 
 /** Summary of a REPL session. */
 export interface ReplOutcome {
@@ -39,12 +39,12 @@ const LEAVE: readonly string[] = [".exit", "exit", "quit", ".quit"];
 export class Repl {
   /** Whether stdin is a terminal. */
   readonly interactive: boolean;
-  readonly #face: FrontEnd;
+  readonly #frontEnd: FrontEnd;
   readonly #line: MeshConnection;
   readonly #history: History;
   readonly #dialogue: Dialogue;
   /** Abort signal of the line being handled. */
-  #talkSignal: AbortSignal = new AbortController().signal;
+  #dialogueSignal: AbortSignal = new AbortController().signal;
   readonly #waiting: string[] = [];
   #reader: Interface | undefined;
   /** Set while the queue is empty and a line is awaited. */
@@ -58,23 +58,24 @@ export class Repl {
   #unconfirmed: string | undefined;
 
   /** `model` handles sentences that the grammar does not understand. */
-  constructor(face: FrontEnd, line: MeshConnection, model?: LanguageModel) {
-    this.interactive = face.stdin.isTTY === true;
+  constructor(frontEnd: FrontEnd, line: MeshConnection, model?: LanguageModel) {
+    this.interactive = frontEnd.stdin.isTTY === true;
     // Inside the REPL, --json and --data apply per command.
-    this.#face = face;
+    this.#frontEnd = frontEnd;
     this.#line = line;
-    this.#history = new History(historyPath(face.env));
+    this.#history = new History(historyPath(frontEnd.env));
     this.#dialogue = new Dialogue({
-      commands: face.commands,
-      paint: paintOf(face),
-      print: (text) => print(face, text),
+      commands: frontEnd.commands,
+      style: styleOf(frontEnd),
+      print: (text) => print(frontEnd, text),
       perform: (call, order) => this.#performCall(call, order),
       ask: ({ command, args }) =>
         command.needs === "mesh"
-          ? line.call(command.name, { ...args }, this.#talkSignal)
-          : command.run(face, { ...args }, []),
+          ? line.call(command.name, { ...args }, this.#dialogueSignal)
+          : command.run(frontEnd, { ...args }, []),
       ...(model && {
-        propose: (sentence, commands) => proposedBy(model, sentence, commands, this.#talkSignal),
+        propose: (sentence, commands) =>
+          proposedBy(model, sentence, commands, this.#dialogueSignal),
       }),
     });
   }
@@ -97,7 +98,7 @@ export class Repl {
       this.close();
     }
     const lost = gone.aborted && !this.#hasStoppedMesh;
-    if (lost) say(this.#face, sentenceOf(gone.reason));
+    if (lost) say(this.#frontEnd, errorMessageOf(gone.reason));
     const { interactive } = this;
     return { interactive, commands: this.#commands, failed: this.#failed, lost };
   }
@@ -113,7 +114,7 @@ export class Repl {
   /** Prints a message above the line being typed. */
   notice(sentence: string): void {
     const typing = this.#reader !== undefined && this.#running === undefined && this.interactive;
-    this.#face.stderr.write(`${typing ? "\r\x1b[K" : ""}${tamePage(sentence)}\n`);
+    this.#frontEnd.stderr.write(`${typing ? "\r\x1b[K" : ""}${escapePage(sentence)}\n`);
     if (typing) this.#reader?.prompt(true);
   }
 
@@ -149,14 +150,14 @@ export class Repl {
     this.#unconfirmed = undefined;
     if (line === undefined || this.interactive || replyIn(nextLine) !== undefined) return;
     this.#failed++;
-    say(this.#face, `not run, because no yes followed: ${line}`);
+    say(this.#frontEnd, `not run, because no yes followed: ${line}`);
   }
 
   #openReader(): Interface {
-    const { stdin, stdout, stderr, env, commands } = this.#face;
+    const { stdin, stdout, stderr, env, commands } = this.#frontEnd;
     // The prompt is not data: keep it on the screen when stdout is redirected.
     const output = stdout.isTTY ? stdout : stderr;
-    const prompt = paintFor(output, env).cyan("mesh> ");
+    const prompt = styleFor(output, env).cyan("mesh> ");
     const { size } = this.#line;
     const reader = createInterface({
       input: stdin,
@@ -182,7 +183,7 @@ export class Repl {
       if (this.#reader !== reader) return;
       this.#reader = undefined;
       this.#ended = true;
-      if (this.interactive) this.#face.stderr.write("\n");
+      if (this.interactive) this.#frontEnd.stderr.write("\n");
       this.#wake?.();
     });
     this.#reader = reader;
@@ -213,7 +214,7 @@ export class Repl {
     if (line === "" || line.startsWith("#")) return;
     if (this.interactive) this.#history.add(line);
     if (line === "clear") {
-      if (this.#face.stdout.isTTY) this.#face.stdout.write("\x1b[2J\x1b[H");
+      if (this.#frontEnd.stdout.isTTY) this.#frontEnd.stdout.write("\x1b[2J\x1b[H");
       return;
     }
     this.#settleUnconfirmed(line);
@@ -234,12 +235,12 @@ export class Repl {
   }
 
   async #perform(line: string, signal: AbortSignal): Promise<number> {
-    this.#talkSignal = signal;
+    this.#dialogueSignal = signal;
     // In answer to a question, "stop" is a no and not the command.
     if (this.#dialogue.waitsForYes && replyIn(line)?.rest === "") return this.#dialogue.take(line);
-    const call = this.#face.json
+    const call = this.#frontEnd.json
       ? undefined
-      : readCall(this.#face.commands.filter(isForRepl), line);
+      : readCall(this.#frontEnd.commands.filter(isForRepl), line);
     if (call !== undefined) {
       this.#dialogue.withdraw();
       if (changesWith(call.command, call.args)) return this.#confirm(call, line, "");
@@ -252,30 +253,30 @@ export class Repl {
     // A full-screen command needs exclusive use of the terminal.
     const alone = command.needs === "mesh" && command.show !== undefined && !invocation.help;
     if (alone) this.#closeReader();
-    const form: Form = this.#face.json ? "named-json" : invocation.json ? "json" : "page";
+    const form: Form = this.#frontEnd.json ? "named-json" : invocation.json ? "json" : "page";
     const reach = (): MeshConnection => this.#line;
-    const told: FrontEnd = { ...this.#face, json: form !== "page" };
+    const configured: FrontEnd = { ...this.#frontEnd, json: form !== "page" };
     const onData = (data: unknown): void => {
       this.#noteStop({ command, args: invocation.args });
       this.#dialogue.noted({ command, args: invocation.args }, data);
     };
     // A program that reads JSON types commands, and cannot answer questions.
-    const reason = this.#face.json ? undefined : reasonToConfirm(typed, line);
+    const reason = this.#frontEnd.json ? undefined : reasonToConfirm(typed, line);
     try {
       if (reason !== undefined)
         return await this.#confirm({ command, args: invocation.args }, line, reason);
-      return await perform(told, { command, invocation, words, form, signal, reach, onData });
+      return await perform(configured, { command, invocation, words, form, signal, reach, onData });
     } catch (error) {
       // The address is unknown, so nothing ran. The line may be a sentence instead.
-      const isNobody = codeOf(error) === "MESH_UNKNOWN_ACTOR";
-      if (!isNobody || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
+      const isUnknownAgent = codeOf(error) === "MESH_UNKNOWN_ACTOR";
+      if (!isUnknownAgent || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
       return this.#dialogue.take(line);
     }
   }
 
   /** Parses a typed command. Returns undefined for natural language; throws UsageError if the line is neither. */
   #read(line: string): TypedLine | undefined {
-    const { commands, json } = this.#face;
+    const { commands, json } = this.#frontEnd;
     try {
       const typed = readTyped(commands, line);
       return !json && this.#dialogue.saysMore(typed, line) ? undefined : typed;
@@ -286,8 +287,9 @@ export class Repl {
       const isCommand = commands.some(({ name }) => name === line.split(/\s/)[0]);
       // A bare CLI-only command such as `bench` is not a sentence about the last target.
       if (commands.some((known) => known.name === line && !isForRepl(known))) throw error;
-      const isTalk = understood || (!isCommand && (this.#dialogue.waitsForYes || /\s/.test(line)));
-      if (!isTalk || (isCommand && /\s--[a-z]/.test(line)) || namesAction(commands, line))
+      const isSentence =
+        understood || (!isCommand && (this.#dialogue.waitsForYes || /\s/.test(line)));
+      if (!isSentence || (isCommand && /\s--[a-z]/.test(line)) || namesAction(commands, line))
         throw error;
       return undefined;
     }
@@ -302,12 +304,12 @@ export class Repl {
   /** Runs a command for the conversation. */
   async #performCall(call: Call, order?: string): Promise<{ data: unknown; exitCode: number }> {
     let data: unknown;
-    const exitCode = await perform(this.#face, {
+    const exitCode = await perform(this.#frontEnd, {
       command: call.command,
       invocation: { args: { ...call.args }, help: false, json: false, data: undefined },
       words: [],
       form: "page",
-      signal: this.#talkSignal,
+      signal: this.#dialogueSignal,
       order,
       reach: () => this.#line,
       onData: (heard) => {
@@ -325,11 +327,11 @@ export class Repl {
   }
 
   #tell(line: string, error: unknown): void {
-    if (this.#face.json) {
+    if (this.#frontEnd.json) {
       const [command = ""] = line.split(/\s+/);
-      printJson(this.#face, { command, error: problemOf(error) });
+      printJson(this.#frontEnd, { command, error: problemOf(error) });
     }
-    report(this.#face, error, "brief");
+    report(this.#frontEnd, error, "brief");
   }
 }
 

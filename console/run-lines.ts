@@ -3,7 +3,7 @@ import { type FrontEnd, printJson } from "./command/front-end.ts";
 import type { MeshConnection } from "./command/line.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { readTyped, type TypedLine } from "./command/typed-line.ts";
-import { EXIT, problemOf, sentenceOf, UsageError } from "./terminal/exit.ts";
+import { EXIT, errorMessageOf, problemOf, UsageError } from "./terminal/exit.ts";
 
 /** Parses the lines. Throws UsageError for the first invalid one, so that no mesh is started in vain. */
 export function readRun(
@@ -20,7 +20,7 @@ export function readRun(
     try {
       typed = readTyped(commands, line);
     } catch (error) {
-      throw error instanceof UsageError ? refuse(sentenceOf(error)) : error;
+      throw error instanceof UsageError ? refuse(errorMessageOf(error)) : error;
     }
     const { command, invocation } = typed;
     const isScreen = command.needs === "mesh" && command.show !== undefined;
@@ -38,34 +38,34 @@ export function readRun(
  * that failed or did not run.
  */
 export async function runLines(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   mesh: MeshConnection,
   lines: readonly TypedLine[],
   signal: AbortSignal,
 ): Promise<number> {
   let failed = 0;
   for (const line of lines) {
-    if (signal.aborted || (await runOne(face, mesh, line, signal)) !== EXIT.ok) failed++;
+    if (signal.aborted || (await runOne(frontEnd, mesh, line, signal)) !== EXIT.ok) failed++;
   }
   return failed;
 }
 
 async function runOne(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   mesh: MeshConnection,
   { command, invocation, words }: TypedLine,
   signal: AbortSignal,
 ): Promise<number> {
-  const form: Form = face.json ? "flat-json" : invocation.json ? "json" : "page";
-  const told: FrontEnd = { ...face, json: form !== "page" };
+  const form: Form = frontEnd.json ? "flat-json" : invocation.json ? "json" : "page";
+  const configured: FrontEnd = { ...frontEnd, json: form !== "page" };
   try {
-    return await perform(told, {
+    return await perform(configured, {
       ...{ command, invocation, words, form, signal },
       once: true,
       reach: () => mesh,
     });
   } catch (error) {
-    if (face.json) printJson(face, { command: command.name, error: problemOf(error) });
-    return report(face, error, "brief");
+    if (frontEnd.json) printJson(frontEnd, { command: command.name, error: problemOf(error) });
+    return report(frontEnd, error, "brief");
   }
 }

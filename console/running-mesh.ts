@@ -16,7 +16,7 @@ import type { TypedLine } from "./command/typed-line.ts";
 import { type Control, openControl } from "./control/control.ts";
 import { type LanguageModel, languageModel } from "./grammar/language-model.ts";
 import type { HttpFrontEnd, HttpPlan } from "./http-front-end.ts";
-import { allowedMakes } from "./operator/authenticator-allowlist.ts";
+import { loadAllowlist } from "./operator/authenticator-allowlist.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";
 import { Repl } from "./repl.ts";
@@ -27,22 +27,22 @@ import { Deferred } from "./terminal/deferred.ts";
 import { ConsoleError, EXIT } from "./terminal/exit.ts";
 import { formatDuration, formatMoment, formatNumber } from "./terminal/format.ts";
 import { Progress } from "./terminal/progress.ts";
-import { paint } from "./terminal/style.ts";
+import { createStyle } from "./terminal/style.ts";
 import { escapeControls } from "./terminal/text-width.ts";
 
 /** Extra time after the drain deadline for the mesh to kill what is still running. */
 const STOP_GRACE_MS = 10_000;
 
 /** The entry points for commands, and the gate that authorizes them. */
-interface Doors {
+interface Endpoints {
   readonly control: Control;
   readonly http: HttpFrontEnd | undefined;
-  readonly gate: Authorizer;
+  readonly authorizer: Authorizer;
 }
 
 /** One run of `start`. */
 export class RunningMesh {
-  readonly #face: FrontEnd;
+  readonly #frontEnd: FrontEnd;
   readonly #settings: Settings;
   /** The settings as environment variables, for starting a copy of this mesh. */
   readonly #variables: Variables;
@@ -62,7 +62,7 @@ export class RunningMesh {
   readonly #fresh: boolean;
 
   constructor(
-    face: FrontEnd,
+    frontEnd: FrontEnd,
     settings: Settings,
     lines: readonly TypedLine[],
     begin: {
@@ -76,79 +76,79 @@ export class RunningMesh {
     this.#fresh = begin.fresh;
     this.#from = begin.from;
     this.#http = begin.http;
-    this.#face = face;
+    this.#frontEnd = frontEnd;
     this.#settings = settings;
-    this.#model = languageModel(face.env, settings);
+    this.#model = languageModel(frontEnd.env, settings);
     this.#lines = lines;
-    this.#typed = settings.repl && face.stdin.isTTY === true;
+    this.#typed = settings.repl && frontEnd.stdin.isTTY === true;
   }
 
   /** Boots the mesh, runs until it is stopped, then drains it. */
   async run(): Promise<StartOutcome> {
-    using stops = new StopSignals(this.#face);
+    using stops = new StopSignals(this.#frontEnd);
     const ready = new Deferred<Mesh>();
     // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
     ready.promise.catch(() => {});
-    const gate = this.#makeGate();
-    const control = await this.#openControl(ready.promise, gate);
+    const authorizer = this.#createAuthorizer();
+    const control = await this.#openControl(ready.promise, authorizer);
     let http: HttpFrontEnd | undefined;
     try {
       // Only now does this process hold the lock on the data directory.
-      gate.open();
-      http = await this.#openHttp(ready.promise, gate);
+      authorizer.open();
+      http = await this.#openHttp(ready.promise, authorizer);
       const mesh = await this.#boot(stops.signal);
       keepVariables(mesh, this.#variables);
       onStopRequest(mesh, () => stops.request());
       ready.resolve(mesh);
-      gate.shareWith(mesh.audits);
-      const status = await this.#serve(mesh, { control, http, gate }, stops.signal);
+      authorizer.shareWith(mesh.audits);
+      const status = await this.#serve(mesh, { control, http, authorizer }, stops.signal);
       return this.#outcome(this.#failed > 0 ? EXIT.failure : EXIT.ok, status);
     } catch (error) {
       ready.reject(error);
       if (stops.signal.aborted && error === stops.signal.reason) {
-        say(this.#face, "stopped before the mesh was ready");
+        say(this.#frontEnd, "stopped before the mesh was ready");
         return this.#outcome(stops.code, undefined);
       }
       throw error;
     } finally {
       await http?.server.close();
       await control.close();
-      gate.close();
+      authorizer.close();
     }
   }
 
   /** Runs before the boot, so that a port in use fails fast. */
-  async #openHttp(mesh: Promise<Mesh>, gate: Authorizer): Promise<HttpFrontEnd | undefined> {
+  async #openHttp(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<HttpFrontEnd | undefined> {
     if (this.#http === undefined) return undefined;
     // Load the HTTP code only when it is needed.
     const { openHttpFrontEnd } = await import("./http-front-end.ts");
-    return openHttpFrontEnd(this.#http, this.#face.commands, mesh, gate);
+    return openHttpFrontEnd(this.#http, this.#frontEnd.commands, mesh, authorizer);
   }
 
   #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
     return { exitCode, status, seen: this.#typed, ran: this.#lines.length > 0 };
   }
 
-  #makeGate(): Authorizer {
+  #createAuthorizer(): Authorizer {
     const { data, requireLogin, tokenRole, socketRole, authenticators, authenticatorRoots } =
       this.#settings;
     const isBeyond = this.#http !== undefined && !isLoopback(this.#http.address.host);
     return new Authorizer({
       dataDir: data,
-      env: this.#face.env,
+      env: this.#frontEnd.env,
       requireLogin: requireLogin === true || isBeyond,
-      makes: allowedMakes(authenticators, authenticatorRoots),
+      allowlist: loadAllowlist(authenticators, authenticatorRoots),
       tokenRole,
       socketRole,
     });
   }
 
-  #openControl(mesh: Promise<Mesh>, gate: Authorizer): Promise<Control> {
+  #openControl(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<Control> {
     const { data, sectors, clusters, agents } = this.#settings;
-    const { env, commands } = this.#face;
+    const { env, commands } = this.#frontEnd;
     const workers = Math.min(this.#settings.workers ?? availableParallelism(), sectors);
     const size = { sectors, clustersPerSector: clusters, agentsPerCluster: agents, workers };
-    return openControl({ data, env, commands, size, mesh, gate });
+    return openControl({ data, env, commands, size, mesh, authorizer });
   }
 
   async #boot(signal: AbortSignal): Promise<Mesh> {
@@ -156,8 +156,8 @@ export class RunningMesh {
     const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map((count) =>
       formatNumber(count),
     );
-    say(this.#face, `starting ${s} sectors × ${c} clusters × ${a} agents = ${total} agents`);
-    const progress = new Progress(this.#face.stderr);
+    say(this.#frontEnd, `starting ${s} sectors × ${c} clusters × ${a} agents = ${total} agents`);
+    const progress = new Progress(this.#frontEnd.stderr);
     const abort = new AbortController();
     const onStop = (): void => abort.abort(signal.reason);
     signal.addEventListener("abort", onStop, { once: true });
@@ -169,7 +169,7 @@ export class RunningMesh {
       onProgress: (made) => progress.show(made),
     });
     try {
-      const mesh = await this.#face.createMesh(options);
+      const mesh = await this.#frontEnd.createMesh(options);
       if (!signal.aborted) return mesh;
       await mesh.stop({ deadlineMs: 0 });
       throw signal.reason;
@@ -185,32 +185,32 @@ export class RunningMesh {
 
   async #serve(
     mesh: Mesh,
-    { control, http, gate }: Doors,
+    { control, http, authorizer }: Endpoints,
     stop: AbortSignal,
   ): Promise<StatusDocument> {
     const { agents, workers, uptimeMs } = mesh.status();
     say(
-      this.#face,
+      this.#frontEnd,
       `mesh ready: ${formatNumber(agents.total)} agents on ${formatNumber(workers.length)} workers ` +
         `in ${formatDuration(uptimeMs)}; control socket ${control.path}`,
     );
     const restored = restoredLine(mesh);
-    if (restored !== undefined) say(this.#face, restored);
-    if (this.#from !== undefined) say(this.#face, thawedSentence(this.#from, agents.total));
-    if (http !== undefined) say(this.#face, http.sentence);
+    if (restored !== undefined) say(this.#frontEnd, restored);
+    if (this.#from !== undefined) say(this.#frontEnd, thawMessage(this.#from, agents.total));
+    if (http !== undefined) say(this.#frontEnd, http.sentence);
     const repl = this.#settings.repl
       ? new Repl(
-          this.#face,
-          localLine(mesh, this.#face.commands, { gate, caller: ownerOf("repl") }),
+          this.#frontEnd,
+          localLine(mesh, this.#frontEnd.commands, { authorizer, caller: ownerOf("repl") }),
           this.#model,
         )
       : undefined;
-    const forget = this.#tellOf(mesh, (sentence) => {
-      if (repl === undefined) say(this.#face, sentence);
-      else repl.notice(sentence);
+    const forget = this.#tellOf(mesh, (message) => {
+      if (repl === undefined) say(this.#frontEnd, message);
+      else repl.notice(message);
     });
     const over = new AbortController();
-    const ran = this.#runLines(mesh, gate, over.signal);
+    const ran = this.#runLines(mesh, authorizer, over.signal);
     let failed: unknown;
     try {
       await this.#untilEnd(mesh, repl, ran, stop);
@@ -269,28 +269,28 @@ export class RunningMesh {
     }
   }
 
-  async #runLines(mesh: Mesh, gate: Authorizer, signal: AbortSignal): Promise<void> {
+  async #runLines(mesh: Mesh, authorizer: Authorizer, signal: AbortSignal): Promise<void> {
     if (this.#lines.length === 0) return;
-    const line = localLine(mesh, this.#face.commands, { gate, caller: ownerOf("run") });
-    this.#failed = await runLines(this.#face, line, this.#lines, signal);
+    const line = localLine(mesh, this.#frontEnd.commands, { authorizer, caller: ownerOf("run") });
+    this.#failed = await runLines(this.#frontEnd, line, this.#lines, signal);
   }
 
   /** Runs the REPL. Resolves only if the end of the REPL should stop the mesh. */
   async #converse(repl: Repl): Promise<void> {
     if (this.#typed) {
-      say(this.#face, "help lists commands; .exit or Ctrl-D stops this mesh");
+      say(this.#frontEnd, "help lists commands; .exit or Ctrl-D stops this mesh");
     }
     await repl.run();
     if (this.#typed) return;
     // The end of piped input stops the mesh, unless --for is set. /dev/null does not count as piped input.
-    if (this.#settings.for === undefined && this.#face.stdinEnds) return;
+    if (this.#settings.for === undefined && this.#frontEnd.stdinEnds) return;
     await new Promise(() => {});
   }
 
   async #drain(mesh: Mesh): Promise<void> {
     const { drain } = this.#settings;
-    const sentence = `stopping: up to ${formatDuration(drain)} for work under way`;
-    say(this.#face, this.#typed ? `${sentence}; Ctrl-C stops at once` : sentence);
+    const message = `stopping: up to ${formatDuration(drain)} for work under way`;
+    say(this.#frontEnd, this.#typed ? `${message}; Ctrl-C stops at once` : message);
     const { promise: late, reject } = new Deferred<never>();
     const timer = setTimeout(() => {
       const over = formatDuration(drain + STOP_GRACE_MS);
@@ -298,16 +298,16 @@ export class RunningMesh {
     }, drain + STOP_GRACE_MS);
     try {
       await Promise.race([mesh.stop({ deadlineMs: drain }), late]);
-      say(this.#face, "stopped");
+      say(this.#frontEnd, "stopped");
     } finally {
       clearTimeout(timer);
     }
   }
 
   /** Reports reloads, threats, and lost or recovered workers. Returns a function that unsubscribes. */
-  #tellOf(mesh: Mesh, tell: (sentence: string) => void): () => void {
+  #tellOf(mesh: Mesh, tell: (message: string) => void): () => void {
     const forgets = [
-      mesh.on("reload", (result) => tell(renderReload(result, paint(false)))),
+      mesh.on("reload", (result) => tell(renderReload(result, createStyle(false)))),
       mesh.on("threat", ({ id, kind, subject, state, responses }) => {
         const done = responses.at(-1);
         const what = state === "open" ? (done ?? "found") : state;
@@ -348,13 +348,13 @@ function restoredLine({ journal }: Mesh): string | undefined {
 }
 
 /** Describes what was and was not restored from a frozen mesh. */
-function thawedSentence({ takenMs, snapshots, messages, operations }: Cut, agents: number): string {
-  const anew = agents - snapshots.length;
+function thawMessage({ takenMs, snapshots, messages, operations }: Cut, agents: number): string {
+  const stateless = agents - snapshots.length;
   const parts = [
     `thawed as of ${formatMoment(takenMs)}: ${formatNumber(snapshots.length)} states`,
     `${formatNumber(messages.length)} messages`,
   ];
-  if (anew > 0) parts.push(`${formatNumber(anew)} agents without snapshot begin anew`);
+  if (stateless > 0) parts.push(`${formatNumber(stateless)} agents without snapshot begin anew`);
   if (operations.length > 0)
     parts.push(`${formatNumber(operations.length)} parts of operations do not go on`);
   return parts.join(", ");

@@ -71,7 +71,9 @@ export async function serveMesh(mesh: Mesh, options: ServeOptions = {}): Promise
     commands: COMMANDS.filter(({ name }) => name !== "operators" && name !== "sessions"),
     mesh: Promise.resolve(mesh),
     // This gate keeps its audit log in memory only.
-    gate: new Authorizer({ tokenRole: options.tokenRole ?? (isBeyond ? "observe" : "admin") }),
+    authorizer: new Authorizer({
+      tokenRole: options.tokenRole ?? (isBeyond ? "observe" : "admin"),
+    }),
     ...(tls !== undefined && {
       tls: { cert: Buffer.from(tls.cert), key: Buffer.from(tls.key), renewed: () => undefined },
     }),

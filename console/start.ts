@@ -3,7 +3,7 @@
 import type { Cut } from "../api/mesh/cut.ts";
 import { readCut } from "../persistence/freeze/cut-file.ts";
 import { reserveFor } from "../runtime/config/reserve.ts";
-import { type FaceCommand, faceCommand, type Parameter } from "./command/command.ts";
+import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command/command.ts";
 import { type Config, readConfig } from "./command/config.ts";
 import type { FrontEnd } from "./command/front-end.ts";
 import { isLoopback, type ListenAddress, writeAddress } from "./command/listen-address.ts";
@@ -30,7 +30,7 @@ export interface StartOutcome {
 }
 
 /** `start [--config FILE] [--sectors N] …`. */
-export const startCommand: FaceCommand = faceCommand({
+export const startCommand: FrontEndCommand = frontEndCommand({
   name: "start",
   help: "Start a mesh and open its REPL.",
   details:
@@ -57,19 +57,19 @@ export const startCommand: FaceCommand = faceCommand({
     "start --thaw .mesh-30k/frozen/2026-11-24T19-55-50.728Z.mesh --workers 8",
     `start --no-repl --json --run "cascade sync --strategy wave --count 50" --run kpis`,
   ],
-  run: (face, args) => start(face, args),
-  render: ({ status, seen, ran }, paint) =>
-    status === undefined || seen || ran ? "" : renderStatus(status, paint),
+  run: (frontEnd, args) => start(frontEnd, args),
+  render: ({ status, seen, ran }, style) =>
+    status === undefined || seen || ran ? "" : renderStatus(status, style),
   toJson: ({ status, ran }) => (ran ? undefined : status),
   exitCode: ({ exitCode }) => exitCode,
 });
 
 async function start(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   args: Readonly<Record<string, unknown>>,
 ): Promise<StartOutcome> {
   const { config: file, noRepl, noHttp, fresh, beside, run = [], ...flags } = args;
-  const typed = readRun(face, run as readonly string[]);
+  const typed = readRun(frontEnd, run as readonly string[]);
   const config = readConfig({
     flags: {
       ...flags,
@@ -77,8 +77,8 @@ async function start(
       ...((noRepl === true || typed.length > 0) && { repl: false }),
       ...(noHttp === true && { http: "off" }),
     },
-    env: face.env,
-    cwd: face.cwd,
+    env: frontEnd.env,
+    cwd: frontEnd.cwd,
     file: file as string | undefined,
     beside: beside === true,
   });
@@ -86,9 +86,9 @@ async function start(
   const http = httpPlan(settings, sources.http !== "default", typed.length > 0);
   const begin = { fresh: fresh === true, http, variables };
   if (settings.thaw === undefined)
-    return new RunningMesh(face, withReserve(settings, begin.fresh), typed, begin).run();
+    return new RunningMesh(frontEnd, withReserve(settings, begin.fresh), typed, begin).run();
   const from = await readCut(settings.thaw);
-  return new RunningMesh(face, sizedLike(from, config), typed, { ...begin, from }).run();
+  return new RunningMesh(frontEnd, sizedLike(from, config), typed, { ...begin, from }).run();
 }
 
 /** The HTTP settings. With `--run`, HTTP is off unless an address is given. */

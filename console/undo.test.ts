@@ -9,12 +9,12 @@ import { ownerOf } from "./operator/role.ts";
 const AGENT = "sector-1/cluster-1/agent-1";
 
 let fake: FakeMesh;
-let gate: Authorizer;
+let authorizer: Authorizer;
 let line: MeshConnection;
 beforeEach(() => {
   fake = new FakeMesh();
-  gate = new Authorizer();
-  line = localLine(fake.mesh, COMMANDS, { gate, caller: ownerOf("repl") });
+  authorizer = new Authorizer();
+  line = localLine(fake.mesh, COMMANDS, { authorizer, caller: ownerOf("repl") });
 });
 
 const avoided = (): string[] => fake.avoided.map(({ target }) => target);
@@ -153,7 +153,7 @@ describe("a change whose asker has gone", () => {
     await line.call("undo", {});
     assert.deepEqual(removed, [3]);
     assert.deepEqual(avoided(), [AGENT]);
-    const ofScale = gate.auditMemory?.entries.filter(({ args }) => args?.action === "add");
+    const ofScale = authorizer.auditMemory?.entries.filter(({ args }) => args?.action === "add");
     assert.deepEqual(
       ofScale?.map(({ outcome }) => outcome),
       ["begun", "done"],

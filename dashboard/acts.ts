@@ -55,8 +55,8 @@ function askCascade({ session }: ActsContext): void {
       ),
     );
     try {
-      const told = (await session.run("forecast", { select: select.value })) as Forecast;
-      if (mine === asked) outlook.textContent = sentenceOf(told);
+      const result = (await session.run("forecast", { select: select.value })) as Forecast;
+      if (mine === asked) outlook.textContent = describeForecast(result);
     } catch (error) {
       if (mine === asked) outlook.textContent = (error as Error).message;
     }
@@ -76,10 +76,10 @@ function askCascade({ session }: ActsContext): void {
     ],
     act: async () => {
       const args = { verb: verb.value, strategy: strategy.value, select: select.value };
-      const told = (await session.run("cascade", args)) as Cascade;
+      const result = (await session.run("cascade", args)) as Cascade;
       return (
-        `${told.status}: ${count(told.ready)} of ${count(told.addressed)} READY, ` +
-        `${count(told.conflict)} in CONFLICT, after ${milliseconds(told.p50Ms)}`
+        `${result.status}: ${count(result.ready)} of ${count(result.addressed)} READY, ` +
+        `${count(result.conflict)} in CONFLICT, after ${milliseconds(result.p50Ms)}`
       );
     },
   });
@@ -94,7 +94,7 @@ export function radiusOf(
   const line = element("p", { class: "quiet", role: "status" }, "…");
   session.run(command, { ...args, dryRun: true }).then(
     (data) => {
-      line.textContent = sentenceOfRadius(data as Partial<Radius>);
+      line.textContent = describeRadius(data as Partial<Radius>);
     },
     // Not every command has a dry run; the text above already describes its effect.
     () => line.remove(),
@@ -102,12 +102,12 @@ export function radiusOf(
   return line;
 }
 
-function sentenceOfRadius({ agents, inFlight, notes = [] }: Partial<Radius>): string {
+function describeRadius({ agents, inFlight, notes = [] }: Partial<Radius>): string {
   const touched = agents?.touched;
-  const whom =
+  const affected =
     touched === undefined ? "" : `Touches ${count(touched)} of ${count(agents?.total)} agents`;
   const met = inFlight === undefined ? "" : `, ${count(inFlight)} messages are in flight`;
-  return [`${whom}${met}.`, ...notes].join(" ");
+  return [`${affected}${met}.`, ...notes].join(" ");
 }
 
 interface Radius {
@@ -137,9 +137,9 @@ function askFreeze({ session, status }: ActsContext): void {
       element("p", {}, element("code", {}, "freeze")),
     ],
     act: async () => {
-      const told = (await session.run("freeze")) as Frozen;
-      const where = told.preserved?.file ?? told.file;
-      return `MESH FROZEN: ${count(told.agents)} agents paused${where === undefined ? "" : `; state in ${where}`}`;
+      const result = (await session.run("freeze")) as Frozen;
+      const where = result.preserved?.file ?? result.file;
+      return `MESH FROZEN: ${count(result.agents)} agents paused${where === undefined ? "" : `; state in ${where}`}`;
     },
   });
 }
@@ -160,8 +160,8 @@ function askThaw({ session, status }: ActsContext): void {
       element("p", {}, element("code", {}, "thaw")),
     ],
     act: async () => {
-      const told = (await session.run("thaw")) as Frozen;
-      return `thawed: ${count(told.agents)} agents go on`;
+      const result = (await session.run("thaw")) as Frozen;
+      return `thawed: ${count(result.agents)} agents go on`;
     },
   });
 }
@@ -189,11 +189,11 @@ interface Frozen {
   readonly preserved?: { readonly file?: string };
 }
 
-function sentenceOf(told: Forecast): string {
+function describeForecast(result: Forecast): string {
   return (
-    `Reaches ${count(told.scheduled)} of ${count(told.selected)} agents, skips ${count(told.skipped)} ` +
-    `that could not be READY in time; T would be in ${milliseconds(told.availableMs)}. The quorum is ` +
-    `${share(told.quorumProbability)} probable.`
+    `Reaches ${count(result.scheduled)} of ${count(result.selected)} agents, skips ${count(result.skipped)} ` +
+    `that could not be READY in time; T would be in ${milliseconds(result.availableMs)}. The quorum is ` +
+    `${share(result.quorumProbability)} probable.`
   );
 }
 

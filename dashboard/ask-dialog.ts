@@ -51,10 +51,10 @@ export function ask({ title, confirm, danger = false, isSeen = false, body, act 
   cancel.focus();
 }
 
-function say(sentence: string, tone: string): void {
+function say(message: string, tone: string): void {
   const line = document.createElement("p");
   line.className = tone;
   line.setAttribute("role", "status");
-  line.textContent = sentence;
+  line.textContent = message;
   fill(byId("dialog-body"), line);
 }

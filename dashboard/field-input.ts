@@ -93,15 +93,15 @@ export class FieldInput {
   }
 
   #pinch(
-    still: { x: number; y: number },
+    anchor: { x: number; y: number },
     before: { x: number; y: number },
     event: PointerEvent,
   ): void {
     const { viewport, ratio } = this.#field;
-    const was = Math.hypot(before.x - still.x, before.y - still.y);
-    const is = Math.hypot(event.offsetX - still.x, event.offsetY - still.y);
-    const middleX = ((event.offsetX + still.x) / 2) * ratio;
-    const middleY = ((event.offsetY + still.y) / 2) * ratio;
+    const was = Math.hypot(before.x - anchor.x, before.y - anchor.y);
+    const is = Math.hypot(event.offsetX - anchor.x, event.offsetY - anchor.y);
+    const middleX = ((event.offsetX + anchor.x) / 2) * ratio;
+    const middleY = ((event.offsetY + anchor.y) / 2) * ratio;
     if (was > 0 && Math.abs(is - was) > 1) viewport.zoom(is / was, middleX, middleY);
   }
 
@@ -138,7 +138,7 @@ export class FieldInput {
   }
 
   #speak(): void {
-    this.#spoken.textContent = this.#sentence(this.#field.cursor);
+    this.#spoken.textContent = this.#message(this.#field.cursor);
     this.#tipAtCursor();
     this.#isUnsaid = this.#field.byteOf(this.#field.cursor) === undefined;
   }
@@ -187,7 +187,7 @@ export class FieldInput {
     this.#hideTip();
   }
 
-  #sentence(agent: number): string {
+  #message(agent: number): string {
     const byte = this.#field.byteOf(agent);
     const value = byte === undefined ? "" : ` · ${this.#actions.nameOf(byte)}`;
     return addressOfAgent(this.#field.layout, agent) + value;
@@ -209,7 +209,7 @@ export class FieldInput {
 
   #placeTip(agent: number, x: number, y: number): void {
     const tip = this.#tip;
-    tip.textContent = this.#sentence(agent);
+    tip.textContent = this.#message(agent);
     tip.hidden = false;
     const { clientWidth, clientHeight } = this.#canvas;
     const left = Math.min(x + 14, clientWidth - tip.offsetWidth - 4);

@@ -184,10 +184,10 @@ export class Field {
   #drawNames(): void {
     const { ratio, layout } = this;
     const { x, y, scale } = this.viewport;
-    const room = (SECTOR_GAP * scale) / ratio;
-    if (room < 8) return;
+    const space = (SECTOR_GAP * scale) / ratio;
+    if (space < 8) return;
     const context = this.#context;
-    const size = Math.min(13, Math.max(8, room - 2));
+    const size = Math.min(13, Math.max(8, space - 2));
     context.font = `${size * ratio}px ui-monospace, "DejaVu Sans Mono", monospace`;
     context.textBaseline = "alphabetic";
     context.fillStyle = INK[this.#theme];
@@ -272,8 +272,8 @@ function isBright(packed: number): boolean {
 }
 
 /** The map's offset along one axis that centres a cell, as far as that leaves no empty margin. */
-function centred(cell: number, cells: number, scale: number, room: number): number {
-  const spare = room - cells * scale;
+function centred(cell: number, cells: number, scale: number, space: number): number {
+  const spare = space - cells * scale;
   if (spare >= 0) return Math.round(spare / 2);
-  return Math.round(Math.min(0, Math.max(spare, room / 2 - (cell + 0.5) * scale)));
+  return Math.round(Math.min(0, Math.max(spare, space / 2 - (cell + 0.5) * scale)));
 }

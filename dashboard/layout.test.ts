@@ -23,10 +23,10 @@ describe("the layout", () => {
     GROWING,
     { sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 },
   ]) {
-    for (const room of [DESK, PHONE]) {
-      const name = `${Object.values(size).join(" × ")} in ${room.width} × ${room.height}`;
+    for (const area of [DESK, PHONE]) {
+      const name = `${Object.values(size).join(" × ")} in ${area.width} × ${area.height}`;
       test(`of ${name} gives each agent a place of its own`, () => {
-        const { places, agents, width, height } = layOut(size, room);
+        const { places, agents, width, height } = layOut(size, area);
         assert.equal(new Set(places).size, places.length);
         for (const [agent, place] of places.entries()) {
           assert.isBelow(place, width * height);

@@ -40,13 +40,13 @@ const WASTE_WEIGHT = 4;
 const MAX_COLUMNS = 1_024;
 
 /** The space available for the map, device pixels. */
-export interface Room {
+export interface Area {
   readonly width: number;
   readonly height: number;
 }
 
 /** Lays out a mesh so that its cells are as large as the space allows. */
-export function layOut(size: MeshSize, room: Room): CellLayout {
+export function layOut(size: MeshSize, area: Area): CellLayout {
   const { sectors, clustersPerSector, agentsPerCluster } = size;
   const { startingClusters = clustersPerSector } = size;
   const across = columnsFor(agentsPerCluster, 1, 1, CLUSTER_ASPECT);
@@ -61,7 +61,7 @@ export function layOut(size: MeshSize, room: Room): CellLayout {
   const sectorHeight = clustersDown * pitchY - CLUSTER_GAP;
   const stepX = sectorWidth + SECTOR_GAP_X;
   const stepY = sectorHeight + SECTOR_GAP_Y;
-  const sectorsAcross = columnsIn(room, sectors, stepX, stepY);
+  const sectorsAcross = columnsIn(area, sectors, stepX, stepY);
   const width = sectorsAcross * stepX - SECTOR_GAP_X;
   const height = Math.ceil(sectors / sectorsAcross) * stepY;
   const places = new Uint32Array(sectors * clustersPerSector * agentsPerCluster);
@@ -128,13 +128,13 @@ export function clustersOf(
 }
 
 /** The number of columns that gives the largest whole-pixel cells, with the best shape as a tiebreaker. */
-function columnsIn(room: Room, count: number, blockWidth: number, blockHeight: number): number {
+function columnsIn(area: Area, count: number, blockWidth: number, blockHeight: number): number {
   let best = 1;
   let most = Number.NEGATIVE_INFINITY;
   for (let columns = 1; columns <= Math.min(count, MAX_COLUMNS); columns++) {
     const rows = Math.ceil(count / columns);
-    const across = room.width / (columns * blockWidth);
-    const down = room.height / (rows * blockHeight);
+    const across = area.width / (columns * blockWidth);
+    const down = area.height / (rows * blockHeight);
     const scale = Math.min(across, down);
     const waste = (columns * rows - count) / count;
     const worth = fittedScale(scale) - waste - Math.abs(Math.log(across / down));

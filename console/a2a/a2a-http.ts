@@ -15,7 +15,7 @@ import { HttpError, SAFE_HEADERS, sendJson } from "../http/http-answer.ts";
 import { checkDepth, readBody } from "../http/http-arguments.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller } from "../operator/role.ts";
-import { codeOf, sentenceOf } from "../terminal/exit.ts";
+import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";
 import { cardOf } from "./a2a-card.ts";
 import { A2aRequests } from "./a2a-requests.ts";
@@ -34,7 +34,7 @@ type Look = ReturnType<Tasks["forecast"]>;
 /** What {@link A2aHttp} needs. */
 export interface A2aHttpOptions {
   readonly commands: readonly Command[];
-  readonly gate: Authorizer;
+  readonly authorizer: Authorizer;
   /** Milliseconds, monotonic. */
   readonly nowMs: () => number;
 }
@@ -86,7 +86,7 @@ export class A2aHttp {
 
   constructor(options: A2aHttpOptions) {
     this.#options = options;
-    this.#tasks = new A2aTasks(options.commands, options.gate.wallMs);
+    this.#tasks = new A2aTasks(options.commands, options.authorizer.wallMs);
   }
 
   /** Handles a request. Throws HTTP-level errors, and MESH_NO_A2A if the SDK is missing. */
@@ -111,8 +111,8 @@ export class A2aHttp {
     const gone = new AbortController();
     if (response.closed) gone.abort();
     response.once("close", () => gone.abort());
-    const { gate } = this.#options;
-    const watch = { gate, caller };
+    const { authorizer } = this.#options;
+    const watch = { authorizer, caller };
     const tasks = this.#tasks;
     const asked = { sdk, mesh, tasks, where, watch, card, signal: gone.signal };
     await speak(sdk, new A2aRequests(asked), request, response);
@@ -137,7 +137,7 @@ export class A2aHttp {
       return look;
     } catch (error) {
       if (codeOf(error) !== "MESH_INVALID_OPTION") throw error;
-      throw new HttpError(404, "CONSOLE_NOT_FOUND", `a2a: ${sentenceOf(error)}`);
+      throw new HttpError(404, "CONSOLE_NOT_FOUND", `a2a: ${errorMessageOf(error)}`);
     }
   }
 }
@@ -169,8 +169,8 @@ async function speak(
     return;
   }
   if (!isLegacy && version !== CURRENT) {
-    const sentence = `a2a-version: expected ${CURRENT} or ${LEGACY}, got ${version}`;
-    sendJson(response, 200, fail(new VersionNotSupportedError(sentence)));
+    const message = `a2a-version: expected ${CURRENT} or ${LEGACY}, got ${version}`;
+    sendJson(response, 200, fail(new VersionNotSupportedError(message)));
     return;
   }
   const extensions = headerOf(request, "a2a-extensions") ?? headerOf(request, "x-a2a-extensions");

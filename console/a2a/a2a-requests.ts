@@ -17,7 +17,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { CommandWatch } from "../command/command.ts";
 import { HttpError } from "../http/http-answer.ts";
 import { RefusedError } from "../operator/role.ts";
-import { sentenceOf, UsageError } from "../terminal/exit.ts";
+import { errorMessageOf, UsageError } from "../terminal/exit.ts";
 import type { A2aTask } from "./a2a-task.ts";
 import type { A2aTasks } from "./a2a-tasks.ts";
 
@@ -181,7 +181,7 @@ export class A2aRequests implements A2ARequestHandler {
 
   #told(error: unknown): unknown {
     if (error instanceof HttpError || error instanceof RefusedError) this.refusal = error;
-    return error instanceof UsageError ? this.#malformed(sentenceOf(error)) : error;
+    return error instanceof UsageError ? this.#malformed(errorMessageOf(error)) : error;
   }
 
   #malformed(sentence: string): Error {

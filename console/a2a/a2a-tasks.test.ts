@@ -6,8 +6,8 @@ import { COMMANDS } from "../commands.ts";
 import { Authorizer } from "../operator/authorizer.ts";
 import { A2aTasks, MAX_LISTENERS, MAX_TASKS } from "./a2a-tasks.ts";
 
-const gate = new Authorizer();
-const watch = { gate, caller: gate.tokenCaller("a2a", "127.0.0.1") };
+const authorizer = new Authorizer();
+const watch = { authorizer, caller: authorizer.tokenCaller("a2a", "127.0.0.1") };
 /** Agents that never end a task. */
 const mesh = Object.assign(Object.create(new FakeMesh().mesh), {
   inbox: { on: () => () => {} },

@@ -14,7 +14,7 @@ import { type Command, type CommandWatch, checkArguments } from "../command/comm
 import { meshCommandNamed, runOnMesh } from "../command/line.ts";
 import { DAY_MS } from "../command/message.ts";
 import { HttpError } from "../http/http-answer.ts";
-import { codeOf, sentenceOf } from "../terminal/exit.ts";
+import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { A2aTask } from "./a2a-task.ts";
 
 /** Maximum number and total characters of retained tasks. The task that ended earliest is evicted first. */
@@ -69,7 +69,7 @@ export class A2aTasks {
     const known = this.#byMessage.get(key);
     if (known !== undefined) return known;
     const args = this.#admit(argumentsOf(where, message), watch);
-    this.#makeRoom();
+    this.#evictForCapacity();
     const task = new A2aTask({ where, message, nowMs: this.#nowMs });
     this.#byMessage.set(key, task);
     this.#keep(task);
@@ -146,10 +146,18 @@ export class A2aTasks {
   }
 
   /** Validates the arguments and the caller's role before a task is created. */
-  #admit(given: Record<string, unknown>, { gate, caller }: CommandWatch): Record<string, unknown> {
+  #admit(
+    given: Record<string, unknown>,
+    { authorizer, caller }: CommandWatch,
+  ): Record<string, unknown> {
     const command = meshCommandNamed(this.#commands, "delegate");
     const args = checkArguments(command, given);
-    gate.admit(caller, { command: command.name, args, need: command.needOf(args), changes: true });
+    authorizer.admit(caller, {
+      command: command.name,
+      args,
+      need: command.needOf(args),
+      changes: true,
+    });
     return args;
   }
 
@@ -171,7 +179,7 @@ export class A2aTasks {
         : isRefused
           ? TASK_STATE.rejected
           : TASK_STATE.failed;
-      this.#note(task, () => task.become(state, partsOf(sentenceOf(error))));
+      this.#note(task, () => task.become(state, partsOf(errorMessageOf(error))));
     }
   }
 
@@ -202,7 +210,7 @@ export class A2aTasks {
   }
 
   /** Evicts ended tasks until there is capacity. Throws HttpError if all remaining tasks are running. */
-  #makeRoom(): void {
+  #evictForCapacity(): void {
     for (const task of this.#tasks.values()) {
       if (this.#tasks.size < MAX_TASKS && this.#size < MAX_SIZE) return;
       if (!task.isOver) continue;

@@ -87,7 +87,7 @@ export const agentsCommand: MeshCommand = meshCommand({
     };
     return mesh.agents(filter);
   },
-  render: (rows, paint) => agentTable(rows, paint),
+  render: (rows, style) => agentTable(rows, style),
 });
 
 /** `restart`: keeps the mailbox, and resets the state unless `--keep-state` is given. */
@@ -115,12 +115,12 @@ export const restartCommand: MeshCommand = meshCommand({
     };
     return { address, ...(await mesh.restart(address, options)) };
   },
-  render: ({ address, restarted, statesReset = 0, statesRestored, resetId }, paint) => {
-    const done = `${address}: ${paint.green(`${formatCount(restarted, "agent")} restarted`)}`;
+  render: ({ address, restarted, statesReset = 0, statesRestored, resetId }, style) => {
+    const done = `${address}: ${style.green(`${formatCount(restarted, "agent")} restarted`)}`;
     if (statesRestored !== undefined)
       return `${done}, ${formatCount(statesRestored, "stored state")} brought back`;
     if (statesReset === 0) return done;
-    const reset = paint.yellow(`${formatCount(statesReset, "stored state")} reset`);
+    const reset = style.yellow(`${formatCount(statesReset, "stored state")} reset`);
     return `${done}, ${reset}\nTo reverse that: undo, or restart ${address} --restore ${resetId}`;
   },
   changed: ({ restarted }) => restarted > 0,
@@ -155,7 +155,7 @@ export const killCommand: MeshCommand = meshCommand({
     await mesh.kill(target);
     return { killed: target };
   },
-  render: ({ killed }, paint) => `${killed} ${paint.red("killed")}; its supervisor takes over`,
+  render: ({ killed }, style) => `${killed} ${style.red("killed")}; its supervisor takes over`,
 });
 
 /** Throws UsageError for a worker that does not exist. */

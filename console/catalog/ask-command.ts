@@ -16,7 +16,7 @@ import { SELECT } from "../command/operation-arguments.ts";
 import { text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { ADDRESS } from "./agent-commands.ts";
 
@@ -100,21 +100,21 @@ export const askCommand: MeshCommand = meshCommand({
     const elapsedMs = systemClock.nowMs() - startedMs;
     return { address, ...answer, elapsedMs };
   },
-  render: (outcome, paint) =>
+  render: (outcome, style) =>
     "groups" in outcome
-      ? renderGroups(outcome, paint)
-      : renderAnswer(outcome, outcome.elapsedMs, paint),
+      ? renderGroups(outcome, style)
+      : renderAnswer(outcome, outcome.elapsedMs, style),
   failed: (outcome) => ("groups" in outcome ? outcome.responses === 0 : outcome.state === 0),
 });
 
-interface Whom {
+interface AskTargets {
   readonly sample: number | undefined;
   readonly capability: string | undefined;
   readonly select: string | undefined;
 }
 
 /** The selection for a sample, without the options that were not given. */
-function selectionOf({ sample, capability, select }: Whom): AskSelection {
+function selectionOf({ sample, capability, select }: AskTargets): AskSelection {
   return {
     ...(select !== undefined && { select }),
     ...(capability !== undefined && { capability }),
@@ -122,30 +122,30 @@ function selectionOf({ sample, capability, select }: Whom): AskSelection {
   };
 }
 
-function renderGroups({ asked, responses, groups }: AskGroups, paint: Paint): string {
+function renderGroups({ asked, responses, groups }: AskGroups, style: Style): string {
   const of = responses < asked ? ` of ${formatNumber(asked)}` : "";
   const noun = responses === 1 && of === "" ? "response" : "responses";
   const lines = groups.map(({ count, outcome }) => {
-    return `- ${formatCount(count, "agent")}: ${renderOutcome(outcome, paint)}`;
+    return `- ${formatCount(count, "agent")}: ${renderOutcome(outcome, style)}`;
   });
   const head = `${formatNumber(responses)}${of} ${noun}`;
   return lines.length === 0 ? head : [`${head}:`, ...lines].join("\n");
 }
 
-function renderOutcome(outcome: AskGroups["groups"][number]["outcome"], paint: Paint): string {
+function renderOutcome(outcome: AskGroups["groups"][number]["outcome"], style: Style): string {
   if ("error" in outcome) {
     const { code, error } = outcome;
-    if (code === undefined) return `${paint.red("FAILED")} (${brief(error)})`;
-    return `${paint.yellow("REFUSED")} (${brief(`${code}: ${error}`)})`;
+    if (code === undefined) return `${style.red("FAILED")} (${brief(error)})`;
+    return `${style.yellow("REFUSED")} (${brief(`${code}: ${error}`)})`;
   }
   switch (outcome.state) {
     case 1:
-      return outcome.value === undefined ? paint.green("READY") : brief(outcome.value);
+      return outcome.value === undefined ? style.green("READY") : brief(outcome.value);
     case 0:
-      return `${paint.yellow("TRANSIT")} (no answer in ${formatDuration(outcome.waitedMs)})`;
+      return `${style.yellow("TRANSIT")} (no answer in ${formatDuration(outcome.waitedMs)})`;
     case -1: {
       const type = brief(outcome.conflict.type.toLowerCase().replaceAll("_", " "));
-      return `${paint.red("CONFLICT")} (${type} detected)`;
+      return `${style.red("CONFLICT")} (${type} detected)`;
     }
   }
 }

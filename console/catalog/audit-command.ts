@@ -11,10 +11,10 @@ import type { NumberedEntry } from "../operator/audit-entry.ts";
 import { type AuditPaths, auditPaths } from "../operator/audit-file.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { escapeControls, jsonText } from "../terminal/text-width.ts";
-import { gateOf } from "./operators-command.ts";
+import { authorizerOf } from "./operators-command.ts";
 
 const ACTIONS = ["list", "show", "verify"] as const;
 type Action = (typeof ACTIONS)[number];
@@ -136,7 +136,7 @@ export const auditCommand: MeshCommand = meshCommand({
   },
   run: async (session, args): Promise<Outcome> => {
     if (args.shared === true) return inStore(session.mesh.audits, args);
-    const { auditLog, auditMemory } = gateOf(session, "audit");
+    const { auditLog, auditMemory } = authorizerOf(session, "audit");
     if (auditLog !== undefined) return told(auditLog.paths, args, auditLog.head);
     return inMemory(auditMemory?.entries ?? [], args);
   },
@@ -194,8 +194,8 @@ function inMemory(
   return { action, entries: kept.filter((each) => fits(each.number, each, query)).slice(-limit) };
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
-  if (outcome.action === "verify") return renderVerdict(outcome, paint);
+function renderOutcome(outcome: Outcome, style: Style): string {
+  if (outcome.action === "verify") return renderVerdict(outcome, style);
   if (outcome.action === "show") {
     const [entry] = outcome.entries;
     return entry === undefined ? "there is no such entry, or it was let go" : jsonText(entry, 2);
@@ -212,7 +212,7 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
     ),
     ...(isShared ? [escapeControls(entry.elsewhere ?? "–")] : []),
   ]);
-  return table(isShared ? [...COLUMNS, NODE] : COLUMNS, rows, "nothing was done yet", paint);
+  return table(isShared ? [...COLUMNS, NODE] : COLUMNS, rows, "nothing was done yet", style);
 }
 
 function argumentsOf({ args = {} }: NumberedEntry): string {
@@ -226,13 +226,13 @@ function cell(written: string): string {
   return plain.length > MAX_CELL ? `${plain.slice(0, MAX_CELL - 1)}…` : plain;
 }
 
-function renderVerdict(verdict: AuditVerdict, paint: Paint): string {
+function renderVerdict(verdict: AuditVerdict, style: Style): string {
   const { ok, fault, entries, first, last, head, checkpoints, unsigned, signer, segments } =
     verdict;
   const lines = [
     ok
-      ? paint.green("The audit log is what was written")
-      : `${paint.red("NOT what was written")}: ${fault}`,
+      ? style.green("The audit log is what was written")
+      : `${style.red("NOT what was written")}: ${fault}`,
     `${formatNumber(entries)} entries in ${formatNumber(segments)} segments, ${first} to ${last}`,
     `${formatNumber(checkpoints)} checkpoints signed by ${signer ?? "nobody"}, ${formatNumber(unsigned)} entries since`,
     `head ${last}:${head}`,

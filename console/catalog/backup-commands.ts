@@ -1,8 +1,8 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 import { resolve } from "node:path";
 import {
-  type FaceCommand,
-  faceCommand,
+  type FrontEndCommand,
+  frontEndCommand,
   type MeshCommand,
   meshCommand,
 } from "../command/command.ts";
@@ -18,7 +18,7 @@ import {
 } from "../reports/backup-folder.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatBytes, formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["now", "list"] as const;
@@ -99,7 +99,7 @@ function folderOf(dataDir: string | undefined, to: string | undefined): string {
   throw new UsageError("backup: this mesh has no data folder: say where --to", "backup");
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
+function renderOutcome(outcome: Outcome, style: Style): string {
   if ("backups" in outcome) {
     const rows = outcome.backups.map((backup) => [
       backup.path,
@@ -110,14 +110,14 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
       backup.conflictEntries === null ? "none" : formatNumber(backup.conflictEntries),
       formatBytes(sizeOf(backup)),
     ]);
-    return table(COLUMNS, rows, "there is no backup: make one with backup", paint);
+    return table(COLUMNS, rows, "there is no backup: make one with backup", style);
   }
   const { backup, stoodMs, logsElsewhere = [] } = outcome;
   return [
-    `${paint.green("Backed up")} to ${paint.bold(backup.path)}`,
+    `${style.green("Backed up")} to ${style.bold(backup.path)}`,
     `${contentsOf(backup)}; ${formatBytes(sizeOf(backup))}, read again`,
     ...logsElsewhere.map((node) =>
-      paint.yellow(`without the log of conflicts of node ${node}: backup there has it`),
+      style.yellow(`without the log of conflicts of node ${node}: backup there has it`),
     ),
     `stood still for ${formatDuration(stoodMs)}`,
     `To restore: mesh-30k restore ${backup.path} --data DIR`,
@@ -140,7 +140,7 @@ function sizeOf({ files }: Backup): number {
 }
 
 /** `restore DIR [--data DIR]`. */
-export const restoreCommand: FaceCommand = faceCommand({
+export const restoreCommand: FrontEndCommand = frontEndCommand({
   name: "restore",
   help: "Restore a backup into an empty data folder, ready for start --thaw.",
   details:
@@ -162,16 +162,19 @@ export const restoreCommand: FaceCommand = faceCommand({
   examples: ["restore .mesh-30k/backups/2026-11-24T20-55-50.728Z --data /srv/mesh"],
   inRepl: true,
   changes: ({ dryRun }) => dryRun !== true,
-  run: async (face, { from, data, dryRun = false }): Promise<Restored & { dryRun: boolean }> => {
-    const folder = dataFolder(face, data ?? face.data);
+  run: async (
+    frontEnd,
+    { from, data, dryRun = false },
+  ): Promise<Restored & { dryRun: boolean }> => {
+    const folder = dataFolder(frontEnd, data ?? frontEnd.data);
     return {
-      ...(await restoreBackup(resolve(face.cwd, from), folder, { dryRun, env: face.env })),
+      ...(await restoreBackup(resolve(frontEnd.cwd, from), folder, { dryRun, env: frontEnd.env })),
       dryRun,
     };
   },
-  render: ({ backup, data, state, dryRun }, paint) =>
+  render: ({ backup, data, state, dryRun }, style) =>
     [
-      `${paint.green(dryRun ? "Would restore" : "Restored")} to ${paint.bold(data)}`,
+      `${style.green(dryRun ? "Would restore" : "Restored")} to ${style.bold(data)}`,
       contentsOf(backup),
       `as of ${new Date(backup.takenMs).toISOString()}`,
       `To start: mesh-30k start --thaw ${state} --data ${data}`,

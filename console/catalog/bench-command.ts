@@ -3,12 +3,12 @@ import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { packageUrl } from "../../platform/package-files.ts";
-import { type FaceCommand, faceCommand } from "../command/command.ts";
+import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import type { FrontEnd } from "../command/front-end.ts";
 import { ConsoleError, EXIT } from "../terminal/exit.ts";
 
 /** `bench [NAME…] [--json] [--smoke]`. */
-export const benchCommand: FaceCommand = faceCommand({
+export const benchCommand: FrontEndCommand = frontEndCommand({
   name: "bench",
   help: "Run the benchmarks. All arguments are passed to them unchanged.",
   details:
@@ -17,12 +17,12 @@ export const benchCommand: FaceCommand = faceCommand({
   parameters: {},
   examples: ["bench", "bench heartbeat.cross --json", "bench --smoke"],
   raw: true,
-  run: (face, _, words) => runBenches(face, words),
+  run: (frontEnd, _, words) => runBenches(frontEnd, words),
   render: () => "",
   exitCode: (code) => code ?? EXIT.ok,
 });
 
-async function runBenches(face: FrontEnd, words: readonly string[]): Promise<number> {
+async function runBenches(frontEnd: FrontEnd, words: readonly string[]): Promise<number> {
   const script = benchScript();
   if (script === undefined) {
     throw new ConsoleError(
@@ -31,23 +31,23 @@ async function runBenches(face: FrontEnd, words: readonly string[]): Promise<num
     );
   }
   // Inherit the process's real streams; pipe to substitutes, as in tests.
-  const ours = face.stdout === process.stdout;
+  const ours = frontEnd.stdout === process.stdout;
   const child = spawn(process.execPath, ["--expose-gc", script, ...words], {
     stdio: ours ? "inherit" : ["ignore", "pipe", "pipe"],
-    env: { ...face.env },
+    env: { ...frontEnd.env },
   });
-  child.stdout?.pipe(face.stdout, { end: false });
-  child.stderr?.pipe(face.stderr, { end: false });
+  child.stdout?.pipe(frontEnd.stdout, { end: false });
+  child.stderr?.pipe(frontEnd.stderr, { end: false });
   // Forward signals to the child, and report its exit code.
   const onSignal = (signal: NodeJS.Signals): unknown => child.kill(signal);
-  face.signals.on("SIGINT", onSignal).on("SIGTERM", onSignal);
+  frontEnd.signals.on("SIGINT", onSignal).on("SIGTERM", onSignal);
   try {
     return await new Promise<number>((resolve, reject) => {
       child.on("error", reject);
       child.on("close", (code, signal) => resolve(code ?? codeOfSignal(signal)));
     });
   } finally {
-    face.signals.off("SIGINT", onSignal).off("SIGTERM", onSignal);
+    frontEnd.signals.off("SIGINT", onSignal).off("SIGTERM", onSignal);
   }
 }
 

@@ -11,7 +11,7 @@ import {
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, flag, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["init", "list", "issue", "rotate"] as const;
@@ -99,8 +99,8 @@ export const certsCommand: MeshCommand = meshCommand({
   changes: ({ action, dryRun }) => dryRun !== true && action !== undefined && action !== "list",
   destroys: true,
   check: ({ action = "list", name, tier, hosts, days }) => {
-    const refuse = (sentence: string): never => {
-      throw new UsageError(`certs: ${sentence}`, "certs");
+    const refuse = (message: string): never => {
+      throw new UsageError(`certs: ${message}`, "certs");
     };
     if (action === "issue" && name === undefined) refuse("issue needs a <name>");
     if ((action === "init" || action === "list") && name !== undefined)
@@ -180,7 +180,7 @@ function requestsOf({ action, name, tier = "node", hosts, days }: Given): readon
 
 function renderOutcome(
   { action, dryRun, folder, made, certificates }: Outcome,
-  paint: Paint,
+  style: Style,
 ): string {
   if (dryRun && action !== "list") {
     const what = made.length === 0 ? "nothing: none is due" : made.join(", ");
@@ -191,13 +191,13 @@ function renderOutcome(
     tier,
     hosts.join(" ") || "–",
     new Date(notAfterMs).toISOString(),
-    state === "valid" ? state : paint.yellow(state),
+    state === "valid" ? state : style.yellow(state),
     fingerprint.slice(0, 16),
   ]);
-  const page = table(COLUMNS, rows, `none in ${folder}: certs init makes them`, paint);
+  const page = table(COLUMNS, rows, `none in ${folder}: certs init makes them`, style);
   if (action === "list") return page;
   const word = action === "rotate" ? "Renewed" : "Made";
   const done =
-    made.length === 0 ? "None is due" : `${paint.green(word)} ${made.join(", ")} in ${folder}`;
+    made.length === 0 ? "None is due" : `${style.green(word)} ${made.join(", ")} in ${folder}`;
   return `${done}\n${page}`;
 }

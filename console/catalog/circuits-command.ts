@@ -4,7 +4,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatMoment, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -77,7 +77,7 @@ export const circuitsCommand: MeshCommand = meshCommand({
       }
     }
   },
-  render: ({ circuits }, paint) => renderCircuits(circuits, paint),
+  render: ({ circuits }, style) => renderCircuits(circuits, style),
   inverse: ({ target }, { before }) => {
     if (before?.state === "CLOSED")
       return { command: "circuits", args: { action: "reset", target } };
@@ -87,17 +87,17 @@ export const circuitsCommand: MeshCommand = meshCommand({
   changed: ({ circuits: [after], before }) => after.state !== before?.state,
 });
 
-function renderCircuits(circuits: readonly CircuitStatus[], paint: Paint): string {
+function renderCircuits(circuits: readonly CircuitStatus[], style: Style): string {
   const rows = circuits.map((circuit) => [
     circuit.target,
-    paintState(circuit.state, paint),
+    styleState(circuit.state, style),
     formatMoment(circuit.sinceMs),
     formatNumber(circuit.failures),
     formatNumber(circuit.openings),
     circuit.dueMs === undefined ? "–" : `${nextOf(circuit)} at ${formatMoment(circuit.dueMs)}`,
     escapeControls(circuit.reason ?? "–"),
   ]);
-  return table(COLUMNS, rows, "all circuits are closed", paint);
+  return table(COLUMNS, rows, "all circuits are closed", style);
 }
 
 function nextOf({ state }: CircuitStatus): string {

@@ -34,7 +34,7 @@ import { readLog } from "../control/offline-data.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -253,23 +253,23 @@ async function listed(conflicts: Readable, wanted: Wanted): Promise<readonly Rec
   return conflicts.list({ ...filter, limit, sinceMs: newest.record.atMs - last });
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
+function renderOutcome(outcome: Outcome, style: Style): string {
   if ("conflicts" in outcome) {
-    const page = table(COLUMNS, outcome.conflicts.map(cells), "no conflict fits", paint);
-    return renderSilence(page, outcome, paint);
+    const page = table(COLUMNS, outcome.conflicts.map(cells), "no conflict fits", style);
+    return renderSilence(page, outcome, style);
   }
-  if ("conflict" in outcome) return renderConflict(outcome.conflict, paint);
-  if ("resolution" in outcome) return renderResolution(outcome.resolution, paint);
-  return renderVerification(outcome.verification, paint);
+  if ("conflict" in outcome) return renderConflict(outcome.conflict, style);
+  if ("resolution" in outcome) return renderResolution(outcome.resolution, style);
+  return renderVerification(outcome.verification, style);
 }
 
-function renderVerification(found: Verification, paint: Paint): string {
+function renderVerification(found: Verification, style: Style): string {
   const { ok, entries, fault, head, signer, takenOver, chains, elapsedMs } = found;
   const size = `${formatNumber(entries)} entries`;
   if (!ok)
-    return `${paint.red("the log is NOT what was recorded")}: ${escapeControls(fault ?? "")}; right up to there: ${size}`;
+    return `${style.red("the log is NOT what was recorded")}: ${escapeControls(fault ?? "")}; right up to there: ${size}`;
   const lines = [
-    `${paint.green("the log is what was recorded")}: ${size} in ${formatDuration(elapsedMs)}`,
+    `${style.green("the log is what was recorded")}: ${size} in ${formatDuration(elapsedMs)}`,
   ];
   if (takenOver !== undefined)
     lines.push(
@@ -295,10 +295,10 @@ function cells({ record, state, resolution }: RecordedConflict): string[] {
   ];
 }
 
-function renderConflict(conflict: ConflictHistory, paint: Paint): string {
+function renderConflict(conflict: ConflictHistory, style: Style): string {
   const { record, state, resolutions, quarantine } = conflict;
-  const lines = [facts(pairsOf(record, state), paint)];
-  for (const resolution of resolutions) lines.push("", renderResolution(resolution, paint));
+  const lines = [facts(pairsOf(record, state), style)];
+  for (const resolution of resolutions) lines.push("", renderResolution(resolution, style));
   for (const { atMs, state: now, by, outcome } of quarantine)
     lines.push(
       "",
@@ -333,9 +333,9 @@ function pairsOf(record: ConflictRecord, state: string): (readonly [string, stri
   return pairs;
 }
 
-function renderResolution(resolution: Resolution, paint: Paint): string {
+function renderResolution(resolution: Resolution, style: Style): string {
   const { state, method, by, outcome, atMs, steps } = resolution;
-  const colour = state === "resolved" ? paint.green : paint.yellow;
+  const colour = state === "resolved" ? style.green : style.yellow;
   const lines = [
     `${colour(state)} by ${escapeControls(by)} at ${formatMoment(atMs)}, ${method}: ${escapeControls(outcome)}`,
   ];

@@ -7,7 +7,7 @@ import { choice, text, wholeNumber } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -106,7 +106,7 @@ function checkKnown(letters: DeadLetters, id: number, node: string | undefined):
   if (!known) throw new ConsoleError("CONSOLE_NO_LETTER", `no dead letter has the id ${id}`);
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
+function renderOutcome(outcome: Outcome, style: Style): string {
   if ("letters" in outcome) {
     const { letters } = outcome;
     const hasNodes = letters.some(({ node }) => node !== undefined);
@@ -116,13 +116,13 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
       ...(hasNodes ? [letter.node ?? ""] : []),
       ...letterCells(letter),
     ]);
-    return renderSilence(table(columns, rows, "no dead letters", paint), outcome, paint);
+    return renderSilence(table(columns, rows, "no dead letters", style), outcome, style);
   }
   if ("summary" in outcome)
-    return renderSilence(renderSummary(outcome.summary, paint), outcome, paint);
+    return renderSilence(renderSummary(outcome.summary, style), outcome, style);
   return outcome.accepted
-    ? `dead letter ${outcome.replayed}: ${paint.green("accepted")}`
-    : `dead letter ${outcome.replayed}: ${paint.red("refused again")}; it stays in the list`;
+    ? `dead letter ${outcome.replayed}: ${style.green("accepted")}`
+    : `dead letter ${outcome.replayed}: ${style.red("refused again")}; it stays in the list`;
 }
 
 function letterCells(letter: DeadLetter): string[] {
@@ -137,7 +137,7 @@ function letterCells(letter: DeadLetter): string[] {
   ];
 }
 
-function renderSummary(summary: ReturnType<DeadLetters["summary"]>, paint: Paint): string {
+function renderSummary(summary: ReturnType<DeadLetters["summary"]>, style: Style): string {
   const columns: Column[] = [
     { heading: "REASON" },
     { heading: "SINCE START", align: "right" },
@@ -148,5 +148,5 @@ function renderSummary(summary: ReturnType<DeadLetters["summary"]>, paint: Paint
     formatNumber(summary.total[reason] ?? 0),
     formatNumber(summary.window[reason] ?? 0),
   ]);
-  return table(columns, rows, "", paint);
+  return table(columns, rows, "", style);
 }

@@ -1,13 +1,13 @@
 /** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
 
-import { type FaceCommand, faceCommand } from "../command/command.ts";
+import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import { dataFolder } from "../command/config.ts";
 import { text, wholeNumber } from "../command/values.ts";
-import { lookAtMachine, type Machine, STANDARD_PORT } from "../reports/machine.ts";
+import { DEFAULT_PORT, inspectMachine, type Machine } from "../reports/machine.ts";
 import { type CheckLine, renderLines } from "../terminal/check-line.ts";
 import { EXIT } from "../terminal/exit.ts";
 import { formatBytes, formatCount, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 
 /** Grade of a check: `warn` costs speed or convenience, `fail` breaks a guarantee. */
 export type MachineGrade = "ok" | "warn" | "fail";
@@ -21,21 +21,21 @@ export interface Diagnosis {
 
 const GIB = 1024 ** 3;
 /** The mesh size that the memory advice assumes. */
-const STANDARD_AGENTS = 30_000;
+const DEFAULT_AGENTS = 30_000;
 /** Below this, a mesh of 30,000 agents needs reduced settings, bytes. */
 const TIGHT_MEMORY = 2 * GIB;
 /** Below this, no useful mesh fits, bytes. */
-const LEAST_MEMORY = GIB / 4;
-const LEAST_NODE = 20;
+const MIN_MEMORY = GIB / 4;
+const MIN_NODE = 20;
 const FEW_FILES = 1_024;
-const LEAST_FILES = 256;
+const MIN_FILES = 256;
 const LITTLE_DISK = 2 * GIB;
-const LEAST_DISK = GIB / 8;
+const MIN_DISK = GIB / 8;
 /** Coarsest acceptable clock step, ms. Arrivals are planned to the millisecond. */
 const COARSE_CLOCK_MS = 0.1;
 
 /** `doctor [--port N] [--data DIR]`. */
-export const doctorCommand: FaceCommand = faceCommand({
+export const doctorCommand: FrontEndCommand = frontEndCommand({
   name: "doctor",
   help: "Check this machine: cores, memory, Node, limits, clock, native modules, data folder, port, socket.",
   details:
@@ -44,7 +44,7 @@ export const doctorCommand: FaceCommand = faceCommand({
   parameters: {
     port: {
       schema: wholeNumber(1, 65_535).optional(),
-      help: `port that should be free (default: ${STANDARD_PORT})`,
+      help: `port that should be free (default: ${DEFAULT_PORT})`,
       value: "N",
     },
     data: {
@@ -55,8 +55,8 @@ export const doctorCommand: FaceCommand = faceCommand({
   },
   examples: ["doctor", "doctor --json", "doctor --data /srv/mesh --port 8080"],
   inRepl: true,
-  run: async (face, { port = STANDARD_PORT, data }): Promise<Diagnosis> =>
-    diagnose(await lookAtMachine(face, dataFolder(face, data ?? face.data), port)),
+  run: async (frontEnd, { port = DEFAULT_PORT, data }): Promise<Diagnosis> =>
+    diagnose(await inspectMachine(frontEnd, dataFolder(frontEnd, data ?? frontEnd.data), port)),
   render: renderDiagnosis,
   exitCode: ({ verdict }) => (verdict === "fail" ? EXIT.failure : EXIT.ok),
 });
@@ -85,8 +85,8 @@ export function diagnose(machine: Machine): Diagnosis {
 
 type Check = CheckLine<MachineGrade>;
 
-function line(name: string, grade: MachineGrade, found: string, cure?: string): Check {
-  return { name, grade, found, ...(cure !== undefined && grade !== "ok" && { cure }) };
+function line(name: string, grade: MachineGrade, found: string, fix?: string): Check {
+  return { name, grade, found, ...(fix !== undefined && grade !== "ok" && { cure: fix }) };
 }
 
 function cores({ cores: count }: Machine): Check {
@@ -96,21 +96,21 @@ function cores({ cores: count }: Machine): Check {
 }
 
 function memory({ memoryBytes, freeBytes }: Machine): Check {
-  const grade = memoryBytes < LEAST_MEMORY ? "fail" : memoryBytes < TIGHT_MEMORY ? "warn" : "ok";
+  const grade = memoryBytes < MIN_MEMORY ? "fail" : memoryBytes < TIGHT_MEMORY ? "warn" : "ok";
   const found = `${formatBytes(memoryBytes)}, of which ${formatBytes(freeBytes)} are free now`;
-  const cure = `${formatNumber(STANDARD_AGENTS)} agents want 2 GiB: start with fewer --sectors, or less --custody`;
-  return line("memory", grade, found, cure);
+  const fix = `${formatNumber(DEFAULT_AGENTS)} agents want 2 GiB: start with fewer --sectors, or less --custody`;
+  return line("memory", grade, found, fix);
 }
 
 function node({ node: version }: Machine): Check {
-  const grade = Number.parseInt(version, 10) >= LEAST_NODE ? "ok" : "fail";
-  return line("node", grade, version, `install Node ${LEAST_NODE} or later`);
+  const grade = Number.parseInt(version, 10) >= MIN_NODE ? "ok" : "fail";
+  return line("node", grade, version, `install Node ${MIN_NODE} or later`);
 }
 
 function files({ openFiles }: Machine): Check {
   if (openFiles === undefined)
     return line("open files", "warn", "not to be had", "ask the shell: ulimit -n");
-  const grade = openFiles < LEAST_FILES ? "fail" : openFiles < FEW_FILES ? "warn" : "ok";
+  const grade = openFiles < MIN_FILES ? "fail" : openFiles < FEW_FILES ? "warn" : "ok";
   const found = Number.isFinite(openFiles) ? formatNumber(openFiles) : "unlimited";
   return line("open files", grade, found, "raise it before the start: ulimit -n 4096");
 }
@@ -134,41 +134,41 @@ function sharing({ sharedMemory, waitAsync }: Machine): Check {
     ...(waitAsync ? [] : ["Atomics.waitAsync"]),
   ];
   if (missing.length === 0) return line("threads", "ok", "shared memory and Atomics.waitAsync");
-  const cure = `run Node ${LEAST_NODE} or later without flags that take them away`;
-  return line("threads", "fail", `without ${missing.join(" and ")}`, cure);
+  const fix = `run Node ${MIN_NODE} or later without flags that take them away`;
+  return line("threads", "fail", `without ${missing.join(" and ")}`, fix);
 }
 
 function codec({ nativeCodec }: Machine): Check {
   if (nativeCodec) return line("codec", "ok", "msgpackr with its native part");
-  const cure = "strings are read more slowly: npm rebuild msgpackr-extract";
-  return line("codec", "warn", "msgpackr without its native part", cure);
+  const fix = "strings are read more slowly: npm rebuild msgpackr-extract";
+  return line("codec", "warn", "msgpackr without its native part", fix);
 }
 
 function sqlite({ sqlite: driver }: Machine): Check {
   if (driver !== undefined) return line("sqlite", "ok", driver);
-  const cure = "a mesh with a data folder needs it: npm install libsql, or run Node 22.13 or later";
-  return line("sqlite", "fail", "neither node:sqlite nor libsql", cure);
+  const fix = "a mesh with a data folder needs it: npm install libsql, or run Node 22.13 or later";
+  return line("sqlite", "fail", "neither node:sqlite nor libsql", fix);
 }
 
 function folder({ data }: Machine): Check {
   const { path, exists, trouble } = data;
   const found = trouble ?? `${path} ${exists ? "can be written" : "can be made"}`;
-  const cure = "name a folder of yours: --data DIR or MESH_DATA";
-  return line("data folder", trouble === undefined ? "ok" : "fail", found, cure);
+  const fix = "name a folder of yours: --data DIR or MESH_DATA";
+  return line("data folder", trouble === undefined ? "ok" : "fail", found, fix);
 }
 
 function disk({ data: { freeBytes } }: Machine): Check {
   if (freeBytes === undefined)
     return line("disk", "warn", "free space not to be had", "look by hand: df");
-  const grade = freeBytes < LEAST_DISK ? "fail" : freeBytes < LITTLE_DISK ? "warn" : "ok";
-  const cure = "make room, or name a folder on another disk: --data DIR";
-  return line("disk", grade, `${formatBytes(freeBytes)} free for the data folder`, cure);
+  const grade = freeBytes < MIN_DISK ? "fail" : freeBytes < LITTLE_DISK ? "warn" : "ok";
+  const fix = "make room, or name a folder on another disk: --data DIR";
+  return line("disk", grade, `${formatBytes(freeBytes)} free for the data folder`, fix);
 }
 
 function port({ port: { number, trouble } }: Machine): Check {
   if (trouble === undefined) return line("port", "ok", `${number} is free`);
-  const cure = "a mesh of yours may have it: status; otherwise choose another port";
-  return line("port", "warn", `${number} is taken: ${trouble}`, cure);
+  const fix = "a mesh of yours may have it: status; otherwise choose another port";
+  return line("port", "warn", `${number} is taken: ${trouble}`, fix);
 }
 
 function socket({ socket: found }: Machine): Check {
@@ -177,11 +177,11 @@ function socket({ socket: found }: Machine): Check {
   return line("socket", "fail", found.trouble, "name a folder with a shorter path: --data DIR");
 }
 
-function renderDiagnosis({ verdict, checks }: Diagnosis, paint: Paint): string {
-  const sentence = {
+function renderDiagnosis({ verdict, checks }: Diagnosis, style: Style): string {
+  const message = {
     ok: "This machine can run a mesh.",
     warn: "This machine can run a mesh; what is marked costs speed or comfort.",
     fail: "This machine cannot run a mesh as it is: cure what fails.",
   }[verdict];
-  return `${renderLines(checks, paint)}\n${paint.bold(sentence)}`;
+  return `${renderLines(checks, style)}\n${style.bold(message)}`;
 }

@@ -124,10 +124,10 @@ export const forkCommand: MeshCommand = meshCommand({
     if (stop !== undefined) return stopFork(dataDir, stop);
     return file === undefined ? undefined : forkFile(dataDir, file, settingsOf(named));
   },
-  render: (outcome: Outcome, paint) =>
+  render: (outcome: Outcome, style) =>
     "stopping" in outcome
       ? `${outcome.id} is stopping (process ${outcome.stopping})`
-      : `${paint.bold(outcome.id)} runs beside the original, from ${outcome.from}\n` +
+      : `${style.bold(outcome.id)} runs beside the original, from ${outcome.from}\n` +
         (outcome.stoodMs === undefined
           ? ""
           : `the original stood still for ${formatDuration(outcome.stoodMs)}\n`) +

@@ -15,7 +15,7 @@ import {
   formatMoment,
   formatNumber,
 } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { table } from "../terminal/table.ts";
 
 /** The scope that is the whole mesh. */
@@ -62,12 +62,12 @@ export const freezeCommand: MeshCommand = meshCommand({
   changed: () => true,
 });
 
-function renderFreeze(result: FreezeResult, paint: Paint): string {
+function renderFreeze(result: FreezeResult, style: Style): string {
   const { scope, agents, barrierMs, late, preserved, suspended } = result;
   const isAll = scope === ALL;
   const what = isAll ? "MESH FROZEN" : `${scope} FROZEN`;
   const lines = [
-    paint.bold(what),
+    style.bold(what),
     `${isAll ? "All " : ""}${formatCount(agents, "agent")} paused`,
     ...(preserved?.file === undefined ? [] : [`State preserved to ${preserved.file}`]),
     `To resume: mesh.thaw(${isAll ? "" : JSON.stringify(scope)})`,
@@ -85,8 +85,8 @@ function renderFreeze(result: FreezeResult, paint: Paint): string {
       facts.push(`${formatNumber(withoutSnapshot)} agents without snapshot would begin anew`);
     if (preserved.file === undefined) facts.push("in this process only");
   }
-  lines.push(paint.dim(facts.join("; ")));
-  if (late.length > 0) lines.push(paint.red(`${sentenceOf(late)}; no state is preserved`));
+  lines.push(style.dim(facts.join("; ")));
+  if (late.length > 0) lines.push(style.red(`${sentenceOf(late)}; no state is preserved`));
   return lines.join("\n");
 }
 
@@ -126,9 +126,9 @@ export const thawCommand: MeshCommand = meshCommand({
     // Other nodes report their thaw about a second later, so filter out the thawed scopes here.
     return { ...thawed, frozen, still: frozenIn(mesh).filter((part) => !frozen.includes(part)) };
   },
-  render: ({ scope, agents, stoodMs, still }, paint) =>
+  render: ({ scope, agents, stoodMs, still }, style) =>
     [
-      paint.bold(scope === ALL ? "MESH THAWED" : `${scope} THAWED`),
+      style.bold(scope === ALL ? "MESH THAWED" : `${scope} THAWED`),
       `${formatCount(agents, "agent")} ${agents === 1 ? "goes" : "go"} on after ${formatDuration(stoodMs)}`,
       ...(still.length > 0 ? [`still frozen: ${still.join(", ")}`] : []),
     ].join("\n"),
@@ -201,7 +201,7 @@ function signed(count: number): string {
   return count > 0 ? `+${formatNumber(count)}` : formatNumber(count);
 }
 
-function renderDiff(diff: CutDiff, paint: Paint): string {
+function renderDiff(diff: CutDiff, style: Style): string {
   const { agents, messages, belongings, estimates, routes, counts, takenMs } = diff;
   const rows = [
     ...Object.entries(agents.counts).map(([change, count]) => [
@@ -234,7 +234,7 @@ function renderDiff(diff: CutDiff, paint: Paint): string {
   const [before, after] = takenMs.map(formatMoment);
   return [
     `${before} → ${after}, ${formatNumber(messages.same)} messages in flight in both`,
-    table(columns, rows, "nothing differs", paint),
+    table(columns, rows, "nothing differs", style),
     ...named,
   ].join("\n");
 }

@@ -4,7 +4,7 @@ import { type OperationsMet, operationsMet } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { flag, text } from "../command/values.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 
 /** What was done. With `--dry-run`, the plan and the operations it would affect. */
 type Healing = HealResult & Partial<OperationsMet>;
@@ -62,14 +62,14 @@ export const healCommand: MeshCommand = meshCommand({
 });
 
 /** Renders the result, with one line for each kind of repair that was made. */
-export function renderHealing(result: Healing, paint: Paint): string {
+export function renderHealing(result: Healing, style: Style): string {
   const name = result.target.toUpperCase();
-  if (result.dryRun) return renderPlan(name, result, paint);
-  if (result.found === 0) return `${name} is ${paint.green("HEALTHY")}: nothing to heal`;
+  if (result.dryRun) return renderPlan(name, result, style);
+  if (result.found === 0) return `${name} is ${style.green("HEALTHY")}: nothing to heal`;
   const lines = [`Healing ${name}:`, ...doneLines(result).map((line) => `- ${line}`)];
-  if (result.healthy) lines.push(`${name} restored to ${paint.green("HEALTHY")}`);
+  if (result.healthy) lines.push(`${name} restored to ${style.green("HEALTHY")}`);
   else {
-    lines.push(`${name} is ${paint.red("NOT HEALTHY")}:`);
+    lines.push(`${name} is ${style.red("NOT HEALTHY")}:`);
     for (const { subject, why } of result.failed.slice(0, SHOWN)) lines.push(`- ${subject} ${why}`);
     if (result.failed.length > SHOWN) lines.push(`- ${more(result.failed.length)}`);
   }
@@ -96,11 +96,11 @@ function doneLines(result: HealResult): string[] {
   return lines;
 }
 
-function renderPlan(name: string, { plan, found, notes = [] }: Healing, paint: Paint): string {
-  if (found === 0) return `${name} is ${paint.green("HEALTHY")}: nothing to heal`;
+function renderPlan(name: string, { plan, found, notes = [] }: Healing, style: Style): string {
+  if (found === 0) return `${name} is ${style.green("HEALTHY")}: nothing to heal`;
   const lines = [`Plan for ${name}: ${planLine(plan, found)}`];
   for (const { subject, problem, remedy } of plan.slice(0, SHOWN))
-    lines.push(`- ${subject} is ${paint.yellow(problem)}: ${REMEDIES[remedy]}`);
+    lines.push(`- ${subject} is ${style.yellow(problem)}: ${REMEDIES[remedy]}`);
   if (found > SHOWN) lines.push(`- ${more(found)}`);
   return [...lines, ...notes].join("\n");
 }

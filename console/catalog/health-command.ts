@@ -3,11 +3,11 @@ import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { type HealthReport, healthOf } from "../reports/health.ts";
 import { renderLines } from "../terminal/check-line.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 /** Maximum items in the to-do list. The check lines show all of them. */
-const MOST_TODO = 5;
+const MAX_TODO = 5;
 
 /** `health`. */
 export const healthCommand: MeshCommand = meshCommand({
@@ -24,16 +24,16 @@ export const healthCommand: MeshCommand = meshCommand({
   failed: ({ verdict }) => verdict !== "ok",
 });
 
-function renderHealth({ verdict, lines, todo }: HealthReport, paint: Paint): string {
-  const page = renderLines(lines, paint);
-  if (verdict === "ok") return `${page}\n${paint.green("HEALTHY")}: nothing needs you today`;
+function renderHealth({ verdict, lines, todo }: HealthReport, style: Style): string {
+  const page = renderLines(lines, style);
+  if (verdict === "ok") return `${page}\n${style.green("HEALTHY")}: nothing needs you today`;
   const count = lines.filter(({ grade }) => grade !== "ok").length;
   const needs = `${count} of ${lines.length} lines need you`;
-  const word = verdict === "critical" ? paint.red("CRITICAL") : paint.yellow("ATTENTION");
+  const word = verdict === "critical" ? style.red("CRITICAL") : style.yellow("ATTENTION");
   const when = verdict === "critical" ? "now" : "today";
   return [
     page,
     `${word}: ${needs} ${when}. In this order:`,
-    ...todo.slice(0, MOST_TODO).map((command, at) => `  ${at + 1}. ${escapeControls(command)}`),
+    ...todo.slice(0, MAX_TODO).map((command, at) => `  ${at + 1}. ${escapeControls(command)}`),
   ].join("\n");
 }

@@ -50,8 +50,8 @@ export const historyCommand: MeshCommand = meshCommand({
   }),
   withoutMesh: (dataDir, { limit = DEFAULT }, { env }) =>
     readLog(dataDir, env, async (log) => ({ operations: await log.operations(limit) })),
-  render: ({ operations }, paint) =>
-    table(COLUMNS, operations.map(cells), "no operation has ended", paint),
+  render: ({ operations }, style) =>
+    table(COLUMNS, operations.map(cells), "no operation has ended", style),
 });
 
 function cells(one: RecordedOperation): string[] {

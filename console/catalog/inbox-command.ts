@@ -4,9 +4,9 @@ import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, flag, text } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
-import { escapeControls, tameLines } from "../terminal/text-width.ts";
+import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "approve", "deny", "comment"] as const;
 
@@ -95,7 +95,7 @@ async function itemOf(inbox: HumanInbox, id: string): Promise<InboxItem> {
   return item;
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
+function renderOutcome(outcome: Outcome, style: Style): string {
   if ("items" in outcome) {
     const rows = outcome.items.map((item) => [
       item.itemId,
@@ -105,7 +105,7 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
       deadlineOf(item),
       escapeControls(item.text),
     ]);
-    return table(COLUMNS, rows, "nobody is waited for", paint);
+    return table(COLUMNS, rows, "nobody is waited for", style);
   }
   const { item } = outcome;
   const pairs: (readonly [string, string])[] = [
@@ -119,12 +119,12 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
     ],
     ["since", formatDay(item.openedMs)],
     ["deadline", deadlineOf(item)],
-    ["text", tameLines(item.text, "")],
+    ["text", escapeLines(item.text, "")],
     ["about", escapeControls(briefly(item.about))],
   ];
   for (const { atMs, by, text: said } of item.comments)
-    pairs.push(["comment", `${formatMoment(atMs)} ${escapeControls(by)}: ${tameLines(said)}`]);
-  return facts(pairs, paint);
+    pairs.push(["comment", `${formatMoment(atMs)} ${escapeControls(by)}: ${escapeLines(said)}`]);
+  return facts(pairs, style);
 }
 
 function deadlineOf({ deadlineMs, overdue }: InboxItem): string {

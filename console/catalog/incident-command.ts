@@ -4,8 +4,8 @@ import { type Command, type MeshCommand, meshCommand } from "../command/command.
 import { flag, text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { type Finding, type Proposal, walkRunbook } from "../reports/incident-runbook.ts";
-import { sentenceOf, UsageError } from "../terminal/exit.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { errorMessageOf, UsageError } from "../terminal/exit.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 /** A command that the runbook recommends, and its outcome. */
@@ -84,7 +84,7 @@ export const incidentCommand: MeshCommand = meshCommand({
           ? { ...shown, state: "failed", error: "it ran, and what was wanted did not come about" }
           : { ...shown, state: "done" };
       } catch (error) {
-        return { ...shown, state: "failed", error: sentenceOf(error) };
+        return { ...shown, state: "failed", error: errorMessageOf(error) };
       }
     };
     const steps: IncidentStep[] = [];
@@ -128,16 +128,16 @@ function shownCommand(
   return { typed, command, arguments: args, why };
 }
 
-function renderIncident({ steps, resolved, target }: IncidentReport, paint: Paint): string {
+function renderIncident({ steps, resolved, target }: IncidentReport, style: Style): string {
   const lines = steps.flatMap(({ step, state, found, commands, decide }) => [
-    `${paint.bold(step)}  ${paintState(state, paint)}`,
+    `${style.bold(step)}  ${styleState(state, style)}`,
     ...found.map((fact) => `  ${escapeControls(fact)}`),
-    ...commands.flatMap((command) => commandLines(command, paint)),
-    ...decide.map((question) => `  ${paint.yellow("decide")} ${escapeControls(question)}`),
+    ...commands.flatMap((command) => commandLines(command, style)),
+    ...decide.map((question) => `  ${style.yellow("decide")} ${escapeControls(question)}`),
   ]);
   const wanted = steps.some(({ commands }) => commands.some(({ state }) => state === "wanted"));
   if (wanted) lines.push(`To do what is wanted: incident ${target} --yes`);
-  lines.push(resolved ? paint.green(`${target} responds`) : paint.red(`${target} is not well`));
+  lines.push(resolved ? style.green(`${target} responds`) : style.red(`${target} is not well`));
   return lines.join("\n");
 }
 
@@ -148,14 +148,14 @@ const STATE_WORDS = {
   failed: "failed",
 } as const;
 
-function commandLines({ typed, why, state, error }: IncidentCommand, paint: Paint): string[] {
+function commandLines({ typed, why, state, error }: IncidentCommand, style: Style): string[] {
   const word = STATE_WORDS[state];
-  const painted =
+  const styled =
     state === "done"
-      ? paint.green(word)
+      ? style.green(word)
       : state === "failed"
-        ? paint.red(word)
-        : paint.yellow(word);
-  const line = `  ${painted} ${paint.cyan(typed)}  (${why})`;
+        ? style.red(word)
+        : style.yellow(word);
+  const line = `  ${styled} ${style.cyan(typed)}  (${why})`;
   return error === undefined ? [line] : [line, `    ${escapeControls(error)}`];
 }

@@ -14,18 +14,18 @@ import { type Asker, type MeshCommand, meshCommand } from "../command/command.ts
 import { choice, flag, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["init", "list", "rotate", "revoke"] as const;
 type Action = (typeof ACTIONS)[number];
 /** Maximum identities listed individually. Above this, only counts are shown. */
-const MOST_LISTED = 1_000;
+const MAX_LISTED = 1_000;
 
 const UNUSED = "The mesh that runs was started without them: start it again to use them";
 
 /** Maximum still-revoked scopes listed by name. */
-const MOST_NAMED = 5;
+const MAX_NAMED = 5;
 const NOBODY = { agents: 0, by: [] };
 
 const COLUMNS: readonly Column[] = [
@@ -278,7 +278,7 @@ function outcomeOf(
   const topology = topologyOf(store.identities.shape);
   const states = { valid: 0, due: 0, expired: 0, revoked: 0 };
   const identities: Listed[] = [];
-  const isListed = action === "list" && rows.to - rows.from <= MOST_LISTED;
+  const isListed = action === "list" && rows.to - rows.from <= MAX_LISTED;
   for (let row = rows.from; row < rows.to; row++) {
     const state = store.states.worthOf(row, nowMs);
     states[state]++;
@@ -306,13 +306,13 @@ function outcomeOf(
   };
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
+function renderOutcome(outcome: Outcome, style: Style): string {
   const { action, dryRun, scope, agents, staying, folder, root, meshId } = outcome;
   const many = formatCount(agents - staying.agents, "identity", "identities");
   if (dryRun && action !== "list") {
     const what = { init: "make", rotate: "renew", revoke: "revoke" }[action];
     const plan = `Would ${what} ${many} (${scope}) in ${folder}; nothing was done`;
-    return [plan, ...stayingLines(outcome, paint), ...(outcome.notes ?? [])].join("\n");
+    return [plan, ...stayingLines(outcome, style), ...(outcome.notes ?? [])].join("\n");
   }
   if (meshId === null) return `none in ${folder}: keys init makes them, or put them back`;
   const next = new Date(outcome.nextRotationMs ?? 0).toISOString();
@@ -321,26 +321,26 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
     `root ${root}`,
     statesOf(outcome),
     `next rotation ${next}, by a mesh that runs with trust`,
-    ...(outcome.unused ? [paint.yellow(UNUSED)] : []),
+    ...(outcome.unused ? [style.yellow(UNUSED)] : []),
   ];
   if (action === "list") {
-    const page = table(COLUMNS, outcome.identities.map(rowOf), "", paint);
+    const page = table(COLUMNS, outcome.identities.map(rowOf), "", style);
     return [...(outcome.identities.length > 0 ? [page] : []), many, ...facts].join("\n");
   }
   const done = { init: "Made", rotate: "Renewed", revoke: "Revoked" }[action];
   const after =
     action === "revoke"
       ? [`To let them speak again: mesh-30k keys rotate ${scope}`]
-      : stayingLines(outcome, paint);
-  return [`${paint.green(done)} ${many} (${scope}) in ${folder}`, ...facts, ...after].join("\n");
+      : stayingLines(outcome, style);
+  return [`${style.green(done)} ${many} (${scope}) in ${folder}`, ...facts, ...after].join("\n");
 }
 
-function stayingLines({ staying: { agents, by } }: Outcome, paint: Paint): string[] {
+function stayingLines({ staying: { agents, by } }: Outcome, style: Style): string[] {
   if (agents === 0) return [];
-  const more = by.length > MOST_NAMED ? ` and ${formatNumber(by.length - MOST_NAMED)} more` : "";
+  const more = by.length > MAX_NAMED ? ` and ${formatNumber(by.length - MAX_NAMED)} more` : "";
   return [
-    paint.yellow(
-      `${formatCount(agents, "agent", "agents")} revoked as before: ${by.slice(0, MOST_NAMED).join(", ")}${more}`,
+    style.yellow(
+      `${formatCount(agents, "agent", "agents")} revoked as before: ${by.slice(0, MAX_NAMED).join(", ")}${more}`,
     ),
     "To let them speak again: mesh-30k keys rotate, with one of these",
   ];

@@ -3,7 +3,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
 import { formatDuration, formatMs, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 /** One indicator as received. It has no value until it has been measured. */
@@ -66,36 +66,36 @@ export const kpisCommand: MeshCommand = meshCommand({
   render: renderKpis,
 });
 
-function renderKpis(kpis: Indicators, paint: Paint): string {
+function renderKpis(kpis: Indicators, style: Style): string {
   const { by } = kpis as { by?: (typeof SPANS)[number] };
   const page =
     by === undefined
-      ? renderPresent(kpis, paint)
-      : renderHistory((kpis[MEMBERS[by]] ?? []) as readonly Span[], by, paint);
-  return renderSilence(page, kpis as Silence, paint);
+      ? renderPresent(kpis, style)
+      : renderHistory((kpis[MEMBERS[by]] ?? []) as readonly Span[], by, style);
+  return renderSilence(page, kpis as Silence, style);
 }
 
-function renderPresent(kpis: Indicators, paint: Paint): string {
+function renderPresent(kpis: Indicators, style: Style): string {
   // Older meshes do not report `lastHour`.
-  if (kpis.lastHour === undefined) return kpiTable(kpis, paint);
-  const lastHour = kpiTable(kpis.lastHour as Indicators, paint);
-  return `Since the start\n${kpiTable(kpis, paint)}\n\nLast hour\n${lastHour}`;
+  if (kpis.lastHour === undefined) return kpiTable(kpis, style);
+  const lastHour = kpiTable(kpis.lastHour as Indicators, style);
+  return `Since the start\n${kpiTable(kpis, style)}\n\nLast hour\n${lastHour}`;
 }
 
 /** All indicators against their targets. */
-export function kpiTable(kpis: Indicators, paint: Paint): string {
+export function kpiTable(kpis: Indicators, style: Style): string {
   const rows = indicatorsOf(kpis).map(([name, indicator]) => [
     wordsOf(name),
     figure(indicator),
     target(indicator),
-    met(indicator, paint),
+    met(indicator, style),
     measured(name, indicator),
     skipped(indicator),
   ]);
-  return table(COLUMNS, rows, "this mesh measures nothing", paint);
+  return table(COLUMNS, rows, "this mesh measures nothing", style);
 }
 
-function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], paint: Paint): string {
+function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], style: Style): string {
   const names = indicatorsOf(spans[0] ?? {}).map(([name]) => name);
   const columns: Column[] = [
     { heading: by === "operation" ? "ENDED" : "FROM" },
@@ -106,11 +106,11 @@ function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], paint
   const rows = spans.map((span) => [
     moment(span.fromMs ?? span.endedMs),
     ...(by === "operation" ? [span.kind ?? "–"] : []),
-    ...names.map((name) => coloured(span[name] as Indicator, paint)),
+    ...names.map((name) => coloured(span[name] as Indicator, style)),
     // The conflict rate is over every kind of operation.
     skipped(span.conflictRate as Indicator | undefined),
   ]);
-  return table(columns, rows, "nothing has been measured yet", paint);
+  return table(columns, rows, "nothing has been measured yet", style);
 }
 
 /** Names of the indicators that have been measured and miss their targets. */
@@ -157,15 +157,15 @@ function isMet({ value, sense, target: wanted }: Indicator): boolean | undefined
   return sense === "at-least" ? value >= wanted : value <= wanted;
 }
 
-function met(indicator: Indicator, paint: Paint): string {
+function met(indicator: Indicator, style: Style): string {
   const fits = isMet(indicator);
   if (fits === undefined) return "–";
-  return fits ? paint.green("yes") : paint.red("no");
+  return fits ? style.green("yes") : style.red("no");
 }
 
-function coloured(indicator: Indicator, paint: Paint): string {
+function coloured(indicator: Indicator, style: Style): string {
   const written = figure(indicator);
-  return isMet(indicator) === false ? paint.red(written) : written;
+  return isMet(indicator) === false ? style.red(written) : written;
 }
 
 function measured(name: string, { count }: Indicator): string {

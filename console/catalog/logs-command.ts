@@ -7,8 +7,8 @@ import { DAY_MS } from "../command/message.ts";
 import { choice, duration, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
-import { escapeControls, tameLines } from "../terminal/text-width.ts";
+import type { Style } from "../terminal/style.ts";
+import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 
 const LEVELS: readonly LogEntryLevel[] = ["debug", "info", "warn", "error"];
 const DEFAULT_LIMIT = 50;
@@ -77,27 +77,27 @@ export const logsCommand: MeshCommand = meshCommand({
       .filter(matches)
       .slice(-(limit ?? DEFAULT_LIMIT));
   },
-  render: (entries, paint) =>
+  render: (entries, style) =>
     entries.length === 0
       ? "no log lines match"
-      : entries.map((entry) => renderEntry(entry, paint)).join("\n"),
+      : entries.map((entry) => renderEntry(entry, style)).join("\n"),
 });
 
 /** Stack traces follow their line, indented, so that an agent's text cannot pass for a line of its own. */
-function renderEntry({ timeMs, level, thread, message, fields }: LogEntry, paint: Paint): string {
+function renderEntry({ timeMs, level, thread, message, fields }: LogEntry, style: Style): string {
   const stacks: string[] = [];
   const withoutStacks = (name: string, value: unknown): unknown => {
     if (name !== "stack" || typeof value !== "string") return value;
-    stacks.push(`    ${tameLines(value, "    ")}`);
+    stacks.push(`    ${escapeLines(value, "    ")}`);
     return undefined;
   };
   const facts = JSON.stringify(fields, withoutStacks);
-  const colour = { debug: paint.dim, info: paint.green, warn: paint.yellow, error: paint.red }[
+  const colour = { debug: style.dim, info: style.green, warn: style.yellow, error: style.red }[
     level
   ];
   const head = `${new Date(timeMs).toISOString()} ${colour(level.toUpperCase().padEnd(5))}`;
   const line = `${head} ${escapeControls(`${thread}: ${message}`)}`;
-  return [facts === "{}" ? line : `${line} ${paint.dim(escapeControls(facts))}`, ...stacks].join(
+  return [facts === "{}" ? line : `${line} ${style.dim(escapeControls(facts))}`, ...stacks].join(
     "\n",
   );
 }

@@ -7,7 +7,7 @@ import { SELECT } from "../command/operation-arguments.ts";
 import { share } from "../command/values.ts";
 import { skipReasons } from "../reports/operation-page.ts";
 import { formatNumber, formatShare } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { ADDRESS } from "./agent-commands.ts";
 
 /** How long `tell` waits under backpressure before it reports `waiting`, ms. */
@@ -45,7 +45,7 @@ export const tellCommand: MeshCommand = meshCommand({
     const receipt = mesh.tell(address, message, tellOptions(priority, ttl));
     return { address, status: await settled(receipt, signal) };
   },
-  render: ({ address, status }, paint) => `${address}: ${paintState(status, paint)}`,
+  render: ({ address, status }, style) => `${address}: ${styleState(status, style)}`,
   failed: ({ status }) => status === "dropped" || status === "rejected",
 });
 
@@ -91,22 +91,22 @@ export const broadcastCommand: MeshCommand = meshCommand({
   failed: ({ achieved }) => !achieved,
 });
 
-function renderBroadcast(outcome: BroadcastOutcome, paint: Paint): string {
+function renderBroadcast(outcome: BroadcastOutcome, style: Style): string {
   const { received, acknowledged, conflict, quorum, achieved } = outcome;
   const counts = `${formatNumber(received)} received, ${formatNumber(acknowledged)} acknowledged`;
   const lines = [`Broadcast complete: ${counts}`];
   if (outcome.skipped > 0) {
     const share = `${formatNumber(outcome.skipped)} of ${formatNumber(outcome.selected)} selected`;
-    lines.push(paint.yellow(`${share} were skipped${skipReasons(outcome.skippedBy)}`));
+    lines.push(style.yellow(`${share} were skipped${skipReasons(outcome.skippedBy)}`));
   }
-  if (conflict > 0) lines.push(paint.yellow(`${formatNumber(conflict)} of them in CONFLICT`));
+  if (conflict > 0) lines.push(style.yellow(`${formatNumber(conflict)} of them in CONFLICT`));
   if (outcome.refused > 0) {
     const [{ code }] = outcome.refusals;
-    lines.push(paint.yellow(`${formatNumber(outcome.refused)} refused it, the first with ${code}`));
+    lines.push(style.yellow(`${formatNumber(outcome.refused)} refused it, the first with ${code}`));
   }
   if (!achieved) {
     const wanted = `${formatShare(quorum, 1)} of the agents were to acknowledge`;
-    lines.push(`${paint.red("quorum missed")}: ${wanted}`);
+    lines.push(`${style.red("quorum missed")}: ${wanted}`);
   }
   return lines.join("\n");
 }

@@ -6,7 +6,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatMoment, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 
 const ACTIONS = ["show", "set", "auto"] as const;
@@ -56,12 +56,12 @@ export const modeCommand: MeshCommand = meshCommand({
   changed: ({ mode, forced, before }) => before?.mode !== mode || before.forced !== forced,
 });
 
-function renderMode(status: ModeStatus, paint: Paint): string {
+function renderMode(status: ModeStatus, style: Style): string {
   const { mode, description, restrictions, sinceMs, activeRate, forced, queued } = status;
   const { isolatedRate } = status;
   return facts(
     [
-      ["Mode", `${paintState(mode, paint)}: ${description}`],
+      ["Mode", `${styleState(mode, style)}: ${description}`],
       ["Since", `${formatMoment(sinceMs)}${forced ? ", set by an operator" : ""}`],
       ["Active agents", `${(activeRate * 100).toFixed(1)}%`],
       ...(isolatedRate === undefined
@@ -70,6 +70,6 @@ function renderMode(status: ModeStatus, paint: Paint): string {
       ["Restrictions", restrictions.join("\n") || "none"],
       ["Operations waiting", formatNumber(queued)],
     ],
-    paint,
+    style,
   );
 }

@@ -13,7 +13,7 @@ import { INVITED_MS } from "../operator/logins.ts";
 import type { Limits } from "../operator/operators.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const ACTIONS = ["list", "invite", "limit", "remove", "break-glass", "no-break-glass"] as const;
@@ -55,8 +55,8 @@ interface Outcome {
 }
 
 /** The session's gate. Throws ConsoleError if the mesh has none. */
-export function gateOf({ watch }: MeshSession, command: string): Authorizer {
-  if (watch !== undefined) return watch.gate;
+export function authorizerOf({ watch }: MeshSession, command: string): Authorizer {
+  if (watch !== undefined) return watch.authorizer;
   throw new ConsoleError(
     "CONSOLE_NO_GATE",
     `${command}: this mesh is not served: it keeps no operators`,
@@ -127,43 +127,43 @@ export const operatorsCommand: MeshCommand = meshCommand({
     // A host name or a typo would never match, so the operator's next login would look like theft.
     const wrong = from?.find((each) => clientAddress(each) === undefined);
     if (wrong === undefined) return;
-    const sentence = `operators: --from: expected addresses such as 10.0.0.7, got ${JSON.stringify(wrong)}`;
-    throw new UsageError(sentence, "operators", "from");
+    const message = `operators: --from: expected addresses such as 10.0.0.7, got ${JSON.stringify(wrong)}`;
+    throw new UsageError(message, "operators", "from");
   },
   run: async (
     session,
     { action = "list", name = "", role = "operate", from, hours: within, dryRun = false },
   ): Promise<Outcome> => {
-    const gate = gateOf(session, "operators");
+    const authorizer = authorizerOf(session, "operators");
     if (action === "invite" || action === "remove") mayChange(session, name);
-    if (action === "invite") gate.logins.expectInvitable(name, role);
-    if (dryRun) return outcomeOf(gate, action, true);
+    if (action === "invite") authorizer.logins.expectInvitable(name, role);
+    if (dryRun) return outcomeOf(authorizer, action, true);
     const who = (session.watch as CommandWatch).caller.who;
     switch (action) {
       case "list":
-        return outcomeOf(gate, action);
+        return outcomeOf(authorizer, action);
       case "invite": {
-        const invitation = gate.logins.invite(name, role);
-        const untilMs = Math.floor(gate.nowMs()) + INVITED_MS;
-        gate.access("invite", name, { role, more: { by: who } });
-        const place = gate.loginOrigin;
+        const invitation = authorizer.logins.invite(name, role);
+        const untilMs = Math.floor(authorizer.nowMs()) + INVITED_MS;
+        authorizer.access("invite", name, { role, more: { by: who } });
+        const place = authorizer.loginOrigin;
         const url = place ? `${place}/#invitation=${invitation}` : null;
-        return { ...outcomeOf(gate, action), invitation, url, untilMs };
+        return { ...outcomeOf(authorizer, action), invitation, url, untilMs };
       }
       case "limit":
-        if (gate.limit(name, { ...(from && { from }), ...(within && { hours: within }) }))
-          return outcomeOf(gate, action);
+        if (authorizer.limit(name, { ...(from && { from }), ...(within && { hours: within }) }))
+          return outcomeOf(authorizer, action);
         throw nobody(name);
       case "remove":
-        if (gate.logins.remove(name)) return outcomeOf(gate, action);
+        if (authorizer.logins.remove(name)) return outcomeOf(authorizer, action);
         throw nobody(name);
       case "break-glass": {
-        const breakGlass = await gate.logins.setBreakGlass();
-        return { ...outcomeOf(gate, action), breakGlass };
+        const breakGlass = await authorizer.logins.setBreakGlass();
+        return { ...outcomeOf(authorizer, action), breakGlass };
       }
       case "no-break-glass":
-        gate.logins.clearBreakGlass();
-        return outcomeOf(gate, action);
+        authorizer.logins.clearBreakGlass();
+        return outcomeOf(authorizer, action);
       default:
         return action satisfies never;
     }
@@ -183,12 +183,12 @@ function mayChange({ mesh }: MeshSession, name: string): void {
 }
 
 function nobody(name: string): ConsoleError {
-  const sentence = `operators: there is no operator ${JSON.stringify(name)}`;
-  return new ConsoleError("MESH_NO_OPERATOR", sentence);
+  const message = `operators: there is no operator ${JSON.stringify(name)}`;
+  return new ConsoleError("MESH_NO_OPERATOR", message);
 }
 
-function outcomeOf(gate: Authorizer, action: Action, dryRun = false): Outcome {
-  const { operators, breakGlass } = gate.logins;
+function outcomeOf(authorizer: Authorizer, action: Action, dryRun = false): Outcome {
+  const { operators, breakGlass } = authorizer.logins;
   const listed = operators.list.map(({ name, role, authenticators, limits = {} }) => ({
     name,
     role,
@@ -200,16 +200,16 @@ function outcomeOf(gate: Authorizer, action: Action, dryRun = false): Outcome {
   return { action, dryRun, operators: listed, hasBreakGlass: breakGlass.isSet };
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
+function renderOutcome(outcome: Outcome, style: Style): string {
   const { action, dryRun, operators, hasBreakGlass, invitation, url, breakGlass } = outcome;
   if (dryRun && action !== "list") return `Would ${action}; nothing was done`;
   if (invitation !== undefined) {
-    const how = url ? `Open ${paint.bold(url)}` : `Its word is ${paint.bold(invitation)}`;
+    const how = url ? `Open ${style.bold(url)}` : `Its word is ${style.bold(invitation)}`;
     return `${how}\ngood once, for ${INVITED_MS / 60_000} minutes; whoever has it can enrol`;
   }
   if (breakGlass !== undefined) {
     return [
-      paint.bold("Write this down and lock it away: it is not shown again."),
+      style.bold("Write this down and lock it away: it is not shown again."),
       `Passphrase: ${breakGlass.passphrase}`,
       `For an authenticator app: ${breakGlass.uri}`,
       "With both, somebody may look and freeze, nothing else.",
@@ -225,6 +225,6 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
     limits.hours === undefined ? "any" : `${limits.hours.join("-")} UTC`,
   ]);
   const none = "nobody is enrolled: operators invite NAME --role admin";
-  const page = table(COLUMNS, rows, none, paint);
+  const page = table(COLUMNS, rows, none, style);
   return `${page}\nbreak-glass ${hasBreakGlass ? "is set up" : "is not set up"}`;
 }

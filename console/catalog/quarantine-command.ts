@@ -9,7 +9,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text, wholeNumber } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatBytes, formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -120,14 +120,14 @@ async function heldOf(quarantine: Quarantine, id: string): Promise<QuarantinedDa
   return data;
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
+function renderOutcome(outcome: Outcome, style: Style): string {
   if ("held" in outcome) {
     const rows = outcome.held.map(({ conflictId, atMs, bytes }) => [
       conflictId,
       formatMoment(atMs),
       formatBytes(bytes),
     ]);
-    return table(COLUMNS, rows, "nothing is held", paint);
+    return table(COLUMNS, rows, "nothing is held", style);
   }
   if ("data" in outcome) {
     const { conflictId, atMs, bytes, agent, messageId, value } = outcome.data;
@@ -139,19 +139,19 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
       ["message", escapeControls(messageId)],
       ["value", whole(value)],
     ];
-    return facts(pairs, paint);
+    return facts(pairs, style);
   }
   if ("discarded" in outcome) {
     return outcome.wasHeld
       ? `${outcome.discarded}: its data is thrown away, its record stays`
-      : paint.red(`nothing is held of ${outcome.discarded}`);
+      : style.red(`nothing is held of ${outcome.discarded}`);
   }
   const { conflictId, delivery, value } = outcome.released;
   switch (delivery) {
     case "accepted":
-      return `${conflictId}: ${paint.green("told to its agent again")}`;
+      return `${conflictId}: ${style.green("told to its agent again")}`;
     case "refused":
-      return `${conflictId}: ${paint.red("its agent refused it")}; it stays`;
+      return `${conflictId}: ${style.red("its agent refused it")}; it stays`;
     case "handed-out":
       return whole(value);
   }

@@ -3,7 +3,7 @@ import type { Reassignment, ReassignResult } from "../../api/mesh/task-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { duration, words } from "../command/values.ts";
 import { formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 
 /** Maximum agents per command, and (below) tasks shown in the text report. */
 const MOST = 20;
@@ -41,25 +41,25 @@ export const reassignCommand: MeshCommand = meshCommand({
   changed: ({ tasks, released }) => released.length > 0 || tasks.some(({ to }) => to !== undefined),
 });
 
-function renderReassigned({ tasks, released }: ReassignResult, paint: Paint): string {
+function renderReassigned({ tasks, released }: ReassignResult, style: Style): string {
   if (tasks.length === 0) return "They have no delegated tasks: nothing to reassign";
-  const lines = tasks.slice(0, SHOWN).map((task) => `- ${taskLine(task, paint)}`);
+  const lines = tasks.slice(0, SHOWN).map((task) => `- ${taskLine(task, style)}`);
   if (tasks.length > SHOWN) lines.push(`- and ${formatNumber(tasks.length - SHOWN)} more`);
   if (released.length > 0) lines.push(`- Turn ended: ${released.join(", ")}`);
   return lines.join("\n");
 }
 
-function taskLine({ from, to, state, elapsedMs }: Reassignment, paint: Paint): string {
-  if (to === undefined) return `${paint.red("Nobody else")} can take the task of ${from}: it stays`;
-  const given = `Task of ${from} reassigned to ${paint.green(to)}`;
+function taskLine({ from, to, state, elapsedMs }: Reassignment, style: Style): string {
+  if (to === undefined) return `${style.red("Nobody else")} can take the task of ${from}: it stays`;
+  const given = `Task of ${from} reassigned to ${style.green(to)}`;
   const after = `${(elapsedMs / 1_000).toFixed(elapsedMs < 100 ? 3 : 1)} seconds`;
   switch (state) {
     case 1:
       return `${given}, completed in ${after}`;
     case -1:
-      return `${given}, ${paint.red("CONFLICT")} after ${after}`;
+      return `${given}, ${style.red("CONFLICT")} after ${after}`;
     case 0:
-      return `${given}, ${paint.yellow("TRANSIT")} after ${after}`;
+      return `${given}, ${style.yellow("TRANSIT")} after ${after}`;
     default:
       return `${given}, not finished within ${after}`;
   }

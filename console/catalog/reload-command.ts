@@ -4,7 +4,7 @@ import type { ReloadResult } from "../../api/mesh/reload-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { duration, text } from "../command/values.ts";
 import { formatCount } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const HOUR_MS = 3_600_000;
@@ -40,7 +40,7 @@ export const reloadCommand: MeshCommand = meshCommand({
   run: async ({ mesh }, { module, window }): Promise<Reloaded> => ({
     modules: await mesh.reload(module, window === undefined ? {} : { windowMs: window }),
   }),
-  render: ({ modules }, paint) => modules.map((result) => renderReload(result, paint)).join("\n"),
+  render: ({ modules }, style) => modules.map((result) => renderReload(result, style)).join("\n"),
   failed: ({ modules }) => modules.some(({ outcome }) => outcome !== "reloaded"),
   changed: ({ modules }) => modules.some(({ outcome }) => outcome === "reloaded"),
 });
@@ -52,10 +52,10 @@ function moduleOf(written: string): string {
 }
 
 /** Renders a module's reload result in one line. */
-export function renderReload({ module, outcome, agents, why }: ReloadResult, paint: Paint): string {
+export function renderReload({ module, outcome, agents, why }: ReloadResult, style: Style): string {
   const name = escapeControls(decodeURIComponent(module.split("/").at(-1) ?? module));
   const count = formatCount(agents, "agent");
-  if (outcome === "reloaded") return `${name} ${paint.green("reloaded")}: ${count} changed over`;
+  if (outcome === "reloaded") return `${name} ${style.green("reloaded")}: ${count} changed over`;
   const back = outcome === "refused" ? "nothing was changed" : `${count} changed back`;
-  return `${name} ${paint.red(outcome)}, ${back}: ${escapeControls(why ?? "")}`;
+  return `${name} ${style.red(outcome)}, ${back}: ${escapeControls(why ?? "")}`;
 }

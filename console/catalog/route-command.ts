@@ -4,7 +4,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -132,7 +132,7 @@ export const routeCommand: MeshCommand = meshCommand({
     "wasAvoided" in outcome && (!outcome.wasAvoided || outcome.heldFor !== undefined),
 });
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
+function renderOutcome(outcome: Outcome, style: Style): string {
   if ("routes" in outcome) {
     const rows = outcome.routes.map(({ target, capability, sinceMs, reason }) => [
       target,
@@ -140,30 +140,30 @@ function renderOutcome(outcome: Outcome, paint: Paint): string {
       formatMoment(sinceMs),
       escapeControls(reason ?? "–"),
     ]);
-    return table(COLUMNS, rows, "nothing is avoided", paint);
+    return table(COLUMNS, rows, "nothing is avoided", style);
   }
   const { capability } = outcome;
   const only = capability === undefined ? "" : ` for ${capability}`;
   if ("avoided" in outcome && !outcome.changed)
-    return `Traffic${only} avoids ${paint.yellow(outcome.avoided)} already`;
+    return `Traffic${only} avoids ${style.yellow(outcome.avoided)} already`;
   const mapped = capability !== undefined && /^CLASS_/.test(targetOf(outcome));
   if (mapped && "avoided" in outcome)
     return (
-      `Capability mapping updated: ${paint.yellow(outcome.avoided)} agents now excluded ` +
+      `Capability mapping updated: ${style.yellow(outcome.avoided)} agents now excluded ` +
       `from '${capability}' routing`
     );
   if ("avoided" in outcome) {
-    return `Routing updated. Traffic${only} now avoids ${paint.yellow(outcome.avoided)}`;
+    return `Routing updated. Traffic${only} now avoids ${style.yellow(outcome.avoided)}`;
   }
   if (outcome.heldFor !== undefined) {
     const { allowed, heldFor } = outcome;
-    return paint.yellow(
+    return style.yellow(
       `${allowed} is held until ${heldFor} is resolved: conflicts show ${heldFor}`,
     );
   }
   return outcome.wasAvoided
-    ? `Routing updated. Traffic${only} reaches ${paint.green(outcome.allowed)} again`
-    : paint.red(`${outcome.allowed} was not avoided${only}`);
+    ? `Routing updated. Traffic${only} reaches ${style.green(outcome.allowed)} again`
+    : style.red(`${outcome.allowed} was not avoided${only}`);
 }
 
 function targetOf(outcome: Exclude<Outcome, { readonly routes: unknown }>): string {

@@ -1,5 +1,5 @@
 /** `say`: shows the command for a natural-language sentence, without running it. */
-import { type FaceCommand, faceCommand } from "../command/command.ts";
+import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import { type FrontEnd, say } from "../command/front-end.ts";
 import { text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
@@ -11,8 +11,8 @@ import {
   proposedBy,
 } from "../grammar/language-model.ts";
 import { type Understanding, understand } from "../grammar/understand.ts";
-import { sentenceOf } from "../terminal/exit.ts";
-import type { Paint } from "../terminal/style.ts";
+import { errorMessageOf } from "../terminal/exit.ts";
+import type { Style } from "../terminal/style.ts";
 
 interface Said {
   readonly understanding: Understanding;
@@ -23,7 +23,7 @@ interface Said {
 }
 
 /** `say "what is happening in sector 7?"`. */
-export const sayCommand: FaceCommand = faceCommand({
+export const sayCommand: FrontEndCommand = frontEndCommand({
   name: "say",
   help: "Show the command that a plain-English sentence means, without running it.",
   details:
@@ -37,13 +37,13 @@ export const sayCommand: FaceCommand = faceCommand({
   },
   examples: [`say "what's happening in sector 7?"`, `say "route around cluster 7-4" --json`],
   inRepl: true,
-  run: async (face, { words, ...flags }): Promise<Said> => {
-    const model = languageModel(face.env, flags);
-    const heard = understand(words, face.commands);
+  run: async (frontEnd, { words, ...flags }): Promise<Said> => {
+    const model = languageModel(frontEnd.env, flags);
+    const heard = understand(words, frontEnd.commands);
     const proposal =
-      heard.understood || model === undefined ? undefined : await ask(face, model, words);
+      heard.understood || model === undefined ? undefined : await ask(frontEnd, model, words);
     const understanding = proposal ?? heard;
-    const command = face.commands.find(({ name }) => name === understanding.command);
+    const command = frontEnd.commands.find(({ name }) => name === understanding.command);
     return {
       understanding,
       proposed: proposal !== undefined,
@@ -57,31 +57,31 @@ export const sayCommand: FaceCommand = faceCommand({
 
 /** Asks the model. If that fails, prints the error and leaves the grammar's result in place. */
 async function ask(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   model: LanguageModel,
   words: string,
 ): Promise<Understanding | undefined> {
   try {
-    return await proposedBy(model, words, face.commands);
+    return await proposedBy(model, words, frontEnd.commands);
   } catch (error) {
     if (!(error instanceof LanguageModelError)) throw error;
-    say(face, sentenceOf(error));
+    say(frontEnd, errorMessageOf(error));
     return undefined;
   }
 }
 
-function renderSaid({ understanding, typed, proposed }: Said, paint: Paint): string {
-  if (typed === undefined) return notUnderstood(understanding, paint);
+function renderSaid({ understanding, typed, proposed }: Said, style: Style): string {
+  if (typed === undefined) return notUnderstood(understanding, style);
   const effect = understanding.changes
-    ? paint.yellow("changes the mesh")
-    : paint.green("only looks");
+    ? style.yellow("changes the mesh")
+    : style.green("only looks");
   const by = proposed ? ", proposed by the model" : "";
-  return `${paint.bold(typed)}  (${effect}${by})`;
+  return `${style.bold(typed)}  (${effect}${by})`;
 }
 
 /** The message for a sentence that was not understood, with any suggestions. */
-export function notUnderstood({ nearest }: Understanding, paint: Paint): string {
-  const offer = nearest.map((line) => paint.bold(line)).join(", ");
+export function notUnderstood({ nearest }: Understanding, style: Style): string {
+  const offer = nearest.map((line) => style.bold(line)).join(", ");
   return offer === ""
     ? "not understood; `help` lists what there is"
     : `not understood; did you mean: ${offer}?`;

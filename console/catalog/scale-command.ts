@@ -13,7 +13,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, duration, flag, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 
 const ACTIONS = ["status", "add", "admit", "remove"] as const;
 const DAY_MS = 86_400_000;
@@ -155,14 +155,14 @@ function progressLine({ phase, done, total, conflicts }: ScaleProgress): string 
   return `${formatNumber(done)} of ${formatNumber(total)} agents ${PHASES[phase]}${conflicted}`;
 }
 
-function renderOutcome(outcome: Outcome, paint: Paint): string {
-  if (!("action" in outcome)) return renderStatus(outcome, paint);
-  return outcome.action === "remove" ? renderShrink(outcome, paint) : renderGrow(outcome, paint);
+function renderOutcome(outcome: Outcome, style: Style): string {
+  if (!("action" in outcome)) return renderStatus(outcome, style);
+  return outcome.action === "remove" ? renderShrink(outcome, style) : renderGrow(outcome, style);
 }
 
-function renderStatus(status: ScaleStatus, paint: Paint): string {
+function renderStatus(status: ScaleStatus, style: Style): string {
   const lines = [
-    `${paint.bold(formatNumber(status.agents))} agents in ${formatNumber(status.places)} places: ` +
+    `${style.bold(formatNumber(status.agents))} agents in ${formatNumber(status.places)} places: ` +
       `${formatNumber(status.vacant)} can be added`,
   ];
   if (status.under !== undefined)
@@ -171,13 +171,13 @@ function renderStatus(status: ScaleStatus, paint: Paint): string {
     const some = status.outsiders.slice(0, SHOWN).join(", ");
     const more = status.outside > SHOWN ? ", …" : "";
     lines.push(
-      `- ${paint.yellow(formatNumber(status.outside))} not in the routing pool: ${some}${more}`,
+      `- ${style.yellow(formatNumber(status.outside))} not in the routing pool: ${some}${more}`,
     );
   }
   return lines.join("\n");
 }
 
-function renderGrow(result: GrowResult, paint: Paint): string {
+function renderGrow(result: GrowResult, style: Style): string {
   const { action, asked, started, admitted, heldBack, halted, conflicts, elapsedMs } = result;
   if (result.dryRun)
     return [
@@ -190,20 +190,20 @@ function renderGrow(result: GrowResult, paint: Paint): string {
     action === "add"
       ? `Added ${formatCount(started, "agent")} in ${formatDuration(elapsedMs)}: ${whereOf(result.clusters, "new")}`
       : `Looked at ${formatCount(asked, "agent")} for ${formatDuration(elapsedMs)}`,
-    `- ${paint.green(formatNumber(admitted))} in the routing pool`,
+    `- ${style.green(formatNumber(admitted))} in the routing pool`,
     `- Conflicts while they came in: ${formatNumber(conflicts)}`,
   ];
   if (heldBack.length > 0)
     lines.push(
-      `- ${paint.yellow(formatNumber(asked - admitted))} routed around, until scale admit:`,
+      `- ${style.yellow(formatNumber(asked - admitted))} routed around, until scale admit:`,
     );
   for (const { address, why } of heldBack.slice(0, SHOWN)) lines.push(`    ${address} ${why}`);
   if (heldBack.length > SHOWN) lines.push(`    and ${formatNumber(asked - admitted - SHOWN)} more`);
-  if (halted !== undefined) lines.push(`- ${paint.red("Halted")}: ${halted}`);
+  if (halted !== undefined) lines.push(`- ${style.red("Halted")}: ${halted}`);
   return lines.join("\n");
 }
 
-function renderShrink(result: Shrinking, paint: Paint): string {
+function renderShrink(result: Shrinking, style: Style): string {
   const { asked, removed, busy, elapsedMs } = result;
   if (result.dryRun)
     return [
@@ -216,7 +216,7 @@ function renderShrink(result: Shrinking, paint: Paint): string {
     `Removed ${formatCount(removed, "agent")} in ${formatDuration(elapsedMs)}: ${whereOf(result.clusters, "whole")}`,
   ];
   if (busy.length > 0)
-    lines.push(`- ${paint.yellow(formatCount(busy.length, "agent"))} did not finish and stay:`);
+    lines.push(`- ${style.yellow(formatCount(busy.length, "agent"))} did not finish and stay:`);
   for (const { address, waiting } of busy.slice(0, SHOWN))
     lines.push(`    ${address}, ${formatNumber(waiting)} waiting`);
   return lines.join("\n");

@@ -4,9 +4,9 @@ import { choice, flag, text } from "../command/values.ts";
 import { endMsOf, type LoginSession } from "../operator/login-sessions.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDuration } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
-import { gateOf } from "./operators-command.ts";
+import { authorizerOf } from "./operators-command.ts";
 
 const ACTIONS = ["list", "kill"] as const;
 type Action = (typeof ACTIONS)[number];
@@ -65,7 +65,7 @@ export const sessionsCommand: MeshCommand = meshCommand({
     throw new UsageError(`sessions: ${wrong}`, "sessions", "which");
   },
   run: (session, { action = "list", which = "", dryRun = false }): Outcome => {
-    const { logins, nowMs } = gateOf(session, "sessions");
+    const { logins, nowMs } = authorizerOf(session, "sessions");
     const open = logins.sessions.list(nowMs());
     const isMeant = ({ id, who }: LoginSession): boolean =>
       which === "all" || which === id || which === who;
@@ -83,7 +83,7 @@ export const sessionsCommand: MeshCommand = meshCommand({
   changed: ({ sessions }) => sessions.length > 0,
 });
 
-function renderOutcome({ action, dryRun, sessions, atMs }: Outcome, paint: Paint): string {
+function renderOutcome({ action, dryRun, sessions, atMs }: Outcome, style: Style): string {
   const rows = sessions.map(({ id, who, role, way, from, beganMs, endMs }) => [
     id,
     who,
@@ -93,7 +93,7 @@ function renderOutcome({ action, dryRun, sessions, atMs }: Outcome, paint: Paint
     new Date(beganMs).toISOString(),
     formatDuration(Math.max(0, endMs - atMs)),
   ]);
-  const page = table(COLUMNS, rows, "nobody is logged in", paint);
+  const page = table(COLUMNS, rows, "nobody is logged in", style);
   if (action === "list" || sessions.length === 0) return page;
-  return `${page}\n${dryRun ? "would be ended; nothing was done" : paint.red("ended")}`;
+  return `${page}\n${dryRun ? "would be ended; nothing was done" : style.red("ended")}`;
 }

@@ -4,13 +4,13 @@ import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import { FAULT_PROFILES } from "../../simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../simulator/shape.ts";
 import type { SimulationOutcome } from "../../simulator/simulation.ts";
-import { type FaceCommand, faceCommand } from "../command/command.ts";
+import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import type { FrontEnd } from "../command/front-end.ts";
 import { choice, duration, seedRange, wholeNumber } from "../command/values.ts";
 import { SimulationProgress } from "../reports/simulation-progress.ts";
 import { EXIT, UsageError } from "../terminal/exit.ts";
 import { formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 import { kpiTable, missedTargets } from "./kpis-command.ts";
 import { type SeedRange, type Sweep, sweep } from "./sweep.ts";
@@ -56,7 +56,7 @@ export interface RunDocument {
 type Outcome = { readonly run: RunDocument } | { readonly sweep: Sweep };
 
 /** `simulate [--agents N] [--hours H] [--faults NAME] [--seed N | --seeds A..B]`. */
-export const simulateCommand: FaceCommand = faceCommand({
+export const simulateCommand: FrontEndCommand = frontEndCommand({
   name: "simulate",
   help: "Run a mesh in virtual time with injected faults, and check its invariants.",
   details:
@@ -137,9 +137,9 @@ export const simulateCommand: FaceCommand = faceCommand({
     if (names.has("jobs") && !names.has("seeds"))
       throw new UsageError("simulate: --jobs needs --seeds", "simulate");
   },
-  run: (face, args): Promise<Outcome> => start(face, args),
-  render: (outcome, paint) =>
-    "run" in outcome ? runPage(outcome.run, paint) : sweepPage(outcome.sweep, paint),
+  run: (frontEnd, args): Promise<Outcome> => start(frontEnd, args),
+  render: (outcome, style) =>
+    "run" in outcome ? runPage(outcome.run, style) : sweepPage(outcome.sweep, style),
   toJson: (outcome) => ("run" in outcome ? outcome.run : outcome.sweep),
   exitCode: (outcome) => exitCodeOf(outcome),
 });
@@ -156,7 +156,7 @@ interface Given {
   readonly jobs: number | undefined;
 }
 
-async function start(face: FrontEnd, given: Given): Promise<Outcome> {
+async function start(frontEnd: FrontEnd, given: Given): Promise<Outcome> {
   const { seeds, scale } = given;
   const hoursMs = given.hours === undefined ? undefined : given.hours * HOUR_MS;
   const usualMs = seeds !== undefined ? SWEEP_MS : scale !== undefined ? SCALE_MS : HOUR_MS;
@@ -166,10 +166,10 @@ async function start(face: FrontEnd, given: Given): Promise<Outcome> {
     faults: given.faults ?? (seeds === undefined ? "default" : "storm"),
     workers: given.workers,
   };
-  const progress = new SimulationProgress(face.stderr);
+  const progress = new SimulationProgress(frontEnd.stderr);
   try {
     if (seeds === undefined) return { run: await runOne(request, given.seed ?? 1, progress) };
-    return { sweep: await sweep(face, request, seeds, given.jobs, progress, runOne) };
+    return { sweep: await sweep(frontEnd, request, seeds, given.jobs, progress, runOne) };
   } finally {
     progress.done();
   }
@@ -260,7 +260,7 @@ function exitCodeOf(outcome: Outcome): number {
   return outcome.run.missed.length === 0 ? EXIT.ok : TARGET_MISSED;
 }
 
-function runPage(run: RunDocument, paint: Paint): string {
+function runPage(run: RunDocument, style: Style): string {
   const happened = Object.entries(run.happened)
     .filter(([, count]) => count > 0)
     .map(([name, count]) => `${formatNumber(count)} ${name}`);
@@ -281,26 +281,26 @@ function runPage(run: RunDocument, paint: Paint): string {
       ["Events", `${formatNumber(run.events)}, SHA-256 ${run.digest}`],
       [
         "Invariants",
-        run.violation === null ? paint.green("all held") : paint.red(violationOf(run)),
+        run.violation === null ? style.green("all held") : style.red(violationOf(run)),
       ],
     ],
-    paint,
+    style,
   );
-  return `${kpiTable(run.kpis, paint)}\n\n${lines}`;
+  return `${kpiTable(run.kpis, style)}\n\n${lines}`;
 }
 
 function violationOf({ violation, replay }: RunDocument): string {
   if (!violation) return "";
-  const { invariant, sentence, detail, atMs, step, seed } = violation;
+  const { invariant, sentence: message, detail, atMs, step, seed } = violation;
   return [
-    `${invariant} broken: ${sentence}`,
+    `${invariant} broken: ${message}`,
     detail,
     `seed ${seed}, virtual time ${(atMs / 1000).toFixed(6)} s, step ${formatNumber(step)}`,
     `replay: ${replay}`,
   ].join("\n");
 }
 
-function sweepPage({ seeds, run, smallest, happened }: Sweep, paint: Paint): string {
+function sweepPage({ seeds, run, smallest, happened }: Sweep, style: Style): string {
   const counts = Object.entries(happened).map(([name, count]) => `${formatNumber(count)} ${name}`);
   return facts(
     [
@@ -309,10 +309,10 @@ function sweepPage({ seeds, run, smallest, happened }: Sweep, paint: Paint): str
       [
         "Invariants",
         smallest === null
-          ? paint.green("all held")
-          : paint.red(`smallest failing seed ${smallest.seed}\n${violationOf(smallest)}`),
+          ? style.green("all held")
+          : style.red(`smallest failing seed ${smallest.seed}\n${violationOf(smallest)}`),
       ],
     ],
-    paint,
+    style,
   );
 }

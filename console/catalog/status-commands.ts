@@ -33,8 +33,8 @@ export const statusCommand: MeshCommand = meshCommand({
     target === undefined || target === "orchestrator"
       ? statusDocument(mesh.status())
       : placeReport(mesh, target),
-  render: (data, paint) =>
-    "target" in data ? renderPlace(data, paint) : renderStatus(data, paint),
+  render: (data, style) =>
+    "target" in data ? renderPlace(data, style) : renderStatus(data, style),
 });
 
 /** `tree`: sectors, clusters and agents with their health. */

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { expect, test } from "vitest";
 import { Person } from "../../test/support/person.ts";
 import { SimulationProgress } from "../reports/simulation-progress.ts";
-import { paint } from "../terminal/style.ts";
+import { createStyle } from "../terminal/style.ts";
 import { type RunDocument, simulateCommand } from "./simulate-command.ts";
 import { sweep } from "./sweep.ts";
 
@@ -20,7 +20,7 @@ test("a sweep tells its progress, the smallest failing seed and how to replay it
   const swept = await sweep(person.face, request, { from: 1, to: 20 }, 1, progress, runOne);
   progress.done();
   expect(person.talk).toMatch(/ of 20/);
-  const page = simulateCommand.render({ sweep: swept }, paint(false));
+  const page = simulateCommand.render({ sweep: swept }, createStyle(false));
   expect(page).toMatch(/7 of 1\.\.20 run\n.*7 lost\n.*smallest failing seed 7\n/);
   expect(page).toMatch(/once broken: nothing twice\n[\s\S]*replay: mesh-30k simulate --seed 7$/);
   expect(simulateCommand.exitCode?.({ sweep: swept })).toBe(1);

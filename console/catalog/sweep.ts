@@ -31,7 +31,7 @@ const SEEDS_PER_PROCESS = 50;
 
 /** Runs the seeds in order until one fails, in several processes if there are cores for them. */
 export async function sweep(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   request: SimulationRequest,
   seeds: SeedRange,
   jobs: number | undefined,
@@ -43,7 +43,7 @@ export async function sweep(
   const script = processes > 1 ? programScript() : undefined;
   return script === undefined
     ? runHere(request, seeds, progress, runOne)
-    : runShared(face, request, seeds, processes, script, progress);
+    : runShared(frontEnd, request, seeds, processes, script, progress);
 }
 
 async function runHere(
@@ -66,7 +66,7 @@ async function runHere(
 
 /** Hands out seeds in order, so that all seeds below the smallest failing one have run by the time it is reported. */
 async function runShared(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   request: SimulationRequest,
   seeds: SeedRange,
   processes: number,
@@ -82,7 +82,7 @@ async function runShared(
       const from = next;
       const to = Math.min(seeds.to, from + SEEDS_PER_PROCESS - 1);
       next = to + 1;
-      const part = await runElsewhere(face, request, { from, to }, script);
+      const part = await runInChildProcess(frontEnd, request, { from, to }, script);
       run += part.run;
       add(happened, part.happened);
       progress.seeds(run, seeds.to - seeds.from + 1);
@@ -95,8 +95,8 @@ async function runShared(
 }
 
 /** Runs a range of seeds in a child process, with the same command. */
-function runElsewhere(
-  face: FrontEnd,
+function runInChildProcess(
+  frontEnd: FrontEnd,
   { agents, forMs, faults, workers }: SimulationRequest,
   { from, to }: SeedRange,
   script: string,
@@ -106,14 +106,14 @@ function runElsewhere(
   if (workers !== undefined) words.push("--workers", `${workers}`);
   const child = spawn(process.execPath, words, {
     stdio: ["ignore", "pipe", "pipe"],
-    env: { ...face.env },
+    env: { ...frontEnd.env },
   });
   const out: Buffer[] = [];
   const talk: Buffer[] = [];
   child.stdout.on("data", (bytes: Buffer) => out.push(bytes));
   child.stderr.on("data", (bytes: Buffer) => talk.push(bytes));
   const onSignal = (signal: NodeJS.Signals): unknown => child.kill(signal);
-  face.signals.on("SIGINT", onSignal).on("SIGTERM", onSignal);
+  frontEnd.signals.on("SIGINT", onSignal).on("SIGTERM", onSignal);
   return new Promise<Sweep>((resolve, reject) => {
     child.on("error", reject);
     child.on("close", () => {
@@ -124,7 +124,7 @@ function runElsewhere(
         reject(new ConsoleError("CONSOLE_SWEEP", `seeds ${from}..${to} could not be run: ${why}`));
       }
     });
-  }).finally(() => face.signals.off("SIGINT", onSignal).off("SIGTERM", onSignal));
+  }).finally(() => frontEnd.signals.off("SIGINT", onSignal).off("SIGTERM", onSignal));
 }
 
 function add(sums: Record<string, number>, counts: Readonly<Record<string, number>>): void {

@@ -5,7 +5,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { MESSAGE, PRIORITY, renderAnswer, shown, timeoutParameter } from "../command/message.ts";
 import { flag, text, words } from "../command/values.ts";
 import { formatMs } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 /** Maximum stages of a pipeline, and capabilities of a task. */
@@ -99,12 +99,12 @@ export const pipelineCommand: MeshCommand = meshCommand({
   failed: ({ answer }) => answer.state === 0,
 });
 
-function renderDelegation(result: DelegationResult, paint: Paint): string {
+function renderDelegation(result: DelegationResult, style: Style): string {
   const { agent, answer, elapsedMs, tried, hedged } = result;
   const lines = [`Delegated to agent ${agent}`];
   const others = tried.filter((one) => one !== agent);
   if (others.length > 0) {
-    lines.push(paint.dim(`${hedged ? "In competition with" : "After"} ${others.join(", ")}`));
+    lines.push(style.dim(`${hedged ? "In competition with" : "After"} ${others.join(", ")}`));
   }
   const after = `${(elapsedMs / 1_000).toFixed(elapsedMs < 100 ? 3 : 1)} seconds`;
   switch (answer.state) {
@@ -113,23 +113,23 @@ function renderDelegation(result: DelegationResult, paint: Paint): string {
       if (answer.value !== undefined) lines.push(shown(answer.value));
       break;
     case 0:
-      lines.push(`${paint.yellow("TRANSIT")}: no result in ${after}`);
+      lines.push(`${style.yellow("TRANSIT")}: no result in ${after}`);
       break;
     case -1:
-      lines.push(`${paint.red("CONFLICT")} after ${after}`, shown(answer.conflict));
+      lines.push(`${style.red("CONFLICT")} after ${after}`, shown(answer.conflict));
       break;
   }
   return lines.join("\n");
 }
 
-function renderPipeline({ answer, stages, elapsedMs }: PipelineResult, paint: Paint): string {
+function renderPipeline({ answer, stages, elapsedMs }: PipelineResult, style: Style): string {
   const rows = stages.map(({ agent, state, elapsedMs: stageMs }, index) => [
     String(index + 1),
     agent,
     stateWord(state),
     formatMs(stageMs),
   ]);
-  return `${table(STAGE_COLUMNS, rows, "no stage", paint)}\n${renderAnswer(answer, elapsedMs, paint)}`;
+  return `${table(STAGE_COLUMNS, rows, "no stage", style)}\n${renderAnswer(answer, elapsedMs, style)}`;
 }
 
 function stateWord(state: 1 | 0 | -1): string {

@@ -6,7 +6,7 @@ import { choice, text, wholeNumber } from "../command/values.ts";
 import { operatorOf, placeBeyond } from "../operator/role.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -104,8 +104,8 @@ export const threatsCommand: MeshCommand = meshCommand({
     const lifted = { by: by ?? lifter.by, ...(reason !== undefined && { reason }) };
     return { threat: await threats.lift(id, lifted) };
   },
-  render: (outcome, paint) =>
-    "threat" in outcome ? renderThreat(outcome, paint) : renderList(outcome, paint),
+  render: (outcome, style) =>
+    "threat" in outcome ? renderThreat(outcome, style) : renderList(outcome, style),
 });
 
 function threatOf(threats: Threats, id: string): Threat {
@@ -129,7 +129,7 @@ async function lifterOf(
   const step = { command: "threats", args };
   const beyond = watch && placeBeyond(watch.caller);
   if (beyond !== undefined) {
-    if (!isElsewhere && (await watch?.gate.lifts.sign(id, watch.caller, step)))
+    if (!isElsewhere && (await watch?.authorizer.lifts.sign(id, watch.caller, step)))
       return { signedBy: who.name };
     throw new ConsoleError(
       "MESH_NOT_HERE",
@@ -141,40 +141,40 @@ async function lifterOf(
   if (watch === undefined || !(held || suspended.length > 0)) return { by: who.name };
   const keysIn = mesh.trust?.status().kept ? mesh.dataDir : undefined;
   const what = { id, suspended, keysIn, rootSecret: args.rootSecret };
-  return { by: watch.gate.lifts.prove(what, watch.caller, step) };
+  return { by: watch.authorizer.lifts.prove(what, watch.caller, step) };
 }
 
 function renderList(
   { status, threats }: { readonly status: ThreatStatus; readonly threats: readonly Threat[] },
-  paint: Paint,
+  style: Style,
 ): string {
   const rows = threats.map(({ id, state, kind, subject, detectedMs, responses }) => [
     id,
-    stateOf(state, paint),
+    stateOf(state, style),
     kind,
     escapeControls(subject),
     formatMoment(detectedMs),
     escapeControls(responses.at(-1) ?? "–"),
   ]);
-  return [table(COLUMNS, rows, "no threat was found", paint), ...inForce(status, paint)].join("\n");
+  return [table(COLUMNS, rows, "no threat was found", style), ...inForce(status, style)].join("\n");
 }
 
 /** The threat responses that are currently in force. */
-function inForce({ weightsLocked, held, suspended }: ThreatStatus, paint: Paint): string[] {
+function inForce({ weightsLocked, held, suspended }: ThreatStatus, style: Style): string[] {
   const lines: string[] = [];
   if (weightsLocked) lines.push("impedance weights are locked");
   if (held) lines.push("the mesh stays frozen until the threat is lifted");
   if (suspended.length > 0) lines.push(`suspended: ${suspended.map(escapeControls).join(", ")}`);
-  return lines.map((line) => paint.red(line));
+  return lines.map((line) => style.red(line));
 }
 
-function stateOf(state: Threat["state"], paint: Paint): string {
-  return state === "open" ? paint.red(state) : state;
+function stateOf(state: Threat["state"], style: Style): string {
+  return state === "open" ? style.red(state) : state;
 }
 
 function renderThreat(
   { threat, signedBy }: { readonly threat: Threat; readonly signedBy?: string },
-  paint: Paint,
+  style: Style,
 ): string {
   const { id, kind, subject, rule, state, detectedMs, answeredMs, evidence, responses } = threat;
   const { liftedMs, liftedBy, reason } = threat;
@@ -182,7 +182,7 @@ function renderThreat(
     answeredMs === undefined ? "not yet" : `within ${Math.round(answeredMs - detectedMs)} ms`;
   const pairs: (readonly [string, string])[] = [
     ["threat", id],
-    ["state", stateOf(state, paint)],
+    ["state", stateOf(state, style)],
     ["kind", kind],
     ["from", escapeControls(subject)],
     ...(rule === undefined ? [] : [["rule", rule] as const]),
@@ -204,5 +204,5 @@ function renderThreat(
           ] as const,
         ]),
   ];
-  return facts(pairs, paint);
+  return facts(pairs, style);
 }

@@ -6,7 +6,7 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, duration, text, words } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -92,16 +92,19 @@ export const tokensCommand: MeshCommand = meshCommand({
     if (trust === undefined)
       throw new ConsoleError("MESH_TOKEN", "tokens need a trust level other than off");
     if (action === "show") return outcomeOf(trust, Buffer.from(subject, "base64url"));
-    const wish: TokenRequest = {
+    const request: TokenRequest = {
       to: action === "grant" ? subject : to,
       capabilities,
       ...(audience !== undefined && { audience }),
       ...(ttl !== undefined && { ttlMs: ttl }),
     };
     const held = Buffer.from(subject, "base64url");
-    return outcomeOf(trust, action === "grant" ? trust.grant(wish) : trust.narrow(held, wish));
+    return outcomeOf(
+      trust,
+      action === "grant" ? trust.grant(request) : trust.narrow(held, request),
+    );
   },
-  render: ({ written, token }, paint) => renderToken(written, token, paint),
+  render: ({ written, token }, style) => renderToken(written, token, style),
   failed: ({ token }) => token.fault !== undefined,
 });
 
@@ -109,10 +112,10 @@ function outcomeOf(trust: Trust, token: Uint8Array): Outcome {
   return { written: Buffer.from(token).toString("base64url"), token: trust.read(token) };
 }
 
-function renderToken(written: string, token: ReadToken, paint: Paint): string {
+function renderToken(written: string, token: ReadToken, style: Style): string {
   const { fault, holder, capabilities, audience, notBeforeMs, notAfterMs, from } = token;
   const pairs: (readonly [string, string])[] = [
-    ["holds", fault === undefined ? paint.green("yes") : paint.red(`no: ${escapeControls(fault)}`)],
+    ["holds", fault === undefined ? style.green("yes") : style.red(`no: ${escapeControls(fault)}`)],
   ];
   if (holder !== undefined)
     pairs.push(
@@ -123,5 +126,5 @@ function renderToken(written: string, token: ReadToken, paint: Paint): string {
       ["until", formatMoment(notAfterMs)],
     );
   if (from !== undefined) pairs.push(["granted by", from.join(", passed on by ")]);
-  return `${facts(pairs, paint)}\n${written}`;
+  return `${facts(pairs, style)}\n${written}`;
 }

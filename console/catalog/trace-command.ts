@@ -5,7 +5,7 @@ import { text, wholeNumber } from "../command/values.ts";
 import { renderOperationTrace } from "../reports/trace-page.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatMoment, formatMs } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const COLUMNS: readonly Column[] = [
@@ -17,7 +17,7 @@ const COLUMNS: readonly Column[] = [
 ];
 
 /** Maximum of `--limit`. */
-const MOST_PATHS = 10_000;
+const MAX_PATHS = 10_000;
 const NEWEST = "last";
 
 /** `trace TARGET`. */
@@ -37,7 +37,7 @@ export const traceCommand: MeshCommand = meshCommand({
       complete: "address",
     },
     limit: {
-      schema: wholeNumber(1, MOST_PATHS).optional(),
+      schema: wholeNumber(1, MAX_PATHS).optional(),
       help: "for an operation: number of paths, slowest first (default: 20)",
       value: "N",
     },
@@ -68,8 +68,8 @@ export const traceCommand: MeshCommand = meshCommand({
       ...(within !== undefined && { within }),
     });
   },
-  render: (trace, paint) =>
-    "paths" in trace ? renderOperationTrace(trace, paint) : renderTrace(trace, paint),
+  render: (trace, style) =>
+    "paths" in trace ? renderOperationTrace(trace, style) : renderTrace(trace, style),
 });
 
 /** An operation id has three dash-separated parts (time, mesh, number), which no address has. */
@@ -77,14 +77,14 @@ function isOperation(target: string): boolean {
   return target === NEWEST || /^[0-9a-z]+-[0-9a-z]+-\d+$/.test(target);
 }
 
-function renderTrace({ hops, effects, reachedOrigin, elapsedMs }: Trace, paint: Paint): string {
+function renderTrace({ hops, effects, reachedOrigin, elapsedMs }: Trace, style: Style): string {
   const lines = [
-    ...(reachedOrigin ? [] : [paint.yellow("what came before is forgotten")]),
-    table(COLUMNS, hops.map(cellsOf), "nothing is remembered", paint),
-    paint.dim(`${formatMs(elapsedMs)} from the first to the last`),
+    ...(reachedOrigin ? [] : [style.yellow("what came before is forgotten")]),
+    table(COLUMNS, hops.map(cellsOf), "nothing is remembered", style),
+    style.dim(`${formatMs(elapsedMs)} from the first to the last`),
   ];
   if (effects.length > 0)
-    lines.push(paint.bold("It led to"), table(COLUMNS, effects.map(cellsOf), "", paint));
+    lines.push(style.bold("It led to"), table(COLUMNS, effects.map(cellsOf), "", style));
   return lines.join("\n");
 }
 

@@ -6,7 +6,7 @@ import { lastUndoEntries, remember, takeLastUndoEntries } from "../command/undo-
 import { flag } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { formatCount } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 
 interface Undone {
   readonly dryRun: boolean;
@@ -40,8 +40,10 @@ export const undoCommand: MeshCommand = meshCommand({
   changes: ({ dryRun }) => dryRun !== true,
   asksFirst: true,
   run: async ({ mesh, commands, perform }, { dryRun = false }): Promise<Undone> => {
-    const deeds = dryRun ? lastUndoEntries(mesh) : await takeLastUndoEntries(mesh);
-    const ways = deeds.flatMap((deed) => (deed.inverse == null ? [] : [{ deed, ...deed.inverse }]));
+    const entries = dryRun ? lastUndoEntries(mesh) : await takeLastUndoEntries(mesh);
+    const ways = entries.flatMap((entry) =>
+      entry.inverse == null ? [] : [{ entry, ...entry.inverse }],
+    );
     const by: Undone["by"][number][] = [];
     try {
       for (const { command, args } of ways) {
@@ -50,19 +52,19 @@ export const undoCommand: MeshCommand = meshCommand({
         by.push({ command, arguments: args, line, data });
       }
     } catch (error) {
-      const left = ways.slice(by.length).map(({ deed }) => deed);
+      const left = ways.slice(by.length).map(({ entry }) => entry);
       if (!dryRun) await remember(mesh, left.reverse());
       throw error;
     }
-    const undone = ways.map(({ deed }) => deed.command);
-    const kept = deeds.filter(({ inverse }) => inverse == null).map(({ command }) => command);
+    const undone = ways.map(({ entry }) => entry.command);
+    const kept = entries.filter(({ inverse }) => inverse == null).map(({ command }) => command);
     return { dryRun, undone, by, kept };
   },
   render: renderUndone,
 });
 
-function renderUndone({ dryRun, undone, by, kept }: Undone, paint: Paint): string {
-  const ways = by.map(({ line }) => paint.bold(line));
+function renderUndone({ dryRun, undone, by, kept }: Undone, style: Style): string {
+  const ways = by.map(({ line }) => style.bold(line));
   const what = undone.length === 1 ? undone[0] : formatCount(undone.length, "change");
   const how = ways.length === 1 ? ` ${ways[0]}` : ways.map((way) => `\n- ${way}`).join("");
   const lines = dryRun

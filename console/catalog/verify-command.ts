@@ -14,8 +14,8 @@ import { readIdentities } from "../../trust/keys/identity-file.ts";
 import { hasKeys, keyPaths, readKeys } from "../../trust/keys/key-files.ts";
 import { readRevokedFile } from "../../trust/keys/revoked-file.ts";
 import {
-  type FaceCommand,
-  faceCommand,
+  type FrontEndCommand,
+  frontEndCommand,
   type MeshCommand,
   meshCommand,
 } from "../command/command.ts";
@@ -23,7 +23,7 @@ import { dataFolder } from "../command/config.ts";
 import { duration, text } from "../command/values.ts";
 import { EXIT, UsageError } from "../terminal/exit.ts";
 import { formatDuration } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 
 const WITHIN_MS = 10_000;
 /** Maximum size of an evidence file, bytes. */
@@ -67,8 +67,8 @@ export const evidenceCommand: MeshCommand = meshCommand({
     const message = `no message from or to ${address} crossed a thread in ${formatDuration(within)}`;
     return { error: { code: "MESH_NO_EVIDENCE", message } };
   },
-  render: (found, paint) =>
-    "error" in found ? paint.yellow(found.error.message) : JSON.stringify(found, undefined, 2),
+  render: (found, style) =>
+    "error" in found ? style.yellow(found.error.message) : JSON.stringify(found, undefined, 2),
   failed: (found) => "error" in found,
 });
 
@@ -88,7 +88,7 @@ interface Verdict {
 }
 
 /** `verify FILE [--root FINGERPRINT]`. */
-export const verifyCommand: FaceCommand = faceCommand({
+export const verifyCommand: FrontEndCommand = frontEndCommand({
   name: "verify",
   help: "Verify the evidence for a message: its proof, signature and certificate chain.",
   details:
@@ -127,11 +127,11 @@ export const verifyCommand: FaceCommand = faceCommand({
         "root",
       );
   },
-  run: (face, { file, root, data }): Verdict => {
-    const known = knownMesh(dataFolder(face, data ?? face.data));
+  run: (frontEnd, { file, root, data }): Verdict => {
+    const known = knownMesh(dataFolder(frontEnd, data ?? frontEnd.data));
     const believed = root ?? known?.root;
     const own = known?.root === believed ? known : undefined;
-    const found = verifyEvidence(readEvidence(resolve(face.cwd, file)), {
+    const found = verifyEvidence(readEvidence(resolve(frontEnd.cwd, file)), {
       signatures: nativeSignatures,
       root: believed,
       revoked: own?.revoked,
@@ -144,8 +144,8 @@ export const verifyCommand: FaceCommand = faceCommand({
     if (typeof found === "string")
       return { holds: false, reason: found, ...compared, proven: null, ...none };
     const address = (row: number): string | null => own?.address(row) ?? null;
-    const whom = { sender: address(found.sender), target: address(found.target) };
-    return { holds: true, reason: null, ...compared, proven: found, ...whom };
+    const parties = { sender: address(found.sender), target: address(found.target) };
+    return { holds: true, reason: null, ...compared, proven: found, ...parties };
   },
   render: renderVerdict,
   exitCode: ({ holds }) => (holds ? EXIT.ok : EXIT.failure),
@@ -196,9 +196,9 @@ function knownMesh(dataDir: string): KnownMesh | undefined {
   };
 }
 
-function renderVerdict(verdict: Verdict, paint: Paint): string {
+function renderVerdict(verdict: Verdict, style: Style): string {
   const { proven, reason, rootCompared, revocationsCompared, sender, target } = verdict;
-  if (proven === null) return `${paint.red("DOES NOT HOLD")}: ${reason}`;
+  if (proven === null) return `${style.red("DOES NOT HOLD")}: ${reason}`;
   const from = sender ?? `row ${proven.sender}`;
   const voucher = proven.agentProven
     ? "the sender's own identity delegated to the key that signed it"
@@ -210,18 +210,18 @@ function renderVerdict(verdict: Verdict, paint: Paint): string {
         ? "no payload"
         : `${proven.payload.length / 2} bytes of msgpack, SHA-256 ${proven.payloadSha256}`;
   return [
-    `${paint.green("HOLDS")}: ${proven.kind} from ${from} to ${target ?? `row ${proven.target}`}`,
+    `${style.green("HOLDS")}: ${proven.kind} from ${from} to ${target ?? `row ${proven.target}`}`,
     `sequence ${proven.sequence}, priority ${proven.priority}, ${new Date(proven.createdMs).toISOString()}`,
     content,
     `signed by thread ${proven.thread} in its incarnation ${proven.epoch}; ${voucher}`,
     `mesh ${proven.meshId}, root ${proven.root}`,
     ...(rootCompared
       ? []
-      : [paint.yellow("Nobody has compared the root: give --root, or compare it by eye")]),
+      : [style.yellow("Nobody has compared the root: give --root, or compare it by eye")]),
     ...(revocationsCompared
       ? []
       : [
-          paint.yellow(
+          style.yellow(
             "Whether the sender was revoked since is not known: only the file's own list was there",
           ),
         ]),

@@ -1,7 +1,7 @@
 /** `watch`: repeats a read-only command until the user quits. */
 import { emitKeypressEvents } from "node:readline";
 import { type Command, changesWith, type MeshCommand, meshCommand } from "../command/command.ts";
-import { type FrontEnd, paintOf, print, printJson } from "../command/front-end.ts";
+import { type FrontEnd, print, printJson, styleOf } from "../command/front-end.ts";
 import type { MeshConnection } from "../command/line.ts";
 import { readLineOf } from "../command/typed-line.ts";
 import { duration, text, wholeNumber } from "../command/values.ts";
@@ -12,7 +12,7 @@ import { toPlain } from "../terminal/plain.ts";
 import { ENTER_SCREEN, LEAVE_SCREEN, screenFrame } from "../terminal/screen.ts";
 import { jsonText } from "../terminal/text-width.ts";
 
-const STANDARD_MS = 2_000;
+const DEFAULT_MS = 2_000;
 
 /** A command that is watched. */
 interface Looking {
@@ -60,15 +60,15 @@ export const watchCommand: MeshCommand = meshCommand({
   changes: false,
   // For one-off callers without a terminal: returns the watched command's own result.
   run: ({ commands, perform }, { line }): Promise<unknown> => {
-    const { command, args } = lookingCommand(commands, line);
+    const { command, args } = readOnlyCommand(commands, line);
     return perform(command.name, args);
   },
   render: (data) => jsonText(data, 2),
-  show: (face, line, args) => showWatch(face, line, args),
+  show: (frontEnd, line, args) => showWatch(frontEnd, line, args),
 });
 
 /** Parses the watched command. Throws UsageError unless it is a read-only mesh command that is not full-screen. */
-function lookingCommand(commands: readonly Command[], line: string): Looking {
+function readOnlyCommand(commands: readonly Command[], line: string): Looking {
   const { command, invocation } = readLineOf("watch", commands, line);
   const refuse = (why: string): UsageError =>
     new UsageError(`watch: ${command.name} ${why}`, "watch", "line");
@@ -80,19 +80,20 @@ function lookingCommand(commands: readonly Command[], line: string): Looking {
 }
 
 async function showWatch(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   line: MeshConnection,
   args: WatchArguments,
 ): Promise<number> {
-  const looking = lookingCommand(face.commands, args.line);
-  const isScreen = face.stdout.isTTY === true && face.stdin.isTTY === true && !face.json;
-  const screen = isScreen ? new Screen(face, args) : undefined;
+  const looking = readOnlyCommand(frontEnd.commands, args.line);
+  const isScreen =
+    frontEnd.stdout.isTTY === true && frontEnd.stdin.isTTY === true && !frontEnd.json;
+  const screen = isScreen ? new Screen(frontEnd, args) : undefined;
   let pictures = 0;
   let failed = false;
   const { promise, resolve, reject } = new Deferred<void>();
   const end = (): void => resolve();
   const onGone = (): void => reject(line.gone.reason);
-  const { signals } = face;
+  const { signals } = frontEnd;
   signals.on("SIGINT", end).on("SIGTERM", end);
   line.gone.addEventListener("abort", onGone);
   if (line.gone.aborted) onGone();
@@ -100,14 +101,14 @@ async function showWatch(
   const unwatch = line.watch(
     looking.command.name,
     looking.args,
-    args.every ?? STANDARD_MS,
+    args.every ?? DEFAULT_MS,
     (data) => {
       if (args.times !== undefined && pictures >= args.times) return;
       pictures++;
       failed = looking.command.failed(data);
-      if (face.json) printJson(face, toPlain(data));
-      else if (screen !== undefined) screen.draw(looking.command.render(data, paintOf(face)));
-      else print(face, looking.command.render(data, paintOf(face)));
+      if (frontEnd.json) printJson(frontEnd, toPlain(data));
+      else if (screen !== undefined) screen.draw(looking.command.render(data, styleOf(frontEnd)));
+      else print(frontEnd, looking.command.render(data, styleOf(frontEnd)));
       if (pictures === args.times) end();
     },
     reject,
@@ -126,7 +127,7 @@ async function showWatch(
 
 /** Draws in the alternate screen buffer. Each frame overwrites the last in one write to avoid flicker. */
 class Screen {
-  readonly #face: FrontEnd;
+  readonly #frontEnd: FrontEnd;
   readonly #title: string;
   #end: () => void = () => {};
   readonly #onKey = (_: unknown, key: Key | undefined): void => {
@@ -134,15 +135,15 @@ class Screen {
       this.#end();
   };
   // Restores the terminal even if something else exits the process.
-  readonly #giveBack = (): unknown => this.#face.stdout.write(LEAVE_SCREEN);
+  readonly #giveBack = (): unknown => this.#frontEnd.stdout.write(LEAVE_SCREEN);
 
-  constructor(face: FrontEnd, { line, every = STANDARD_MS }: WatchArguments) {
-    this.#face = face;
+  constructor(frontEnd: FrontEnd, { line, every = DEFAULT_MS }: WatchArguments) {
+    this.#frontEnd = frontEnd;
     this.#title = `every ${formatDuration(every)}: ${line} · q quit`;
   }
 
   open(end: () => void): void {
-    const { stdin, stdout, signals } = this.#face;
+    const { stdin, stdout, signals } = this.#frontEnd;
     this.#end = end;
     emitKeypressEvents(stdin);
     stdin.setRawMode?.(true);
@@ -153,18 +154,18 @@ class Screen {
   }
 
   draw(page: string): void {
-    const { stdout } = this.#face;
+    const { stdout } = this.#frontEnd;
     // A terminal of unknown size reports 0.
     const width = stdout.columns || 80;
     const height = stdout.rows || 24;
     const lines = page.split("\n").slice(0, height - 1);
     while (lines.length < height - 1) lines.push("");
-    lines.push(paintOf(this.#face).dim(this.#title));
+    lines.push(styleOf(this.#frontEnd).dim(this.#title));
     stdout.write(screenFrame(lines, width));
   }
 
   close(): void {
-    const { stdin, stdout, signals } = this.#face;
+    const { stdin, stdout, signals } = this.#frontEnd;
     signals.off("exit", this.#giveBack);
     stdin.off("keypress", this.#onKey);
     stdin.pause();

@@ -11,7 +11,7 @@ import { renderOperation } from "../reports/operation-page.ts";
 import type { OperationDocument } from "../reports/operation-report.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatDuration, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
 import { kpiTable, missedTargets } from "./kpis-command.ts";
 import { runWhatIf } from "./what-if-run.ts";
@@ -185,7 +185,7 @@ function nameOf(loss: Loss): string {
   return loss.kind === "worker" ? `worker-${loss.thread}` : `sector-${loss.sector}`;
 }
 
-function renderWhatIf(data: WhatIfDocument, paint: Paint): string {
+function renderWhatIf(data: WhatIfDocument, style: Style): string {
   const { line, agents, lost, faults, seed, runs, elapsedMs, last, kpis, violation } = data;
   const happened = Object.entries(data.happened)
     .filter(([, count]) => count > 0)
@@ -201,9 +201,9 @@ function renderWhatIf(data: WhatIfDocument, paint: Paint): string {
       ["Faults", `${faults}: ${happened.join(", ") || "none happened"}`],
       ...(violation === null
         ? []
-        : [["Broken", paint.red(`${violation.sentence}: ${violation.detail}`)] as const]),
+        : [["Broken", style.red(`${violation.sentence}: ${violation.detail}`)] as const]),
     ],
-    paint,
+    style,
   );
-  return [head, renderOperation(last, paint), kpiTable(kpis, paint)].join("\n\n");
+  return [head, renderOperation(last, style), kpiTable(kpis, style)].join("\n\n");
 }

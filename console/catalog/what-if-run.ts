@@ -20,7 +20,7 @@ export interface WhatIfTask extends WhatIfRequest {
 }
 
 /** The final result: the data of the command's last run, and the outcome of the whole simulation. */
-export interface Rehearsed {
+export interface WhatIfResult {
   readonly last: OperationDocument;
   readonly outcome: WhatIfOutcome;
 }
@@ -28,53 +28,53 @@ export interface Rehearsed {
 /** An output line of the child process. */
 export type WhatIfLine =
   | { readonly progress: string }
-  | { readonly data: Rehearsed }
+  | { readonly data: WhatIfResult }
   | { readonly error: { readonly code: string; readonly message: string } };
 
 /** Timeout of a simulation, ms. */
-const MOST_MS = 300_000;
+const MAX_MS = 300_000;
 /** Heap limit of the child process, MiB. */
 const HEAP_MIB = 4096;
 const MAX_LINE_BYTES = 64 * 1024 * 1024;
-const MAX_TALK = 4000;
+const MAX_STDERR = 4000;
 
-let underWay = false;
+let inFlight = false;
 
 /** Runs a simulation. Rejects with CONSOLE_REHEARSAL if one is already running, or it times out or fails. */
 export async function runWhatIf(
   task: WhatIfTask,
   signal: AbortSignal,
   tell: ((progress: string) => void) | undefined,
-): Promise<Rehearsed> {
+): Promise<WhatIfResult> {
   signal.throwIfAborted();
-  if (underWay)
+  if (inFlight)
     throw new ConsoleError("CONSOLE_REHEARSAL", "what-if: another is being simulated: wait for it");
-  underWay = true;
+  inFlight = true;
   try {
-    return await rehearsed(task, signal, tell);
+    return await runSimulation(task, signal, tell);
   } finally {
-    underWay = false;
+    inFlight = false;
   }
 }
 
-function rehearsed(
+function runSimulation(
   task: WhatIfTask,
   signal: AbortSignal,
   tell: ((progress: string) => void) | undefined,
-): Promise<Rehearsed> {
+): Promise<WhatIfResult> {
   const file = codeUrl("console/what-if-process.ts");
   const words = [`--max-old-space-size=${HEAP_MIB}`, ...loaderFlags()];
   const child = spawn(process.execPath, [...words, fileURLToPath(file)], {
     stdio: ["pipe", "pipe", "pipe"],
   });
   if (child.pid !== undefined) giveWay(child.pid);
-  return new Promise<Rehearsed>((resolve, reject) => {
-    let talk = "";
+  return new Promise<WhatIfResult>((resolve, reject) => {
+    let stderrTail = "";
     const end = (why: string): void => {
       child.kill("SIGKILL");
       reject(new ConsoleError("CONSOLE_REHEARSAL", `what-if: ${why}`));
     };
-    const timer = setTimeout(() => end(`not simulated within ${MOST_MS / 1000} s`), MOST_MS);
+    const timer = setTimeout(() => end(`not simulated within ${MAX_MS / 1000} s`), MAX_MS);
     const onAbort = (): void => {
       child.kill("SIGKILL");
       reject(signal.reason);
@@ -92,14 +92,14 @@ function rehearsed(
     );
     child.stdout.on("data", (chunk: Buffer) => lines.push(chunk));
     child.stderr.on("data", (chunk: Buffer) => {
-      talk = `${talk}${chunk}`.slice(-MAX_TALK);
+      stderrTail = `${stderrTail}${chunk}`.slice(-MAX_STDERR);
     });
     child.on("error", (error) => end(error.message));
     // Rejecting has no effect if the result has already arrived.
     child.on("close", (code) => {
       clearTimeout(timer);
       signal.removeEventListener("abort", onAbort);
-      end(`the simulation ended with ${code}: ${talk.trim().split("\n").at(-1) ?? ""}`);
+      end(`the simulation ended with ${code}: ${stderrTail.trim().split("\n").at(-1) ?? ""}`);
     });
     // A write fails if the child has died; the close handler reports why.
     child.stdin.on("error", () => {});

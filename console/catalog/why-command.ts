@@ -4,7 +4,7 @@ import type { Why } from "../../api/mesh/why-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { words } from "../command/values.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 /** Maximum agents per command. */
@@ -45,10 +45,10 @@ export const whyCommand: MeshCommand = meshCommand({
         .filter((cause) => cause.agents.length > 0),
     };
   },
-  render: ({ agents, rootCauses }, paint) =>
+  render: ({ agents, rootCauses }, style) =>
     [
-      ...agents.map((why) => renderWhy(why, paint)),
-      ...rootCauses.map((cause) => renderCause(cause, paint)),
+      ...agents.map((why) => renderWhy(why, style)),
+      ...rootCauses.map((cause) => renderCause(cause, style)),
     ].join("\n"),
 });
 
@@ -58,12 +58,12 @@ export function isWhyReport(data: unknown): data is WhyReport {
 }
 
 /** Renders a root cause with the evidence for it. */
-function renderCause(cause: Misassignment, paint: Paint): string {
+function renderCause(cause: Misassignment, style: Style): string {
   const { capability, agentClass, description, agents, suited, records } = cause;
   const who = agents.length === 1 ? "This is a" : "These are";
   const noun = agents.length === 1 ? "agent" : "agents";
   const lines = [
-    `${paint.bold("Root cause:")} ${who} ${agentClass} ${noun} (${description}) incorrectly assigned a ` +
+    `${style.bold("Root cause:")} ${who} ${agentClass} ${noun} (${description}) incorrectly assigned a ` +
       `${suited} task: '${capability}'`,
   ];
   for (const record of records) lines.push(`- ${recordLine(record)}`);
@@ -76,10 +76,10 @@ function recordLine({ agentClass, agents, finished, meanMs, overdue }: ClassReco
   return `${agentClass}: ${able}, ${formatNumber(finished)} finished${mean}, ${formatNumber(overdue)} overdue`;
 }
 
-function renderWhy(why: Why, paint: Paint): string {
+function renderWhy(why: Why, style: Style): string {
   const { current, waitedFor, queue, blockedBy } = why;
   const lines = [
-    `${paint.bold(why.address)} (${why.agentClass}), ${paintState(why.state, paint)}, on ${why.worker}`,
+    `${style.bold(why.address)} (${why.agentClass}), ${styleState(why.state, style)}, on ${why.worker}`,
   ];
   if (current === undefined) lines.push("- Idle: no turn has begun");
   else {
@@ -102,8 +102,8 @@ function renderWhy(why: Why, paint: Paint): string {
     const by =
       blockedBy === undefined
         ? ""
-        : ` by ${paint.red(blockedBy.address)} for ${formatDuration(blockedBy.sinceMs)}`;
-    lines.push(`- ${why.worker} does not answer: ${paint.red(`blocked${by}`)}`);
+        : ` by ${style.red(blockedBy.address)} for ${formatDuration(blockedBy.sinceMs)}`;
+    lines.push(`- ${why.worker} does not answer: ${style.red(`blocked${by}`)}`);
     for (const call of why.stack ?? []) lines.push(`    ${escapeControls(call)}`);
   }
   return lines.join("\n");

@@ -15,7 +15,7 @@ export interface Invocation {
 }
 
 /** Flags handled by the front end instead of the command. */
-const FACE_FLAGS: Readonly<
+const FRONT_END_FLAGS: Readonly<
   Record<string, { readonly type: "boolean" | "string"; readonly short?: string }>
 > = {
   help: { type: "boolean", short: "h" },
@@ -24,7 +24,7 @@ const FACE_FLAGS: Readonly<
 };
 
 /** The front-end flags that this command accepts. */
-export function faceFlags(command: Command): readonly string[] {
+export function frontEndFlags(command: Command): readonly string[] {
   return [
     "help",
     "json",
@@ -61,7 +61,7 @@ function parse(
   words: readonly string[],
 ): { values: Record<string, unknown>; positionals: string[] } {
   const options: NonNullable<ParseArgsConfig["options"]> = {};
-  for (const name of faceFlags(command)) options[name] = FACE_FLAGS[name];
+  for (const name of frontEndFlags(command)) options[name] = FRONT_END_FLAGS[name];
   for (const [name, parameter] of Object.entries(command.parameters)) {
     if (!isFlag(parameter)) continue;
     options[flagOf(name)] = { type: parameter.value === undefined ? "boolean" : "string" };

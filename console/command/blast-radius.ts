@@ -4,7 +4,7 @@ import type { AgentOperations } from "../../api/mesh/live-api.ts";
 import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { NodesStatus } from "../../api/mesh/node-api.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 
 /** The in-flight operations that a change would affect. */
 export interface OperationsMet {
@@ -42,7 +42,7 @@ const WORKER = /^(?:[^/]+\/)?worker-\d+$/;
 const EXAMPLES = 3;
 
 /** The target that the arguments name, or "all" if they name none. */
-export function whomOf(args: Readonly<Record<string, unknown>>): string {
+export function targetOf(args: Readonly<Record<string, unknown>>): string {
   for (const name of WHOM) {
     const value = args[name];
     if (typeof value === "string" && value !== "best_available" && value !== "auto") return value;
@@ -124,24 +124,24 @@ function notesOf({ count, newest }: AgentOperations): readonly string[] {
   return [`${formatCount(count, "operation")} in flight there: ${[...named, ...more].join(", ")}`];
 }
 
-function isDrawn(whom: string | readonly string[] | Drawn | null): whom is Drawn {
-  return typeof whom === "object" && whom !== null && "most" in whom;
+function isDrawn(affected: string | readonly string[] | Drawn | null): affected is Drawn {
+  return typeof affected === "object" && affected !== null && "most" in affected;
 }
 
 /** Renders a dry run in one or two lines. */
-export function renderBlastRadius(radius: BlastRadius, paint: Paint): string {
+export function renderBlastRadius(radius: BlastRadius, style: Style): string {
   const { touched, total } = radius.agents;
   const some = radius.examples.join(", ");
   const choice = radius.drawnFrom ?? touched;
   const more = choice > radius.examples.length ? ", …" : "";
   const drawn = radius.drawnFrom === undefined ? "" : `drawn from ${formatNumber(choice)}: `;
-  const whom =
+  const affected =
     touched === 0
       ? "touches no agent"
-      : `touches ${paint.yellow(formatNumber(touched))} of ${formatNumber(total)} agents (${drawn}${some}${more})`;
+      : `touches ${style.yellow(formatNumber(touched))} of ${formatNumber(total)} agents (${drawn}${some}${more})`;
   const none = radius.operations?.count === 0 ? ", no operation there" : "";
   const flight = `${formatCount(radius.inFlight, "message")} in flight${none}`;
-  return [`${radius.command}: ${whom}; ${flight}`, ...radius.notes].join("\n");
+  return [`${radius.command}: ${affected}; ${flight}`, ...radius.notes].join("\n");
 }
 
 /** Whether a command's data is a dry-run result. */

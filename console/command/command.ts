@@ -13,13 +13,13 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import {
   blastRadius,
   type Drawn,
   isBlastRadius,
   renderBlastRadius,
-  whomOf,
+  targetOf,
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
 import type { MeshConnection } from "./line.ts";
@@ -85,7 +85,7 @@ export interface MeshSession {
 
 /** The caller of a command, and the gate that authorizes it. */
 export interface CommandWatch {
-  readonly gate: Authorizer;
+  readonly authorizer: Authorizer;
   readonly caller: Caller;
   /** True for repeated polling by a screen, as opposed to a user's request. */
   readonly isWatch?: boolean;
@@ -154,7 +154,7 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
     args: Arguments<P>,
     asker: Asker,
   ) => Promise<Data> | undefined;
-  readonly render: (data: Data, paint: Paint) => string;
+  readonly render: (data: Data, style: Style) => string;
   /** True if the command ran but did not achieve its goal. The exit code is then 1. */
   readonly failed?: (data: Data) => boolean;
   /**
@@ -163,11 +163,11 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
    */
   readonly changed?: false | ((data: Data) => boolean);
   /** Takes over the terminal instead of printing once. With `--json` it prints the documents itself. */
-  readonly show?: (face: FrontEnd, line: MeshConnection, args: Arguments<P>) => Promise<number>;
+  readonly show?: (frontEnd: FrontEnd, line: MeshConnection, args: Arguments<P>) => Promise<number>;
 }
 
-/** What {@link faceCommand} takes. */
-export interface FaceCommandSpec<P extends Parameters, Data> extends CommandWords<P> {
+/** What {@link frontEndCommand} takes. */
+export interface FrontEndCommandSpec<P extends Parameters, Data> extends CommandWords<P> {
   /** Passes every word after the name, except `--help`, unchanged to another program. */
   readonly raw?: boolean;
   /** Whether the command is available in a REPL. Default false. */
@@ -175,11 +175,11 @@ export interface FaceCommandSpec<P extends Parameters, Data> extends CommandWord
   /** Whether it writes anything with these arguments. If so, a natural-language request needs confirmation. */
   readonly changes?: (args: Arguments<P>) => boolean;
   readonly run: (
-    face: FrontEnd,
+    frontEnd: FrontEnd,
     args: Arguments<P>,
     words: readonly string[],
   ) => Data | Promise<Data>;
-  readonly render: (data: Data, paint: Paint) => string;
+  readonly render: (data: Data, style: Style) => string;
   /** What `--json` prints. Default: the data itself. Returning undefined prints nothing. */
   readonly toJson?: (data: Data) => unknown;
   readonly exitCode?: (data: Data) => number;
@@ -204,32 +204,36 @@ export interface MeshCommand extends CommandWords<Parameters> {
     args: Record<string, unknown>,
     asker: Asker,
   ): Promise<unknown> | undefined;
-  render(data: unknown, paint: Paint): string;
+  render(data: unknown, style: Style): string;
   failed(data: unknown): boolean;
   /** Whether it may add an entry to the undo history. {@link changed} tells whether it did. */
   isUndoable(args: Record<string, unknown>): boolean;
   changed(data: unknown): boolean;
   readonly show?: (
-    face: FrontEnd,
+    frontEnd: FrontEnd,
     line: MeshConnection,
     args: Record<string, unknown>,
   ) => Promise<number>;
 }
 
 /** A command that runs in the user's process. */
-export interface FaceCommand extends CommandWords<Parameters> {
+export interface FrontEndCommand extends CommandWords<Parameters> {
   readonly needs: "none";
   readonly raw: boolean;
   readonly inRepl: boolean;
   changesWith(args: Record<string, unknown>): boolean;
-  run(face: FrontEnd, args: Record<string, unknown>, words: readonly string[]): Promise<unknown>;
-  render(data: unknown, paint: Paint): string;
+  run(
+    frontEnd: FrontEnd,
+    args: Record<string, unknown>,
+    words: readonly string[],
+  ): Promise<unknown>;
+  render(data: unknown, style: Style): string;
   toJson(data: unknown): unknown;
   exitCode(data: unknown): number;
 }
 
 /** An entry in the command table. */
-export type Command = MeshCommand | FaceCommand;
+export type Command = MeshCommand | FrontEndCommand;
 
 /** Defines a command that runs in the mesh's process. Arguments and data are typed inside and opaque outside. */
 export function meshCommand<const P extends Parameters, Data>(
@@ -266,26 +270,26 @@ export function meshCommand<const P extends Parameters, Data>(
       await spec.find?.(mesh, args as Arguments<P>);
       if (touches !== undefined)
         return blastRadius(mesh, spec.name, touches(args as Arguments<P>, mesh));
-      const whom = whomOf(args);
+      const target = targetOf(args);
       // Reject a target that the command itself would reject, such as a worker.
-      mesh.select(whom);
-      return blastRadius(mesh, spec.name, whom);
+      mesh.select(target);
+      return blastRadius(mesh, spec.name, target);
     },
     withoutMesh: (dataDir: string, args: Record<string, unknown>, asker: Asker) =>
       isDry(args) && !plansItself
         ? undefined
         : spec.withoutMesh?.(dataDir, args as Arguments<P>, asker),
-    render: (data: unknown, paint: Paint) =>
+    render: (data: unknown, style: Style) =>
       !plansItself && isBlastRadius(data)
-        ? renderBlastRadius(data, paint)
-        : spec.render(data as Data, paint),
+        ? renderBlastRadius(data, style)
+        : spec.render(data as Data, style),
     failed,
     isUndoable: (args: Record<string, unknown>) => changed !== false && changesNow(args),
     changed: (data: unknown) =>
       changed === undefined ? !failed(data) : changed !== false && changed(data as Data),
     ...(show && {
-      show: (face: FrontEnd, line: MeshConnection, args: Record<string, unknown>) =>
-        show(face, line, args as Arguments<P>),
+      show: (frontEnd: FrontEnd, line: MeshConnection, args: Record<string, unknown>) =>
+        show(frontEnd, line, args as Arguments<P>),
     }),
   }) as unknown as MeshCommand;
 }
@@ -309,18 +313,18 @@ const DRY_RUN: Parameter<boolean | undefined> = {
 };
 
 /** Defines a command that runs in the user's process. */
-export function faceCommand<const P extends Parameters, Data>(
-  spec: FaceCommandSpec<P, Data>,
-): FaceCommand {
+export function frontEndCommand<const P extends Parameters, Data>(
+  spec: FrontEndCommandSpec<P, Data>,
+): FrontEndCommand {
   return Object.freeze({
     ...spec,
     needs: "none" as const,
     raw: spec.raw ?? false,
     inRepl: spec.inRepl ?? false,
     changesWith: (args: Record<string, unknown>) => spec.changes?.(args as Arguments<P>) ?? false,
-    run: async (face: FrontEnd, args: Record<string, unknown>, words: readonly string[]) =>
-      spec.run(face, args as Arguments<P>, words),
-    render: (data: unknown, paint: Paint) => spec.render(data as Data, paint),
+    run: async (frontEnd: FrontEnd, args: Record<string, unknown>, words: readonly string[]) =>
+      spec.run(frontEnd, args as Arguments<P>, words),
+    render: (data: unknown, style: Style) => spec.render(data as Data, style),
     toJson: (data: unknown) => (spec.toJson === undefined ? data : spec.toJson(data as Data)),
     exitCode: (data: unknown) => spec.exitCode?.(data as Data) ?? 0,
   });

@@ -1,5 +1,5 @@
 /** Tab completion of commands, flags, fixed choices, and addresses level by level. */
-import { faceFlags, isFlag } from "./arguments.ts";
+import { frontEndFlags, isFlag } from "./arguments.ts";
 import type { Command, Parameter } from "./command.ts";
 import type { Size } from "./line.ts";
 import { flagOf } from "./settings.ts";
@@ -84,7 +84,7 @@ function flags(command: Command): string[] {
   const own = Object.entries(command.parameters)
     .filter(([, parameter]) => isFlag(parameter))
     .map(([name]) => `--${flagOf(name)}`);
-  const shared = faceFlags(command).filter((name) => name !== "data");
+  const shared = frontEndFlags(command).filter((name) => name !== "data");
   return [...own, ...shared.map((name) => `--${name}`)];
 }
 

@@ -10,7 +10,7 @@ import type { Document, LineCounter, ParsedNode } from "yaml";
 import { TRACE_PATTERNS, traceFilesAmong } from "../../adapters/trace/trace-names.ts";
 import { didYouMean } from "../../coordination/nearest.ts";
 import { MAX_AGENTS, shapeFor } from "../../coordination/shape.ts";
-import { ConfigError, sentenceOf } from "../terminal/exit.ts";
+import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { briefly } from "./command.ts";
 import {
@@ -214,7 +214,9 @@ function applyTotal(
     } = shapeFor(settings.total, fixed);
     Object.assign(settings, { sectors, clusters, agents });
   } catch (error) {
-    problems.push(`${sentenceOf(error).replaceAll(/Per(Sector|Cluster)/g, "")} (${sources.total})`);
+    problems.push(
+      `${errorMessageOf(error).replaceAll(/Per(Sector|Cluster)/g, "")} (${sources.total})`,
+    );
   }
   for (const key of ["sectors", "clusters", "agents"])
     if (sources[key] === "default") sources[key] = sources.total;
@@ -244,7 +246,7 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
     source = readFileSync(full, "utf8");
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
-    const why = code === "ENOENT" ? "it does not exist" : sentenceOf(error);
+    const why = code === "ENOENT" ? "it does not exist" : errorMessageOf(error);
     problems.push(`config: expected a readable YAML file, got ${briefly(path)}: ${why}`);
     return entries;
   }
@@ -255,8 +257,8 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
   const document = yaml.parseDocument(source, { lineCounter: lines });
   for (const error of document.errors) {
     // The library appends a source excerpt on further lines.
-    const [sentence] = error.message.split("\n");
-    problems.push(`config: expected YAML, got ${briefly(path)}: ${sentence.replace(/:$/, "")}`);
+    const [message] = error.message.split("\n");
+    problems.push(`config: expected YAML, got ${briefly(path)}: ${message.replace(/:$/, "")}`);
   }
   if (document.errors.length > 0 || document.contents === null) return entries;
   if (!isMap(document.contents)) {
@@ -293,7 +295,7 @@ function toValue(
     return (node as ParsedNode | null)?.toJS(document) ?? null;
   } catch (error) {
     // An alias bomb or an undefined alias.
-    problems.push(`${key}: expected a value, got ${sentenceOf(error)} (${place})`);
+    problems.push(`${key}: expected a value, got ${errorMessageOf(error)} (${place})`);
     return null;
   }
 }

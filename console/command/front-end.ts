@@ -2,8 +2,8 @@
 import type { EventEmitter } from "node:events";
 import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { Input, Output } from "../terminal/streams.ts";
-import { type Paint, paintFor } from "../terminal/style.ts";
-import { jsonText, tamePage } from "../terminal/text-width.ts";
+import { type Style, styleFor } from "../terminal/style.ts";
+import { escapePage, jsonText } from "../terminal/text-width.ts";
 import type { Command } from "./command.ts";
 
 /** Everything the console uses from its process, so that tests can replace it. */
@@ -30,21 +30,21 @@ export interface FrontEnd {
 }
 
 /** Colours for what goes to stdout. */
-export function paintOf(face: FrontEnd): Paint {
-  return paintFor(face.stdout, face.env);
+export function styleOf(frontEnd: FrontEnd): Style {
+  return styleFor(frontEnd.stdout, frontEnd.env);
 }
 
 /** Prints text to stdout with a trailing newline. Prints nothing for empty text. */
-export function print(face: FrontEnd, text: string): void {
-  if (text !== "") face.stdout.write(tamePage(text.endsWith("\n") ? text : `${text}\n`));
+export function print(frontEnd: FrontEnd, text: string): void {
+  if (text !== "") frontEnd.stdout.write(escapePage(text.endsWith("\n") ? text : `${text}\n`));
 }
 
 /** Prints a diagnostic line to stderr. */
-export function say(face: FrontEnd, sentence: string): void {
-  face.stderr.write(`${tamePage(sentence)}\n`);
+export function say(frontEnd: FrontEnd, message: string): void {
+  frontEnd.stderr.write(`${escapePage(message)}\n`);
 }
 
 /** Prints one JSON document on a line of its own. */
-export function printJson(face: FrontEnd, data: unknown): void {
-  if (data !== undefined) face.stdout.write(`${jsonText(data)}\n`);
+export function printJson(frontEnd: FrontEnd, data: unknown): void {
+  if (data !== undefined) frontEnd.stdout.write(`${jsonText(data)}\n`);
 }

@@ -4,12 +4,12 @@ import { didYouMean } from "../../coordination/nearest.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { facts } from "../terminal/table.ts";
 import { packageVersion } from "../terminal/version.ts";
-import { argumentsSchema, type Command, type FaceCommand, faceCommand } from "./command.ts";
+import { argumentsSchema, type Command, type FrontEndCommand, frontEndCommand } from "./command.ts";
 import { helpOf, overview } from "./help.ts";
 import { text } from "./values.ts";
 
 /** `help [command]`; with --json the table of commands, arguments as JSON Schema. */
-export const helpCommand: FaceCommand = faceCommand({
+export const helpCommand: FrontEndCommand = frontEndCommand({
   name: "help",
   help: "List all commands, or show the help for one.",
   parameters: {
@@ -22,9 +22,10 @@ export const helpCommand: FaceCommand = faceCommand({
   },
   examples: ["help", "help start", "help --json"],
   inRepl: true,
-  run: (face, { command }) => {
-    if (command === undefined) return { page: overview(face.commands), commands: face.commands };
-    const found = commandNamed(face.commands, command);
+  run: (frontEnd, { command }) => {
+    if (command === undefined)
+      return { page: overview(frontEnd.commands), commands: frontEnd.commands };
+    const found = commandNamed(frontEnd.commands, command);
     return { page: helpOf(found), commands: [found] };
   },
   render: ({ page }) => page,
@@ -32,7 +33,7 @@ export const helpCommand: FaceCommand = faceCommand({
 });
 
 /** `version`. */
-export const versionCommand: FaceCommand = faceCommand({
+export const versionCommand: FrontEndCommand = frontEndCommand({
   name: "version",
   help: "Print the version of mesh-30k and of Node.",
   parameters: {},
@@ -43,14 +44,14 @@ export const versionCommand: FaceCommand = faceCommand({
     node: process.versions.node,
     platform: `${process.platform}-${process.arch}`,
   }),
-  render: ({ version, node, platform }, paint) =>
+  render: ({ version, node, platform }, style) =>
     facts(
       [
         ["mesh-30k", version],
         ["node", node],
         ["platform", platform],
       ],
-      paint,
+      style,
     ),
 });
 

@@ -1,9 +1,9 @@
 /** Help pages, generated from the command table. */
-import { faceFlags, isFlag } from "./arguments.ts";
+import { frontEndFlags, isFlag } from "./arguments.ts";
 import { type Command, isRequired, type Parameter } from "./command.ts";
 import { flagOf } from "./settings.ts";
 
-const FACE_HELP: Readonly<Record<string, readonly [string, string]>> = {
+const FRONT_END_HELP: Readonly<Record<string, readonly [string, string]>> = {
   help: ["-h, --help", "show this page"],
   json: ["--json", "print data as JSON on stdout"],
   data: ["--data <dir>", "data folder of the running mesh (default: MESH_DATA, or .mesh-30k here)"],
@@ -41,7 +41,7 @@ export function helpOf(command: Command): string {
     lines.push("", "Arguments:", ...columns(places.map(([name, { help }]) => [`<${name}>`, help])));
   }
   const rows = options.map(([name, parameter]) => [flagWithValue(name, parameter), parameter.help]);
-  rows.push(...faceFlags(command).map((name) => [...FACE_HELP[name]]));
+  rows.push(...frontEndFlags(command).map((name) => [...FRONT_END_HELP[name]]));
   lines.push("", "Options:", ...columns(rows));
   lines.push("", "Examples:", ...command.examples.map((example) => `  mesh-30k ${example}`));
   return lines.join("\n");
@@ -74,10 +74,10 @@ function columns(rows: readonly (readonly string[])[]): string[] {
   });
 }
 
-function wrapped(sentence: string, width = WIDTH): string[] {
+function wrapped(message: string, width = WIDTH): string[] {
   const lines: string[] = [];
   let line = "";
-  for (const word of sentence.split(" ")) {
+  for (const word of message.split(" ")) {
     if (line !== "" && line.length + 1 + word.length > width) {
       lines.push(line);
       line = word;

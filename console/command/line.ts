@@ -14,7 +14,7 @@ import {
   type Command,
   type CommandWatch,
   checkArguments,
-  type FaceCommand,
+  type FrontEndCommand,
   type MeshCommand,
 } from "./command.ts";
 import { checkNamedFiles } from "./named-file.ts";
@@ -59,7 +59,7 @@ export interface MeshConnection {
 }
 
 /** The error message for a CLI-only command that was sent to a mesh. */
-export function elsewhere({ name }: FaceCommand): string {
+export function elsewhere({ name }: FrontEndCommand): string {
   return `${name}: not for a running mesh: run it on the command line`;
 }
 
@@ -92,11 +92,11 @@ export async function runOnMesh(
   signal.throwIfAborted();
   const run = { commands, mesh, command, args, signal, tell, watch, order };
   // Do not make the caller wait for work that cannot be cancelled: its shard may hang.
-  return unlessCalledOff(watch === undefined ? performOnMesh(run) : admitted(run, watch), signal);
+  return unlessCancelled(watch === undefined ? performOnMesh(run) : admitted(run, watch), signal);
 }
 
 function admitted(run: Run, watch: CommandWatch): Promise<unknown> {
-  const running = throughGate(run, watch, async () => {
+  const running = throughAuthorizer(run, watch, async () => {
     // The caller may have disconnected while asked for a step-up.
     run.signal.throwIfAborted();
     return performOnMesh(run);
@@ -104,12 +104,12 @@ function admitted(run: Run, watch: CommandWatch): Promise<unknown> {
   return visibleTo(watch.caller.role, running);
 }
 
-async function throughGate(
+async function throughAuthorizer(
   { mesh, command, args }: Pick<Run, "mesh" | "command" | "args">,
-  { gate, caller, isWatch }: CommandWatch,
+  { authorizer, caller, isWatch }: CommandWatch,
   act: () => Promise<unknown>,
 ): Promise<unknown> {
-  const deed = {
+  const step = {
     command: command.name,
     args,
     need: command.needOf(args),
@@ -119,19 +119,19 @@ async function throughGate(
   try {
     checkNamedFiles(command, args, caller, mesh.dataDir);
   } catch (error) {
-    throw error instanceof RefusedError ? gate.refuseCommand(error, caller, deed) : error;
+    throw error instanceof RefusedError ? authorizer.refuseCommand(error, caller, step) : error;
   }
-  return gate.run(caller, deed, act, (data) => command.failed(data));
+  return authorizer.run(caller, step, act, (data) => command.failed(data));
 }
 
-async function unlessCalledOff<T>(running: Promise<T>, signal: AbortSignal): Promise<T> {
+async function unlessCancelled<T>(running: Promise<T>, signal: AbortSignal): Promise<T> {
   let onAbort = (): void => {};
-  const calledOff = new Promise<never>((_, reject) => {
+  const cancelled = new Promise<never>((_, reject) => {
     onAbort = () => reject(signal.reason);
     signal.addEventListener("abort", onAbort, { once: true });
   });
   try {
-    return await Promise.race([running, calledOff]);
+    return await Promise.race([running, cancelled]);
   } finally {
     signal.removeEventListener("abort", onAbort);
   }
@@ -151,7 +151,7 @@ interface Run {
 async function performOnMesh(run: Run): Promise<unknown> {
   const { commands, mesh, command, args, signal, tell, watch, order } = run;
   const who = operatorOf(watch?.caller);
-  const isFirst = watch?.gate.logins.isEnrolled === false;
+  const isFirst = watch?.authorizer.logins.isEnrolled === false;
   // Nested commands share the order id of the outer command.
   const ordered = { order: order ?? randomUUID(), takesBack: command.name === "undo" };
   mesh.threats.act({ ...actOf(mesh, command, args, who, isFirst), ...ordered });
@@ -167,7 +167,7 @@ async function performOnMesh(run: Run): Promise<unknown> {
     };
     if (watch === undefined) return act();
     const asked = { ...watch, isWatch: false };
-    return throughGate({ mesh, command: found, args: checked }, asked, act);
+    return throughAuthorizer({ mesh, command: found, args: checked }, asked, act);
   };
   const session = { mesh, signal, commands, perform, watch, ...(tell !== undefined && { tell }) };
   const act = (): Promise<unknown> => command.run(session, args);

@@ -2,8 +2,8 @@
 import type { Priority, TellOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { formatDuration } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
-import { tameLines } from "../terminal/text-width.ts";
+import type { Style } from "../terminal/style.ts";
+import { escapeLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
 import { anything, duration, wholeNumber } from "./values.ts";
 
@@ -63,15 +63,15 @@ export function tellOptions(priority: number | undefined, ttlMs: number | undefi
 }
 
 /** Renders one answer: `READY {…} (12ms)`. */
-export function renderAnswer(answer: Answer, elapsedMs: number, paint: Paint): string {
-  const after = paint.dim(`(${formatDuration(elapsedMs)})`);
+export function renderAnswer(answer: Answer, elapsedMs: number, style: Style): string {
+  const after = style.dim(`(${formatDuration(elapsedMs)})`);
   switch (answer.state) {
     case 1:
-      return `${paint.green("READY")} ${shown(answer.value)} ${after}`;
+      return `${style.green("READY")} ${shown(answer.value)} ${after}`;
     case 0:
-      return `${paint.yellow("TRANSIT")} no answer came in ${formatDuration(answer.waitedMs)}`;
+      return `${style.yellow("TRANSIT")} no answer came in ${formatDuration(answer.waitedMs)}`;
     case -1:
-      return `${paint.red("CONFLICT")} ${shown(answer.conflict)} ${after}`;
+      return `${style.red("CONFLICT")} ${shown(answer.conflict)} ${after}`;
   }
 }
 
@@ -79,6 +79,6 @@ export function renderAnswer(answer: Answer, elapsedMs: number, paint: Paint): s
 export function shown(value: unknown): string {
   if (value === undefined) return "without a value";
   return typeof value === "string"
-    ? tameLines(value)
-    : tameLines(JSON.stringify(value, null, 2), "");
+    ? escapeLines(value)
+    : escapeLines(JSON.stringify(value, null, 2), "");
 }

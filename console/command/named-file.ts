@@ -24,8 +24,8 @@ export function checkNamedFiles(
     if (file === undefined || typeof named !== "string" || named === orWord) continue;
     const expected = expectedOf(file, resolve(named), dataDir && resolve(dataDir));
     if (expected === undefined) continue;
-    const sentence = `${name}: ${argument}: over HTTP and MCP expected ${expected}`;
-    throw new RefusedError("role", "CONSOLE_FORBIDDEN", sentence);
+    const message = `${name}: ${argument}: over HTTP and MCP expected ${expected}`;
+    throw new RefusedError("role", "CONSOLE_FORBIDDEN", message);
   }
 }
 

@@ -5,7 +5,7 @@ import type { ActKind, Operator, OperatorAct } from "../../api/mesh/threat-api.t
 import { indexOfAddress } from "../../coordination/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
-import { whomOf } from "./blast-radius.ts";
+import { targetOf } from "./blast-radius.ts";
 import type { MeshCommand } from "./command.ts";
 import { servingPart } from "./serving-part.ts";
 import { writtenCommand } from "./written-command.ts";
@@ -30,9 +30,9 @@ const FORCED_MODE = 4;
 const LIFTED_THREAT = 4;
 
 /** Maximum characters of a command that are recorded. */
-const MOST_WORDS = 160;
+const MAX_WORDS = 160;
 /** Cap on the share counted for a scale-down, because drained agents finish their work first. */
-const MOST_DRAINED = 0.2;
+const MAX_DRAINED = 0.2;
 /** Commands that only give the mesh work. */
 const WORK: ReadonlySet<string> = new Set([
   "tell",
@@ -75,8 +75,8 @@ export function actOf(
     kind,
     // Strip secrets: the command becomes threat evidence, which is logged and shown to all roles.
     command: briefOf(textWithoutSecrets(writtenCommand(command, args))),
-    target: target ?? `${command.name} ${whomOf(args)}`,
-    share: isTaken ? touched * servingPart(mesh, whomOf(args)) : touched,
+    target: target ?? `${command.name} ${targetOf(args)}`,
+    share: isTaken ? touched * servingPart(mesh, targetOf(args)) : touched,
     ...(weight !== undefined && { weight }),
     ...(alsoBack !== undefined && { alsoBack }),
   };
@@ -84,7 +84,7 @@ export function actOf(
 
 /** Truncates a command, which may contain a long message. */
 function briefOf(written: string): string {
-  return written.length > MOST_WORDS ? `${written.slice(0, MOST_WORDS - 1)}…` : written;
+  return written.length > MAX_WORDS ? `${written.slice(0, MAX_WORDS - 1)}…` : written;
 }
 
 function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): Sort {
@@ -96,12 +96,14 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
   const place = String(args.target ?? args.scope ?? args.id ?? "");
   switch (name) {
     case "freeze":
-      return whomOf(args) === "all" ? { kind: "brake" } : { kind: "remove", target: whomOf(args) };
+      return targetOf(args) === "all"
+        ? { kind: "brake" }
+        : { kind: "remove", target: targetOf(args) };
     case "thaw":
-      return { kind: "restore", target: whomOf(args), alsoBack: thawedBy(mesh, whomOf(args)) };
+      return { kind: "restore", target: targetOf(args), alsoBack: thawedBy(mesh, targetOf(args)) };
     case "heal":
       // Healing does not restore the target itself, which may stay frozen or avoided.
-      return { kind: "restore", alsoBack: closedBy(mesh, whomOf(args)) };
+      return { kind: "restore", alsoBack: closedBy(mesh, targetOf(args)) };
     case "circuits":
       return args.action === "trip"
         ? { kind: "remove", target: place }
@@ -165,19 +167,19 @@ function readOf(name: string, args: Given): Sort {
   // Showing a held conflict or message reads one record's data, like inspecting an agent.
   const isHeld = name === "quarantine" || name === "dead-letters" || name === "inbox";
   if (!READS.has(name) && !isHeld) return { kind: "look" };
-  return { kind: "read", share: 0, target: isHeld ? `${name} ${args.id}` : whomOf(args) };
+  return { kind: "read", share: 0, target: isHeld ? `${name} ${args.id}` : targetOf(args) };
 }
 
 /** Thawing everything also thaws the scopes that were frozen individually. */
-function thawedBy(mesh: Mesh, whom: string): readonly string[] {
-  return whom === "all" ? (mesh.status().frozen ?? []).map(({ scope }) => scope) : [];
+function thawedBy(mesh: Mesh, selector: string): readonly string[] {
+  return selector === "all" ? (mesh.status().frozen ?? []).map(({ scope }) => scope) : [];
 }
 
 /** Healing closes the breakers at and below its target. */
-function closedBy(mesh: Mesh, whom: string): readonly string[] {
+function closedBy(mesh: Mesh, selector: string): readonly string[] {
   const open = mesh.circuits.list().map(({ target }) => target);
-  if (whom === "all" || whom === "orchestrator") return open;
-  return open.filter((target) => `${target}/`.startsWith(`${whom}/`));
+  if (selector === "all" || selector === "orchestrator") return open;
+  return open.filter((target) => `${target}/`.startsWith(`${selector}/`));
 }
 
 function scaleOf(mesh: Mesh, args: Given): Sort {
@@ -185,7 +187,7 @@ function scaleOf(mesh: Mesh, args: Given): Sort {
   const { total } = mesh.status().agents;
   if (args.action === "add") return { kind: "restore", target: "scale", share: 0 };
   if (args.action !== "remove") return { kind: "operate", share: 0 };
-  const share = total === 0 ? 0 : Math.min(MOST_DRAINED, count / total);
+  const share = total === 0 ? 0 : Math.min(MAX_DRAINED, count / total);
   return { kind: "remove", target: "scale", share };
 }
 
@@ -201,19 +203,22 @@ function modeOf(mesh: Mesh, args: Given): Sort {
 /** Share of the mesh's agents that the arguments name. */
 function shareOf(mesh: Mesh, args: Given): number {
   const { agents, sectors, clustersPerSector } = mesh.topology;
-  const whom = whomOf(args);
+  const selector = targetOf(args);
   // A command on a nonexistent address only returns an error.
-  if (agents === 0 || (whom.startsWith("sector-") && indexOfAddress(mesh.topology, whom) < 0))
+  if (
+    agents === 0 ||
+    (selector.startsWith("sector-") && indexOfAddress(mesh.topology, selector) < 0)
+  )
     return 0;
-  if (/^sector-\d+$/.test(whom)) return 1 / sectors;
-  if (/^sector-\d+\/cluster-\d+$/.test(whom)) return 1 / (sectors * clustersPerSector);
-  if (whom === "all" || whom === "orchestrator") return namesNobody(args) ? 0 : 1;
-  const ofClass = IMPEDANCE_CLASSES.findIndex(({ name }) => name === whom);
+  if (/^sector-\d+$/.test(selector)) return 1 / sectors;
+  if (/^sector-\d+\/cluster-\d+$/.test(selector)) return 1 / (sectors * clustersPerSector);
+  if (selector === "all" || selector === "orchestrator") return namesNoAgent(args) ? 0 : 1;
+  const ofClass = IMPEDANCE_CLASSES.findIndex(({ name }) => name === selector);
   if (ofClass < 0) return 1 / agents;
   return mesh.topology.classOf.filter((index) => index === ofClass).length / agents;
 }
 
 /** Whether a command without a target concerns a record or a setting, rather than all agents. */
-function namesNobody(args: Given): boolean {
+function namesNoAgent(args: Given): boolean {
   return "id" in args || ("action" in args && !("target" in args || "scope" in args));
 }

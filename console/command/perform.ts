@@ -11,19 +11,19 @@ import {
   ConfigError,
   codeOf,
   EXIT,
+  errorMessageOf,
   exitCodeOf,
   NoMeshError,
-  sentenceOf,
   UsageError,
 } from "../terminal/exit.ts";
 import { toPlain } from "../terminal/plain.ts";
-import { paintFor } from "../terminal/style.ts";
+import { styleFor } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";
 import type { Invocation } from "./arguments.ts";
 import { type Command, checkArguments, type MeshCommand } from "./command.ts";
 import { dataFolder } from "./config.ts";
-import { type FrontEnd, paintOf, print, printJson, say } from "./front-end.ts";
+import { type FrontEnd, print, printJson, say, styleOf } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
 import type { MeshConnection } from "./line.ts";
 
@@ -59,25 +59,25 @@ export interface Performance {
 }
 
 /** Runs a command, prints its data and returns its exit code. Errors are thrown, not printed. */
-export async function perform(face: FrontEnd, what: Performance): Promise<number> {
+export async function perform(frontEnd: FrontEnd, what: Performance): Promise<number> {
   const { command, invocation, form } = what;
   if (invocation.help) {
-    if (form === "page") print(face, helpOf(command));
-    else printData(face, command, { help: helpOf(command) }, form);
+    if (form === "page") print(frontEnd, helpOf(command));
+    else printData(frontEnd, command, { help: helpOf(command) }, form);
     return EXIT.ok;
   }
   if (command.needs === "none") {
-    const data = await command.run(face, invocation.args, what.words);
+    const data = await command.run(frontEnd, invocation.args, what.words);
     what.onData?.(data);
-    if (form === "page") print(face, command.render(data, paintOf(face)));
-    else printData(face, command, command.toJson(data), form);
+    if (form === "page") print(frontEnd, command.render(data, styleOf(frontEnd)));
+    else printData(frontEnd, command, command.toJson(data), form);
     return command.exitCode(data);
   }
-  const line = await reachOr(face, what, command);
-  if (!("call" in line)) return finish(face, command, line.data, what);
+  const line = await reachOr(frontEnd, what, command);
+  if (!("call" in line)) return finish(frontEnd, command, line.data, what);
   if (command.show !== undefined && what.once !== true)
-    return command.show(face, line, invocation.args);
-  const ticker = face.stderr.isTTY === true ? new Ticker(face.stderr) : undefined;
+    return command.show(frontEnd, line, invocation.args);
+  const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
   let data: unknown;
   try {
     const onProgress = ticker && ((progress: string): void => ticker.show(progress));
@@ -86,7 +86,7 @@ export async function perform(face: FrontEnd, what: Performance): Promise<number
     // Clear the progress line before an error is printed, too.
     ticker?.done();
   }
-  const code = finish(face, command, data, what);
+  const code = finish(frontEnd, command, data, what);
   const isEnding = command.endsMesh === true && command.changesWith(invocation.args);
   // Wait for the mesh to exit, so that `stop && start` finds the data directory free.
   if (isEnding && line.pid !== process.pid && !line.gone.aborted) await once(line.gone, "abort");
@@ -95,7 +95,7 @@ export async function perform(face: FrontEnd, what: Performance): Promise<number
 
 /** Connects to the mesh. If none is running and the command works offline, runs it and returns its data instead. */
 async function reachOr(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   { reach, invocation }: Performance,
   command: MeshCommand,
 ): Promise<MeshConnection | { readonly data: unknown }> {
@@ -104,11 +104,11 @@ async function reachOr(
   } catch (error) {
     if (!(error instanceof NoMeshError)) throw error;
     const args = checkArguments(command, invocation.args);
-    const ticker = face.stderr.isTTY === true ? new Ticker(face.stderr) : undefined;
+    const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
     try {
-      const dataDir = dataFolder(face, face.data);
+      const dataDir = dataFolder(frontEnd, frontEnd.data);
       const asker = {
-        env: face.env,
+        env: frontEnd.env,
         ...(ticker && { tell: (progress: string) => ticker.show(progress) }),
       };
       const act = async (): Promise<unknown> => {
@@ -116,7 +116,7 @@ async function reachOr(
         if (told === undefined) throw error;
         return toPlain(await told);
       };
-      return { data: await writtenDown(command, args, { dataDir, env: face.env }, act) };
+      return { data: await writtenDown(command, args, { dataDir, env: frontEnd.env }, act) };
     } finally {
       ticker?.done();
     }
@@ -131,21 +131,21 @@ async function writtenDown(
   act: () => Promise<unknown>,
 ): Promise<unknown> {
   if (!command.changesWith(args) || !hasAudit(dataDir)) return act();
-  const gate = new Authorizer({ dataDir, env });
-  await openInTurn(gate);
+  const authorizer = new Authorizer({ dataDir, env });
+  await openInTurn(authorizer);
   try {
-    const deed = { command: command.name, args, need: command.needOf(args), changes: true };
-    return await gate.run(ownerOf("offline"), deed, act, (data) => command.failed(data));
+    const step = { command: command.name, args, need: command.needOf(args), changes: true };
+    return await authorizer.run(ownerOf("offline"), step, act, (data) => command.failed(data));
   } finally {
-    gate.closeLog();
+    authorizer.closeLog();
   }
 }
 
 /** Opens the audit log, retrying while another command holds it. */
-async function openInTurn(gate: Authorizer): Promise<void> {
+async function openInTurn(authorizer: Authorizer): Promise<void> {
   for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
     try {
-      return gate.openLog();
+      return authorizer.openLog();
     } catch (error) {
       if ((error as MeshError).code !== "MESH_DATA_IN_USE" || waitedMs >= TURN_MS) throw error;
       await setTimeout(LOOK_MS);
@@ -154,14 +154,14 @@ async function openInTurn(gate: Authorizer): Promise<void> {
 }
 
 function finish(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   command: MeshCommand,
   data: unknown,
   { form, onData }: Performance,
 ): number {
   onData?.(data);
-  if (form === "page") print(face, command.render(data, paintOf(face)));
-  else printData(face, command, data, form);
+  if (form === "page") print(frontEnd, command.render(data, styleOf(frontEnd)));
+  else printData(frontEnd, command, data, form);
   return command.failed(data) ? EXIT.failure : EXIT.ok;
 }
 
@@ -169,44 +169,48 @@ function finish(
  * Prints an error and returns the exit code. The CLI follows a usage error with the usage; the REPL asks for the brief
  * form, because retrying there is cheap.
  */
-export function report(face: FrontEnd, error: unknown, length: "full" | "brief" = "full"): number {
-  const { red } = paintFor(face.stderr, face.env);
-  const problems = error instanceof ConfigError ? error.problems : [sentenceWithCode(error)];
-  for (const problem of problems) say(face, `${red("error")}: ${problem}`);
-  if (error instanceof UsageError && length === "full") say(face, usageHint(face, error));
+export function report(
+  frontEnd: FrontEnd,
+  error: unknown,
+  length: "full" | "brief" = "full",
+): number {
+  const { red } = styleFor(frontEnd.stderr, frontEnd.env);
+  const problems = error instanceof ConfigError ? error.problems : [messageWithCode(error)];
+  for (const problem of problems) say(frontEnd, `${red("error")}: ${problem}`);
+  if (error instanceof UsageError && length === "full") say(frontEnd, usageHint(frontEnd, error));
   const cause = WITH_STACK.includes(codeOf(error)) ? (error as Error).cause : undefined;
   if (cause !== undefined)
     say(
-      face,
+      frontEnd,
       formatError(describeError(cause))
         .split("\n")
         .map((line) => `  ${escapeControls(line)}`)
         .join("\n"),
     );
-  if (face.env.MESH_DEBUG === "1" && error instanceof Error) say(face, error.stack ?? "");
+  if (frontEnd.env.MESH_DEBUG === "1" && error instanceof Error) say(frontEnd, error.stack ?? "");
   return exitCodeOf(error);
 }
 
 /** Appends a foreign error code, such as that of an agent's refusal, unless the message already contains it. */
-function sentenceWithCode(error: unknown): string {
-  const sentence = sentenceOf(error);
+function messageWithCode(error: unknown): string {
+  const message = errorMessageOf(error);
   const code = codeOf(error);
   const isOurs = /^(?:MESH|CONSOLE)_/.test(code);
-  return isOurs || sentence.includes(code) ? sentence : `${sentence} (${escapeControls(code)})`;
+  return isOurs || message.includes(code) ? message : `${message} (${escapeControls(code)})`;
 }
 
-function usageHint(face: FrontEnd, error: UsageError): string {
-  const command = face.commands.find(({ name }) => name === error.command);
-  if (command === undefined) return `\n${overview(face.commands)}`;
+function usageHint(frontEnd: FrontEnd, error: UsageError): string {
+  const command = frontEnd.commands.find(({ name }) => name === error.command);
+  if (command === undefined) return `\n${overview(frontEnd.commands)}`;
   return `Usage: ${usageOf(command)}\n\`mesh-30k ${command.name} --help\` tells more.`;
 }
 
-function printData(face: FrontEnd, command: Command, data: unknown, form: Form): void {
+function printData(frontEnd: FrontEnd, command: Command, data: unknown, form: Form): void {
   if (data === undefined) return;
-  if (form === "json") printJson(face, data);
+  if (form === "json") printJson(frontEnd, data);
   else if (form === "flat-json" && isRecord(data)) {
-    printJson(face, { command: command.name, ...data });
-  } else printJson(face, { command: command.name, data });
+    printJson(frontEnd, { command: command.name, ...data });
+  } else printJson(frontEnd, { command: command.name, data });
 }
 
 function isRecord(data: unknown): data is Record<string, unknown> {

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { chmodSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ConsoleError, EXIT, sentenceOf } from "../terminal/exit.ts";
+import { ConsoleError, EXIT, errorMessageOf } from "../terminal/exit.ts";
 
 /** Longest portable socket path in bytes: Linux allows 107, macOS 103. */
 const MAX_SOCKET_BYTES = 103;
@@ -63,7 +63,7 @@ function makePrivate(folder: string): void {
   } catch (error) {
     throw new ConsoleError(
       "CONSOLE_DATA",
-      `data: expected a folder that can be made and written, got ${JSON.stringify(folder)}: ${sentenceOf(error)}`,
+      `data: expected a folder that can be made and written, got ${JSON.stringify(folder)}: ${errorMessageOf(error)}`,
       EXIT.usage,
     );
   }

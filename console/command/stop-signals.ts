@@ -6,14 +6,14 @@ const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
 /** Listens for stop signals from construction until disposal. */
 export class StopSignals implements Disposable {
-  readonly #face: FrontEnd;
+  readonly #frontEnd: FrontEnd;
   readonly #abort = new AbortController();
   readonly #onSignal = (signal: (typeof SIGNALS)[number]): void => this.#take(signal);
   #code: number = EXIT.ok;
 
-  constructor(face: FrontEnd) {
-    this.#face = face;
-    for (const signal of SIGNALS) face.signals.on(signal, this.#onSignal);
+  constructor(frontEnd: FrontEnd) {
+    this.#frontEnd = frontEnd;
+    for (const signal of SIGNALS) frontEnd.signals.on(signal, this.#onSignal);
   }
 
   /** Aborts at the first signal. */
@@ -32,14 +32,14 @@ export class StopSignals implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const signal of SIGNALS) this.#face.signals.off(signal, this.#onSignal);
+    for (const signal of SIGNALS) this.#frontEnd.signals.off(signal, this.#onSignal);
   }
 
   #take(signal: (typeof SIGNALS)[number]): void {
     const code = signal === "SIGINT" ? EXIT.interrupted : EXIT.terminated;
     if (this.#abort.signal.aborted) {
-      say(this.#face, `${signal} again: stopped at once`);
-      this.#face.exit(code);
+      say(this.#frontEnd, `${signal} again: stopped at once`);
+      this.#frontEnd.exit(code);
       return;
     }
     this.#code = code;

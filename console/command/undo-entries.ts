@@ -15,7 +15,7 @@ export interface UndoEntry extends Step {
 const MOST = 100;
 const undoEntriesOfMesh = new WeakMap<Mesh, readonly UndoEntry[]>();
 /** Changes that were started in this process and have not finished. */
-const underWay = new WeakMap<Mesh, Set<Step>>();
+const inFlight = new WeakMap<Mesh, Set<Step>>();
 
 /** In a multi-node mesh the history is shared, so a change can be undone from any node. */
 function undoEntriesOf(mesh: Mesh): readonly UndoEntry[] {
@@ -26,10 +26,10 @@ function undoEntriesOf(mesh: Mesh): readonly UndoEntry[] {
 
 async function rewrite(
   mesh: Mesh,
-  change: (deeds: readonly UndoEntry[]) => readonly UndoEntry[],
+  change: (entries: readonly UndoEntry[]) => readonly UndoEntry[],
 ): Promise<void> {
   if (mesh.nodes === undefined) undoEntriesOfMesh.set(mesh, change(undoEntriesOf(mesh)));
-  else await mesh.nodes.rewriteChanges((deeds) => change(deeds as readonly UndoEntry[]));
+  else await mesh.nodes.rewriteChanges((entries) => change(entries as readonly UndoEntry[]));
 }
 
 /**
@@ -46,7 +46,7 @@ export async function followed<T>(
 ): Promise<T> {
   // `undo` itself is not recorded, so the next `undo` reverts the change before.
   if (command.name === "undo" || !command.isUndoable({ ...args })) return run();
-  const running = underWayOf(mesh);
+  const running = runningStepsOf(mesh);
   const step = { command: command.name, args: withoutSecrets(args) };
   running.add(step);
   try {
@@ -83,18 +83,18 @@ async function rememberIrreversible(
   await remember(mesh, [{ command, args: {}, order }]);
 }
 
-function underWayOf(mesh: Mesh): Set<Step> {
-  const known = underWay.get(mesh);
+function runningStepsOf(mesh: Mesh): Set<Step> {
+  const known = inFlight.get(mesh);
   if (known !== undefined) return known;
   const none = new Set<Step>();
-  underWay.set(mesh, none);
+  inFlight.set(mesh, none);
   return none;
 }
 
 /** Appends changes to the history. */
 export async function remember(mesh: Mesh, more: readonly UndoEntry[]): Promise<void> {
   // If the other nodes are unreachable, the change still stands but cannot be undone.
-  await rewrite(mesh, (deeds) => [...deeds, ...more].slice(-MOST)).catch(() => {});
+  await rewrite(mesh, (entries) => [...entries, ...more].slice(-MOST)).catch(() => {});
 }
 
 /**
@@ -103,7 +103,7 @@ export async function remember(mesh: Mesh, more: readonly UndoEntry[]): Promise<
  * undone by mistake.
  */
 export function lastUndoEntries(mesh: Mesh): readonly UndoEntry[] {
-  const [running] = underWayOf(mesh);
+  const [running] = runningStepsOf(mesh);
   if (running !== undefined)
     throw new MeshError("CONSOLE_UNDER_WAY", `undo: ${running.command} is still under way`);
   const last = lastOf(undoEntriesOf(mesh));
@@ -120,17 +120,17 @@ export function lastUndoEntries(mesh: Mesh): readonly UndoEntry[] {
 /** Like {@link lastUndoEntries}, but removes the changes from the history. The caller runs their inverses. */
 export async function takeLastUndoEntries(mesh: Mesh): Promise<readonly UndoEntry[]> {
   const last = lastUndoEntries(mesh);
-  await rewrite(mesh, (deeds) => {
-    const taken = new Set(lastOf(deeds));
-    return deeds.filter((deed) => !taken.has(deed));
+  await rewrite(mesh, (entries) => {
+    const taken = new Set(lastOf(entries));
+    return entries.filter((entry) => !taken.has(entry));
   });
   return last;
 }
 
-function lastOf(deeds: readonly UndoEntry[]): readonly UndoEntry[] {
-  const last = deeds.slice(-1);
+function lastOf(entries: readonly UndoEntry[]): readonly UndoEntry[] {
+  const last = entries.slice(-1);
   const order = last[0]?.order;
-  return order == null ? last : deeds.filter((deed) => deed.order === order).reverse();
+  return order == null ? last : entries.filter((entry) => entry.order === order).reverse();
 }
 
 /**

@@ -176,10 +176,10 @@ export class ControlClient implements MeshConnection {
       this.#hello = response.hello;
       const { protocol, version } = response.hello;
       const fits = protocol === PROTOCOL;
-      const sentence =
+      const message =
         `the mesh is version ${version} and speaks another control protocol ` +
         `(${protocol}, expected ${PROTOCOL})`;
-      onHello(fits ? undefined : new ConsoleError("CONSOLE_PROTOCOL", sentence));
+      onHello(fits ? undefined : new ConsoleError("CONSOLE_PROTOCOL", message));
     } else if ("error" in response) {
       const error = new RemoteError(response.error.code, response.error.message);
       if (response.error.cause !== undefined) error.cause = reviveError(response.error.cause);

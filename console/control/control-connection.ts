@@ -8,7 +8,7 @@ import { repeat, runOnMesh } from "../command/line.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
-import { codeOf, sentenceOf } from "../terminal/exit.ts";
+import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import {
   type AsRequest,
@@ -21,7 +21,7 @@ import {
 } from "./protocol.ts";
 
 /** Maximum concurrent requests per connection. */
-const MAX_UNDER_WAY = 64;
+const MAX_IN_FLIGHT = 64;
 /** Maximum bytes buffered for a client that does not read. Beyond that it is disconnected. */
 const MAX_UNREAD_BYTES = 64 * 1_048_576;
 /** Time a client gets to read pending output before its socket is destroyed. */
@@ -32,22 +32,22 @@ export class ControlConnection {
   readonly #socket: Socket;
   readonly #commands: readonly Command[];
   readonly #mesh: Promise<Mesh>;
-  readonly #gate: Authorizer | undefined;
+  readonly #authorizer: Authorizer | undefined;
   #caller: Caller;
   /** Cancel functions of running requests, by request id. */
-  readonly #underWay = new Map<number, () => void>();
+  readonly #inFlight = new Map<number, () => void>();
 
   constructor(
     socket: Socket,
     commands: readonly Command[],
     mesh: Promise<Mesh>,
-    gate?: Authorizer,
+    authorizer?: Authorizer,
   ) {
     this.#socket = socket;
     this.#commands = commands;
     this.#mesh = mesh;
-    this.#gate = gate;
-    this.#caller = ownerOf("socket", gate?.options.socketRole);
+    this.#authorizer = authorizer;
+    this.#caller = ownerOf("socket", authorizer?.options.socketRole);
     const lines = new LineReader(
       MAX_REQUEST_BYTES,
       (line) => this.#onLine(line),
@@ -91,19 +91,19 @@ export class ControlConnection {
     const { who, role: has } = this.#caller;
     const sentence = `as: expected at most the role ${has}, which ${who} has here, got ${role}`;
     const error = new RefusedError("role", "CONSOLE_FORBIDDEN", sentence);
-    this.#gate?.refuse(error, { what: "as", who, role: has, face });
+    this.#authorizer?.refuse(error, { what: "as", who, role: has, face });
     this.#fail(null, error.code, error.message);
   }
 
   #take(request: CallRequest): void {
     const { id } = request;
-    if (this.#underWay.has(id)) {
+    if (this.#inFlight.has(id)) {
       this.#fail(id, "CONSOLE_REQUEST", `a request with the id ${id} is already under way`);
-    } else if (this.#underWay.size >= MAX_UNDER_WAY) {
+    } else if (this.#inFlight.size >= MAX_IN_FLIGHT) {
       this.#fail(
         id,
         "CONSOLE_BUSY",
-        `${MAX_UNDER_WAY} requests are under way, and no more are taken`,
+        `${MAX_IN_FLIGHT} requests are under way, and no more are taken`,
       );
     } else if (request.everyMs === undefined) void this.#call(request);
     else this.#watch(request, request.everyMs);
@@ -112,18 +112,18 @@ export class ControlConnection {
   async #call(request: CallRequest): Promise<void> {
     const { id } = request;
     const abort = new AbortController();
-    this.#underWay.set(id, () => abort.abort(new Error("cancelled")));
+    this.#inFlight.set(id, () => abort.abort(new Error("cancelled")));
     try {
       // Drop progress for a slow reader instead of buffering it. None is sent after the result.
       const tell = (progress: string): void => {
-        if (this.#underWay.has(id) && !this.#socket.writableNeedDrain) this.#send({ id, progress });
+        if (this.#inFlight.has(id) && !this.#socket.writableNeedDrain) this.#send({ id, progress });
       };
       const data = await this.#run(request, abort.signal, request.progress ? tell : undefined);
       this.#send({ id, data });
     } catch (error) {
-      this.#fail(id, codeOf(error), sentenceOf(error), agentCauseOf(error));
+      this.#fail(id, codeOf(error), errorMessageOf(error), agentCauseOf(error));
     } finally {
-      this.#underWay.delete(id);
+      this.#inFlight.delete(id);
     }
   }
 
@@ -138,11 +138,11 @@ export class ControlConnection {
         if (!this.#socket.writableNeedDrain) this.#send({ id, data, more: true });
       },
       (error) => {
-        this.#underWay.delete(id);
-        this.#fail(id, codeOf(error), sentenceOf(error));
+        this.#inFlight.delete(id);
+        this.#fail(id, codeOf(error), errorMessageOf(error));
       },
     );
-    this.#underWay.set(id, () => {
+    this.#inFlight.set(id, () => {
       stop();
       abort.abort(new Error("cancelled"));
     });
@@ -154,19 +154,23 @@ export class ControlConnection {
     tell?: (progress: string) => void,
   ): Promise<unknown> {
     const mesh = await this.#mesh;
-    const gate = this.#gate;
-    const watch = gate && { gate, caller: this.#caller, isWatch: everyMs !== undefined };
+    const authorizer = this.#authorizer;
+    const watch = authorizer && {
+      authorizer,
+      caller: this.#caller,
+      isWatch: everyMs !== undefined,
+    };
     return runOnMesh(this.#commands, mesh, command, args, signal, tell, watch, order);
   }
 
   #end(id: number): void {
-    const end = this.#underWay.get(id);
-    this.#underWay.delete(id);
+    const end = this.#inFlight.get(id);
+    this.#inFlight.delete(id);
     end?.();
   }
 
   #endAll(): void {
-    for (const id of [...this.#underWay.keys()]) this.#end(id);
+    for (const id of [...this.#inFlight.keys()]) this.#end(id);
   }
 
   #fail(id: number | null, code: string, message: string, cause?: ErrorDetails): void {

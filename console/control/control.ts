@@ -10,7 +10,7 @@ import type { Command } from "../command/command.ts";
 import type { Size } from "../command/line.ts";
 import { makeFolders, pidPath, socketPath } from "../command/socket-path.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
-import { ConsoleError, NoMeshError, sentenceOf } from "../terminal/exit.ts";
+import { ConsoleError, errorMessageOf, NoMeshError } from "../terminal/exit.ts";
 import { packageVersion } from "../terminal/version.ts";
 import { ControlClient } from "./control-client.ts";
 import { ControlConnection } from "./control-connection.ts";
@@ -29,7 +29,7 @@ export interface ControlOptions {
   /** Resolves when the mesh has started. The socket is bound before the boot, so that two boots cannot overlap. */
   readonly mesh: Promise<Mesh>;
   /** Authorizes and audits every command. Without a gate, neither happens. */
-  readonly gate?: Authorizer;
+  readonly authorizer?: Authorizer;
 }
 
 /** An open control socket. */
@@ -59,7 +59,7 @@ export async function openControl(options: ControlOptions): Promise<Control> {
     // A listening socket would keep the process alive.
     server.net.close();
     removeIfThere(pidPath(data));
-    throw new ConsoleError("CONSOLE_SOCKET", `${pidPath(data)}: ${sentenceOf(error)}`);
+    throw new ConsoleError("CONSOLE_SOCKET", `${pidPath(data)}: ${errorMessageOf(error)}`);
   }
   return {
     path,
@@ -101,7 +101,9 @@ function listen(path: string, options: ControlOptions): Promise<Listening> {
   const net = createServer((socket) => accept(socket, connections, options));
   return new Promise((resolve, reject) => {
     net.once("error", (error) => {
-      reject(new ConsoleError("CONSOLE_SOCKET", `control socket ${path}: ${sentenceOf(error)}`));
+      reject(
+        new ConsoleError("CONSOLE_SOCKET", `control socket ${path}: ${errorMessageOf(error)}`),
+      );
     });
     // `listen` creates the socket file synchronously. The umask keeps it private from the first moment.
     const mask = process.umask(0o177);
@@ -119,7 +121,7 @@ function listen(path: string, options: ControlOptions): Promise<Listening> {
 function accept(
   socket: Socket,
   connections: Set<ControlConnection>,
-  { commands, mesh, size, gate }: ControlOptions,
+  { commands, mesh, size, authorizer }: ControlOptions,
 ): void {
   if (connections.size >= MAX_CLIENTS) {
     const message = `${MAX_CLIENTS} consoles are connected already, and no more are taken`;
@@ -127,7 +129,7 @@ function accept(
     socket.end(`${JSON.stringify({ id: null, error: { code: "CONSOLE_BUSY", message } })}\n`);
     return;
   }
-  const connection = new ControlConnection(socket, commands, mesh, gate);
+  const connection = new ControlConnection(socket, commands, mesh, authorizer);
   connections.add(connection);
   socket.on("close", () => connections.delete(connection));
   connection.hello({ version: packageVersion(), pid: process.pid, size });

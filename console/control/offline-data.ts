@@ -25,8 +25,8 @@ export async function readLog<T>(
   }
   const { log } = logFiles(dataDir);
   if (!existsSync(log)) {
-    const sentence = `no mesh runs on ${dataDir}, and none has left a log of conflicts there`;
-    throw new ConsoleError("CONSOLE_NO_LOG", sentence, EXIT.unavailable);
+    const message = `no mesh runs on ${dataDir}, and none has left a log of conflicts there`;
+    throw new ConsoleError("CONSOLE_NO_LOG", message, EXIT.unavailable);
   }
   const file = new SqliteLog(dataDir, { toRead: true });
   try {

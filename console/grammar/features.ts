@@ -51,7 +51,7 @@ export function signsOf(tokens: readonly Token[]): readonly string[] {
 }
 
 /** Families of action verbs. */
-const DEEDS = new Set(
+const ACTION_VERBS = new Set(
   (
     "heal restart kill freeze thaw avoid allow trip reset discard release approve deny comment backup undo add " +
     "remove delegate ask tell broadcast sync cascade scatter reassign renew revoke invite offboard kickout " +
@@ -65,14 +65,14 @@ const NAMED = "NAME";
 function formOf({ word, noun }: Token): string {
   if (noun === RARE) return "RARE";
   if (noun === NAME) return NAMED;
-  if (!familiesOf(word).some((family) => DEEDS.has(family))) return word;
+  if (!familiesOf(word).some((family) => ACTION_VERBS.has(family))) return word;
   if (/ing$/.test(word)) return "DOING";
   if (/(?:ed|en|froze|undid|sent|told|shot|done|undone)$/.test(word)) return "DONE";
   return /[^s]s$/.test(word) ? "DOES" : "DO";
 }
 
 const BREAK = /^(?:[.,;:!?()-]|and|but|so|then|or)$/;
-const DEED = /^(?:DO|DONE|DOING|DOES)$/;
+const ACTION_FORM = /^(?:DO|DONE|DOING|DOES)$/;
 
 /**
  * Function words by their effect on a command: its subject, modality, tense, negation, reported speech or condition.
@@ -104,7 +104,7 @@ const PARTS: ReadonlyMap<string, string> = new Map(
 function partOf(token: Token): string {
   if (/^[A-Z]$/.test(token.word)) return "MARK";
   const form = formOf(token);
-  return PARTS.get(token.word) ?? (form === NAMED ? "THEY" : DEED.test(form) ? form : "x");
+  return PARTS.get(token.word) ?? (form === NAMED ? "THEY" : ACTION_FORM.test(form) ? form : "x");
 }
 
 /**
@@ -122,12 +122,12 @@ function outlined(tokens: readonly Token[]): readonly string[] {
       .slice(start, end)
       .map(partOf)
       .filter((part, at, all) => part !== "" && part !== all[at - 1]);
-    const deed = parts.findIndex((part) => DEED.test(part));
-    const outline = parts.slice(0, deed < 0 ? 3 : deed + 1).join(" ");
+    const verbAt = parts.findIndex((part) => ACTION_FORM.test(part));
+    const outline = parts.slice(0, verbAt < 0 ? 3 : verbAt + 1).join(" ");
     features.add(`(${outline}`);
     features.add(`${tokens[start - 1]?.word ?? "^"} (${outline}`);
-    if (deed >= 0) {
-      features.add(`(${outline} > ${parts[deed + 1] ?? "$"}`);
+    if (verbAt >= 0) {
+      features.add(`(${outline} > ${parts[verbAt + 1] ?? "$"}`);
       outlines.push(outline);
     }
     start = end + 1;

@@ -85,9 +85,9 @@ async function session(
   const person = new Person({ cwd: mkdtempSync(join(tmpdir(), "mesh-model-")) });
   person.type(...lines);
   person.stdin.end();
-  const { face } = person;
+  const { face: frontEnd } = person;
   const model = languageModel({ MESH_LLM_URL: url }, {});
-  const { failed } = await new Repl(face, localLine(fake.mesh, face.commands), model).run();
+  const { failed } = await new Repl(frontEnd, localLine(fake.mesh, frontEnd.commands), model).run();
   return { out: person.out, calls: fake.calls, failed };
 }
 

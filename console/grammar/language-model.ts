@@ -13,15 +13,15 @@ import {
   type Parameter,
 } from "../command/command.ts";
 import { httpUrl, text } from "../command/values.ts";
-import { ConsoleError, sentenceOf, UsageError } from "../terminal/exit.ts";
+import { ConsoleError, errorMessageOf, UsageError } from "../terminal/exit.ts";
 import type { Understanding } from "./understand.ts";
 
 /** Timeout for a response, ms. */
 export const MODEL_WAIT_MS = 20_000;
 /** Maximum size of a response, bytes. */
-const MOST_BYTES = 262_144;
+const MAX_BYTES = 262_144;
 /** Longest sentence that is sent to the model. */
-const MOST_LETTERS = 1_000;
+const MAX_LETTERS = 1_000;
 /** Commands not offered to the model: they take over the session or interpret a sentence themselves. */
 const NOT_OFFERED: readonly string[] = ["say", "watch", "top"];
 
@@ -98,7 +98,7 @@ export async function proposedBy(
   commands: readonly Command[],
   signal?: AbortSignal,
 ): Promise<Understanding | undefined> {
-  if (sentence.length > MOST_LETTERS) return undefined;
+  if (sentence.length > MAX_LETTERS) return undefined;
   const offered = commands.filter(
     ({ needs, name }) => needs === "mesh" && !NOT_OFFERED.includes(name),
   );
@@ -118,7 +118,7 @@ export async function proposedBy(
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     throw new LanguageModelError(
-      `the model at ${model.url.host} proposed what cannot be run: ${sentenceOf(error)}`,
+      `the model at ${model.url.host} proposed what cannot be run: ${errorMessageOf(error)}`,
     );
   }
 }
@@ -161,7 +161,7 @@ async function ask(model: LanguageModel, body: unknown, signal?: AbortSignal): P
       signal: signal === undefined ? late : AbortSignal.any([signal, late]),
     });
     const said = await bodyOf(response);
-    if (said === undefined) throw failed(`answered more than ${MOST_BYTES} bytes`);
+    if (said === undefined) throw failed(`answered more than ${MAX_BYTES} bytes`);
     if (!response.ok) throw failed(`answered ${response.status}${reasonIn(said)}`);
     return JSON.parse(said);
   } catch (error) {
@@ -169,7 +169,7 @@ async function ask(model: LanguageModel, body: unknown, signal?: AbortSignal): P
     if (late.aborted) throw failed(`did not answer within ${waitMs / 1_000}s`);
     if (error instanceof SyntaxError) throw failed("answered what is no JSON");
     const cause = (error as { cause?: unknown }).cause ?? error;
-    throw failed(`could not be reached: ${sentenceOf(cause)}`);
+    throw failed(`could not be reached: ${errorMessageOf(cause)}`);
   }
 }
 
@@ -179,7 +179,7 @@ async function bodyOf(response: Response): Promise<string | undefined> {
   let bytes = 0;
   for await (const chunk of response.body ?? []) {
     bytes += chunk.length;
-    if (bytes > MOST_BYTES) return undefined;
+    if (bytes > MAX_BYTES) return undefined;
     chunks.push(chunk);
   }
   return new TextDecoder().decode(Buffer.concat(chunks));

@@ -27,7 +27,7 @@ const IF = new RegExp(
 const SPEAKING = /^(?:tell|ask|broadcast|delegate|pipeline|reload)$/;
 
 /** Whether a sentence retracts its request or makes it conditional. */
-export function isCalledOff(
+export function isCancelled(
   sentence: string,
   { command, changes }: { readonly command: string | null; readonly changes: boolean },
 ): boolean {

@@ -6,7 +6,7 @@
  *   sentence ─▶ words and placeholders ─▶ mood × meaning ─▶ arguments ─▶ unambiguous? ─▶ command
  */
 import { readWords } from "../command/arguments.ts";
-import { whomOf } from "../command/blast-radius.ts";
+import { targetOf } from "../command/blast-radius.ts";
 import { argumentsSchema, type Command, changesWith, checkArguments } from "../command/command.ts";
 import { readCall } from "../command/method-call.ts";
 import { wordsOf } from "../command/words.ts";
@@ -14,7 +14,7 @@ import { writtenCommand } from "../command/written-command.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Guess } from "./classifier.ts";
 import { COMPARING, callOf } from "./lines.ts";
-import { hintsAtScope, isCalledOff, isNoneOf, mayForbid } from "./negation-guard.ts";
+import { hintsAtScope, isCancelled, isNoneOf, mayForbid } from "./negation-guard.ts";
 import { Reader } from "./reader.ts";
 import { LONGEST, type Token, tidied } from "./tokens.ts";
 
@@ -48,10 +48,10 @@ const APART = 2;
 const FAINT = 0.05;
 const NEARLY = 1 / 4;
 /** Number of top meanings considered. */
-const MOST_MEANINGS = 4;
+const MAX_MEANINGS = 4;
 /** Number of top meaning and mood pairs considered. The rest are neither chosen nor suggested. */
-const MOST_WISHES = 8;
-const MOST_OFFERED = 3;
+const MAX_INTENTS = 8;
+const MAX_OFFERED = 3;
 
 /** Interprets a sentence as one of these commands. Runs nothing. */
 export function understand(
@@ -70,8 +70,8 @@ export function understand(
   const alone = tokens.length === 1 && /^\p{L}+$/u.test(said) ? tokens[0].word : "";
   if (commands.some(({ name }) => name === alone)) return typedCommand(alone, commands) ?? LOST;
   if (tokens.length === 0 || !reads.isFamiliar(tokens)) return LOST;
-  const wishes = wishesIn(said, tokens, commands, reads);
-  return clearest(wishes) ?? { ...LOST, nearest: nearest(suggestible(said, wishes), commands) };
+  const intents = intentsIn(said, tokens, commands, reads);
+  return clearest(intents) ?? { ...LOST, nearest: nearest(suggestible(said, intents), commands) };
 }
 
 /** Words that ask a restart to discard the agents' state. */
@@ -103,7 +103,7 @@ const LOST: Understanding = {
 };
 
 /** A candidate interpretation, its probability, and any reason not to run it. */
-interface Wish {
+interface Intent {
   readonly found: Understanding;
   readonly share: number;
   readonly isDoubtful: boolean;
@@ -114,9 +114,9 @@ interface Wish {
 }
 
 /** The candidates that may be suggested for a sentence that was not understood. */
-function suggestible(sentence: string, wishes: readonly Wish[]): readonly Wish[] {
+function suggestible(sentence: string, intents: readonly Intent[]): readonly Intent[] {
   const forbids = mayForbid(sentence);
-  return wishes.filter(({ isAboutChange, widens }) => !widens && !(forbids && isAboutChange));
+  return intents.filter(({ isAboutChange, widens }) => !widens && !(forbids && isAboutChange));
 }
 
 /** Commands that carry no message, so that any unread word may be their scope. */
@@ -126,27 +126,27 @@ const SCOPED = /^(?:freeze|thaw|heal|keys|stop)$/;
 function isMeshWide({ command, changes, arguments: args }: Understanding): boolean {
   const mayBeScoped =
     SCOPED.test(command ?? "") || /^(?:cascade|scatter|broadcast)$/.test(command ?? "");
-  return changes && mayBeScoped && whomOf({ ...args, to: undefined }) === "all";
+  return changes && mayBeScoped && targetOf({ ...args, to: undefined }) === "all";
 }
 
 /** The likeliest unambiguous candidate; undefined if another one is much likelier. */
-function clearest(wishes: readonly Wish[]): Understanding | undefined {
-  const least = NEARLY * (wishes[0]?.share ?? 0);
-  return wishes.find(
+function clearest(intents: readonly Intent[]): Understanding | undefined {
+  const least = NEARLY * (intents[0]?.share ?? 0);
+  return intents.find(
     ({ found, share, isDoubtful }) =>
       !isDoubtful && share >= Math.max(least, found.changes ? CLEAR : FAINT),
   )?.found;
 }
 
 /** The candidates that are valid commands, likeliest first. */
-function wishesIn(
+function intentsIn(
   sentence: string,
   tokens: readonly Token[],
   commands: readonly Command[],
   reads: Reader,
-): readonly Wish[] {
+): readonly Intent[] {
   const moods = reads.moods(tokens);
-  const meanings = reads.meanings(tokens).slice(0, MOST_MEANINGS);
+  const meanings = reads.meanings(tokens).slice(0, MAX_MEANINGS);
   const pairs = meanings.flatMap(({ label: meaning, share }) =>
     moods.flatMap(({ label: mood, share: own }) =>
       reads.isSaid(meaning, mood) ? [{ meaning, mood, share: share * own }] : [],
@@ -158,7 +158,7 @@ function wishesIn(
   const ordered = moods.find(({ label }) => label === "order")?.share ?? 0;
   return pairs
     .sort((one, other) => other.share - one.share)
-    .slice(0, MOST_WISHES)
+    .slice(0, MAX_INTENTS)
     .flatMap(({ meaning, mood, share }) => {
       const filled = reads.fill(sentence, tokens, meaning, mood, commands);
       const call = callOf({ mood, meaning, args: filled.args }, commands);
@@ -173,7 +173,7 @@ function wishesIn(
         widens ||
         isCut ||
         filled.isPartial ||
-        isCalledOff(sentence, found) ||
+        isCancelled(sentence, found) ||
         (mood === "order" &&
           (!(ordered >= ORDERED && isApart(meaning, meanings, reads)) ||
             isNoneOf(tokens, filled.said, found.command)));
@@ -200,12 +200,12 @@ function isApart(order: string, meanings: readonly Guess[], reads: Reader): bool
 }
 
 /** The top candidates as command lines. */
-function nearest(wishes: readonly Wish[], commands: readonly Command[]): readonly string[] {
-  const lines = wishes.flatMap(({ found }) => {
+function nearest(intents: readonly Intent[], commands: readonly Command[]): readonly string[] {
+  const lines = intents.flatMap(({ found }) => {
     const command = commands.find(({ name }) => name === found.command);
     return command === undefined ? [] : [writtenCommand(command, found.arguments)];
   });
-  return [...new Set(lines)].slice(0, MOST_OFFERED);
+  return [...new Set(lines)].slice(0, MAX_OFFERED);
 }
 
 /** The command that a sentence is about, whatever its target: `route` for "route around", undefined for "cool". */
@@ -239,7 +239,7 @@ export function understandEach(
             token.from < places[0].from ||
             token.from > (last?.from ?? 0))),
     );
-    return clearest(wishesIn(said, others, commands, reader()));
+    return clearest(intentsIn(said, others, commands, reader()));
   });
   const isOne = each.every((one) => one?.changes === true && one.command === each[0]?.command);
   return isOne ? (each as readonly Understanding[]) : [];

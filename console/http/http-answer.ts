@@ -4,7 +4,7 @@ import type { ErrorDetails } from "../../api/actor/error-details.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { RefusedError } from "../operator/role.ts";
-import { codeOf, sentenceOf, UNEXPECTED_CODE } from "../terminal/exit.ts";
+import { codeOf, errorMessageOf, UNEXPECTED_CODE } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";
 
 /** An error with an HTTP status. */
@@ -103,7 +103,7 @@ export function statusOf(error: unknown): number {
 
 /** Builds the error response, naming the invalid argument if possible. */
 export function errorDocument(error: unknown, asked: Asked = {}): ErrorDocument {
-  const message = sentenceOf(error);
+  const message = errorMessageOf(error);
   const field = fieldOf(error, message, asked);
   const step = error instanceof RefusedError ? error.step : undefined;
   const cause = agentCauseOf(error);

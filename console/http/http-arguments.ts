@@ -22,8 +22,8 @@ export async function argumentsIn(
   const name = [...query.keys()].find((key) => key !== TOKEN);
   // Reject rather than ignore query arguments: ignoring `dryRun` would make a real change.
   if (name !== undefined) {
-    const sentence = `${name}: expected in the body of a POST, as JSON, got it in the query`;
-    throw new HttpError(400, "CONSOLE_USAGE", sentence, name);
+    const message = `${name}: expected in the body of a POST, as JSON, got it in the query`;
+    throw new HttpError(400, "CONSOLE_USAGE", message, name);
   }
   return argumentsInBody(request);
 }

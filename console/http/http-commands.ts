@@ -26,7 +26,7 @@ import {
 import { argumentsIn } from "./http-arguments.ts";
 
 /** Maximum concurrent commands across all callers. */
-export const MAX_UNDER_WAY = 64;
+export const MAX_IN_FLIGHT = 64;
 /** Interval between keep-alive writes on a stream. */
 const KEEP_ALIVE_MS = 15_000;
 
@@ -142,8 +142,8 @@ export class HttpCommands {
   }
 
   #take(): AbortController {
-    if (this.#ends.size >= MAX_UNDER_WAY) {
-      const busy = `${MAX_UNDER_WAY} commands are under way, and no more are taken`;
+    if (this.#ends.size >= MAX_IN_FLIGHT) {
+      const busy = `${MAX_IN_FLIGHT} commands are under way, and no more are taken`;
       throw new HttpError(503, "CONSOLE_BUSY", busy, undefined, { "retry-after": "1" });
     }
     const abort = new AbortController();

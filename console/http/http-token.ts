@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { closeSync, fstatSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isDiskFull } from "../../platform/disk-full.ts";
-import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
+import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;
 /** Shorter tokens could be brute-forced. */
@@ -27,7 +27,7 @@ export function tokenFromFile(path: string): string {
     } catch (error) {
       // An empty token file would stop every later start.
       if (isDiskFull(error)) rmSync(path, { force: true });
-      throw new ConsoleError("CONSOLE_TOKEN", `http-token-file: ${path}: ${sentenceOf(error)}`);
+      throw new ConsoleError("CONSOLE_TOKEN", `http-token-file: ${path}: ${errorMessageOf(error)}`);
     }
     return token;
   }
@@ -55,7 +55,7 @@ function readIfThere(path: string): { readonly text: string; readonly mode: numb
     file = openSync(path, "r");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw new ConsoleError("CONSOLE_TOKEN", `http-token-file: ${path}: ${sentenceOf(error)}`);
+    throw new ConsoleError("CONSOLE_TOKEN", `http-token-file: ${path}: ${errorMessageOf(error)}`);
   }
   try {
     // Stat the open file, not the path, which may have been replaced.

@@ -72,14 +72,14 @@ export class LoginRoutes {
     expectOwnPage(request, place);
     if (what === "DELETE ") {
       const session = sessionBy(request, place);
-      if (session !== undefined) place.gate.logins.logout(session);
+      if (session !== undefined) place.authorizer.logins.logout(session);
       const headers = { "set-cookie": sessionCookie(undefined, place) };
       sendJson(response, 200, this.#document(place, undefined), headers);
       return;
     }
     const body = await argumentsInBody(request);
     const visit = { party: place.party, from: addressOf(request) };
-    const { logins } = place.gate;
+    const { logins } = place.authorizer;
     switch (what) {
       case "POST /options":
         expectName(place);
@@ -127,7 +127,11 @@ export class LoginRoutes {
     if (typeof given !== "object" || Array.isArray(given))
       throw new HttpError(400, "CONSOLE_BODY", "arguments: expected an object", "arguments");
     const args = checkArguments(command, given as Record<string, unknown>);
-    return place.gate.logins.beginStepUp(session, { command: command.name, args }, place.party);
+    return place.authorizer.logins.beginStepUp(
+      session,
+      { command: command.name, args },
+      place.party,
+    );
   }
 
   #welcome(response: ServerResponse, place: VisitPlace, { session, token }: LoggedIn): void {
@@ -135,8 +139,8 @@ export class LoginRoutes {
     sendJson(response, 200, this.#document(place, session), headers);
   }
 
-  #document({ gate, party }: VisitPlace, session: LoginSession | undefined): LoginDocument {
-    const { logins } = gate;
+  #document({ authorizer, party }: VisitPlace, session: LoginSession | undefined): LoginDocument {
+    const { logins } = authorizer;
     return {
       session:
         session === undefined
@@ -149,12 +153,12 @@ export class LoginRoutes {
               idleMs: IDLE_MS,
               absoluteMs: ABSOLUTE_MS,
             },
-      tokenRole: gate.tokenRole,
+      tokenRole: authorizer.tokenRole,
       isEnrolled: logins.isEnrolled,
       hasBreakGlass: logins.breakGlass.isSet,
       name: party.id === "" ? null : party.id,
       origin: party.origins[0] ?? null,
-      nowMs: gate.nowMs(),
+      nowMs: authorizer.nowMs(),
     };
   }
 }
@@ -169,7 +173,7 @@ function sessionBy(
   if (token === undefined) return undefined;
   try {
     const at = { from: addressOf(request), seesBrowser: place.seesBrowser };
-    return place.gate.logins.sessionOf(token, isUse, at);
+    return place.authorizer.logins.sessionOf(token, isUse, at);
   } catch (error) {
     if (error instanceof RefusedError) return undefined;
     throw error;

@@ -9,7 +9,7 @@ import { TOKEN_PROTOCOL_PREFIX } from "../../dashboard/wire.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { clientAddress } from "../operator/client-address.ts";
 import type { OpenSession } from "../operator/login-sessions.ts";
-import { type Caller, type FaceName, RefusedError } from "../operator/role.ts";
+import { type Caller, type FrontEndName, RefusedError } from "../operator/role.ts";
 import type { RelyingParty } from "../operator/webauthn.ts";
 import { HttpError } from "./http-answer.ts";
 import { isToken, tokenOf } from "./http-guard.ts";
@@ -30,7 +30,7 @@ export interface Principal {
 /** The server's identity and credentials, needed to authenticate a request. */
 export interface VisitPlace extends CookiePlace {
   readonly token: string;
-  readonly gate: Authorizer;
+  readonly authorizer: Authorizer;
   readonly party: RelyingParty;
   /** Whether the peer address is the browser's own, not a proxy's. */
   readonly seesBrowser: boolean;
@@ -41,9 +41,9 @@ export function principalOf(
   request: IncomingMessage,
   query: URLSearchParams,
   place: VisitPlace,
-  face: FaceName,
+  face: FrontEndName,
 ): Principal {
-  const { gate, party } = place;
+  const { authorizer, party } = place;
   const { headers } = request;
   const given = tokenGiven(request, query);
   const kept = given === undefined ? tokenInCookie(headers, place) : undefined;
@@ -51,17 +51,25 @@ export function principalOf(
     expectOwnPage(request, place);
     const isUse = headers[BACKGROUND_HEADER] === undefined && request.method === "POST";
     const from = addressOf(request);
-    const session = gate.logins.sessionOf(kept, isUse, { from, seesBrowser: place.seesBrowser });
+    const session = authorizer.logins.sessionOf(kept, isUse, {
+      from,
+      seesBrowser: place.seesBrowser,
+    });
     const visit = { face: "dashboard", from, party } as const;
-    const caller = gate.logins.callerOf(session, visit, assertionIn(request));
+    const caller = authorizer.logins.callerOf(session, visit, assertionIn(request));
     return { caller, session };
   }
   if (isToken(given, place.token))
-    return { caller: gate.tokenCaller(face, addressOf(request)), session: undefined };
+    return { caller: authorizer.tokenCaller(face, addressOf(request)), session: undefined };
   const what = given === undefined ? "none" : "another";
-  const sentence = `authorization: expected the token of the printed URL, or a login, got ${what}`;
-  const error = new RefusedError("token", "CONSOLE_UNAUTHORIZED", sentence);
-  gate.refuse(error, { what: "token", who: "nobody", face, more: { from: addressOf(request) } });
+  const message = `authorization: expected the token of the printed URL, or a login, got ${what}`;
+  const error = new RefusedError("token", "CONSOLE_UNAUTHORIZED", message);
+  authorizer.refuse(error, {
+    what: "token",
+    who: "nobody",
+    face,
+    more: { from: addressOf(request) },
+  });
   throw new HttpError(401, error.code, error.message, "authorization", {
     "www-authenticate": 'Bearer realm="mesh-30k"',
   });
@@ -81,7 +89,7 @@ export function isKnown(
   const given = tokenGiven(request, query);
   if (given !== undefined) return isToken(given, place.token);
   const kept = tokenInCookie(request.headers, place);
-  return kept !== undefined && place.gate.logins.sessions.has(kept);
+  return kept !== undefined && place.authorizer.logins.sessions.has(kept);
 }
 
 /** The normalized peer address. */
@@ -93,14 +101,14 @@ export function addressOf(request: IncomingMessage): string {
  * CSRF protection: browsers send the cookie automatically, so any request other than a plain read must have an Origin
  * header. Browsers always set it on such requests, and http-guard.ts has already checked its value.
  */
-export function expectOwnPage(request: IncomingMessage, { gate }: VisitPlace): void {
+export function expectOwnPage(request: IncomingMessage, { authorizer }: VisitPlace): void {
   const isRead =
     (request.method === "GET" || request.method === "HEAD") &&
     request.headers.upgrade === undefined;
   if (isRead) return;
   if (request.headers.origin !== undefined) return;
-  const sentence = "origin: expected that of this page, got none";
-  throw gate.refuse(new RefusedError("origin", "CONSOLE_FORBIDDEN", sentence), {
+  const message = "origin: expected that of this page, got none";
+  throw authorizer.refuse(new RefusedError("origin", "CONSOLE_FORBIDDEN", message), {
     what: "request",
     who: "nobody",
     face: "dashboard",
@@ -115,8 +123,8 @@ function assertionIn({ headers }: IncomingMessage): unknown {
     if (written.length > MAX_STEP_UP) throw new RangeError("too long");
     return JSON.parse(Buffer.from(written, "base64url").toString("utf8"));
   } catch {
-    const sentence = `${STEP_UP_HEADER}: expected an assertion as base64url of its JSON`;
-    throw new HttpError(400, "CONSOLE_STEP_UP", sentence, STEP_UP_HEADER);
+    const message = `${STEP_UP_HEADER}: expected an assertion as base64url of its JSON`;
+    throw new HttpError(400, "CONSOLE_STEP_UP", message, STEP_UP_HEADER);
   }
 }
 

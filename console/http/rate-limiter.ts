@@ -1,7 +1,7 @@
 /** Per-caller rate limiting with token buckets, for a bounded number of callers. */
 
 /** What {@link RateLimiter} allows. */
-export interface BudgetOptions {
+export interface RateLimiterOptions {
   /** Bucket capacity. */
   readonly burst: number;
   readonly perSecond: number;
@@ -16,10 +16,10 @@ interface Bucket {
 
 /** Token buckets by caller. Time is passed in, as ms of any monotonic clock. */
 export class RateLimiter {
-  readonly #options: BudgetOptions;
+  readonly #options: RateLimiterOptions;
   readonly #buckets = new Map<string, Bucket>();
 
-  constructor(options: BudgetOptions) {
+  constructor(options: RateLimiterOptions) {
     this.#options = options;
   }
 

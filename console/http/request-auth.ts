@@ -10,7 +10,7 @@ import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { isLoopback } from "../command/listen-address.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
-import { type Caller, type FaceName, RefusedError } from "../operator/role.ts";
+import { type Caller, type FrontEndName, RefusedError } from "../operator/role.ts";
 import { codeOf } from "../terminal/exit.ts";
 import { HttpError } from "./http-answer.ts";
 import { MAX_TARGET_LENGTH } from "./http-arguments.ts";
@@ -33,8 +33,8 @@ const WRONG_TOKENS = { burst: 20, perSecond: 1, callers: CALLERS };
 const BASE = "http://localhost";
 
 /** What {@link RequestAuth} needs. */
-export interface AdmissionOptions {
-  readonly gate: Authorizer;
+export interface RequestAuthOptions {
+  readonly authorizer: Authorizer;
   readonly token: string;
   /** Host name that browsers use, in addition to this machine's addresses. */
   readonly name: string | undefined;
@@ -48,22 +48,22 @@ export interface AdmissionOptions {
 
 /** Admits requests, or throws the reason for rejecting them. */
 export class RequestAuth {
-  readonly #options: AdmissionOptions;
+  readonly #options: RequestAuthOptions;
   readonly #requests = new RateLimiter(REQUESTS);
   readonly #wrong = new RateLimiter(WRONG_TOKENS);
 
-  constructor(options: AdmissionOptions) {
+  constructor(options: RequestAuthOptions) {
     this.#options = options;
   }
 
   /** Runs the checks that apply to every request, and returns its path and query. */
   admit(request: IncomingMessage): { readonly path: string; readonly query: URLSearchParams } {
-    const { gate, host, name, isTls } = this.#options;
+    const { authorizer, host, name, isTls } = this.#options;
     const refusal = refusalOf(request.headers, { host, name, isTls });
     if (refusal !== undefined) {
       const error = new RefusedError("origin", refusal.code, refusal.message);
       const more = { from: addressOf(request), field: refusal.field };
-      gate.refuse(error, { what: "request", who: "nobody", face: "http", more });
+      authorizer.refuse(error, { what: "request", who: "nobody", face: "http", more });
       throw new HttpError(refusal.status, refusal.code, refusal.message, refusal.field);
     }
     const target = request.url ?? "/";
@@ -82,7 +82,11 @@ export class RequestAuth {
   }
 
   /** Authenticates a request. Repeated wrong tokens are rate-limited. */
-  principal(request: IncomingMessage, query: URLSearchParams, face: FaceName = "http"): Principal {
+  principal(
+    request: IncomingMessage,
+    query: URLSearchParams,
+    face: FrontEndName = "http",
+  ): Principal {
     try {
       return principalOf(request, query, this.place(request), face);
     } catch (error) {
@@ -97,13 +101,13 @@ export class RequestAuth {
   program(request: IncomingMessage, query: URLSearchParams, face: "mcp" | "a2a"): Caller {
     const { caller, session } = this.principal(request, query, face);
     if (session === undefined) return caller;
-    const sentence = `${face}: expected the token as a bearer, got a login`;
-    throw new HttpError(401, "CONSOLE_UNAUTHORIZED", sentence, "authorization");
+    const message = `${face}: expected the token as a bearer, got a login`;
+    throw new HttpError(401, "CONSOLE_UNAUTHORIZED", message, "authorization");
   }
 
   /** The host name, port and origins under which this server accepts logins. */
   place(request?: IncomingMessage): VisitPlace {
-    const { gate, token, host, name, isTls } = this.#options;
+    const { authorizer, token, host, name, isTls } = this.#options;
     const port = this.#options.port();
     const own = isLoopback(host) ? "localhost" : isIP(host) === 0 ? host.toLowerCase() : "";
     const id = name ?? own;
@@ -116,11 +120,11 @@ export class RequestAuth {
     const wasTls = isTls || request?.headers.origin?.startsWith("https:") === true;
     // Non-loopback plain HTTP comes through proxies, of which there may be several, so the peer is not the browser.
     const seesBrowser = isTls || isLoopback(host);
-    return { gate, token, party: { id, origins }, port, isTls: wasTls, seesBrowser };
+    return { authorizer, token, party: { id, origins }, port, isTls: wasTls, seesBrowser };
   }
 
-  #spend(budget: RateLimiter, caller: string, why: string): void {
-    const waitMs = budget.take(caller, this.#options.nowMs());
+  #spend(limiter: RateLimiter, caller: string, why: string): void {
+    const waitMs = limiter.take(caller, this.#options.nowMs());
     if (waitMs === 0) return;
     const seconds = Math.ceil(waitMs / 1_000);
     throw new HttpError(429, "CONSOLE_RATE", `${why}: try again in ${seconds}s`, undefined, {

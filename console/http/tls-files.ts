@@ -2,7 +2,7 @@
 
 import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { ConfigError, sentenceOf } from "../terminal/exit.ts";
+import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 
 /** Interval between checks for renewed files, ms. */
 export const RENEWAL_LOOK_MS: number = 60_000;
@@ -35,7 +35,7 @@ export function readTls(certPath: string, keyPath: string): TlsFiles {
     if (error instanceof ConfigError) throw error;
     throw new ConfigError([
       `tls-cert, tls-key: expected a certificate chain and its private key as PEM in ${certPath} and ${keyPath}: ` +
-        sentenceOf(error),
+        errorMessageOf(error),
     ]);
   }
   return {

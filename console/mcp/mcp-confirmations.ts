@@ -42,18 +42,18 @@ export class Confirmations {
   redeem(token: string, step: unknown): void {
     const open = this.#open.get(token);
     this.#open.delete(token);
-    const anew = "call without confirm for a new one";
+    const advice = "call without confirm for a new one";
     if (open === undefined)
-      throw refusal(`confirm: expected a token that was given here and not used yet; ${anew}`);
+      throw refusal(`confirm: expected a token that was given here and not used yet; ${advice}`);
     if (this.#nowMs() >= open.untilMs)
-      throw refusal(`confirm: the token is older than ${CONFIRM_WITHIN_MS / 1_000} s; ${anew}`);
+      throw refusal(`confirm: the token is older than ${CONFIRM_WITHIN_MS / 1_000} s; ${advice}`);
     if (open.digest !== stepDigest(step))
       throw refusal(
-        `confirm: the token was given for another command, other arguments or another change; ${anew}`,
+        `confirm: the token was given for another command, other arguments or another change; ${advice}`,
       );
   }
 }
 
-function refusal(sentence: string): ConsoleError {
-  return new ConsoleError("CONSOLE_CONFIRM", sentence);
+function refusal(message: string): ConsoleError {
+  return new ConsoleError("CONSOLE_CONFIRM", message);
 }

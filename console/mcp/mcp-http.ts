@@ -41,7 +41,7 @@ export interface McpHttpOptions {
 interface Open {
   readonly end: McpHttpEnd;
   /** Number of responses in progress, including streams. */
-  underWay: number;
+  inFlight: number;
   lastMs: number;
   /** Address of the latest request. A session is not bound to the address where it began. */
   from: string;
@@ -73,9 +73,9 @@ export class McpHttp {
     const given = request.headers[SESSION_HEADER];
     const open = given === undefined ? await this.#begin(sdk, request, mesh) : this.#known(given);
     open.from = addressOf(request);
-    open.underWay++;
+    open.inFlight++;
     response.once("close", () => {
-      open.underWay--;
+      open.inFlight--;
       open.lastMs = this.#options.nowMs();
     });
     for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
@@ -93,16 +93,16 @@ export class McpHttp {
 
   #known(id: string | string[]): Open {
     for (const open of this.#open) if (open.end.id === id) return open;
-    const sentence = `${SESSION_HEADER}: no such session, or it has ended: begin another one`;
-    throw new HttpError(404, "CONSOLE_NO_SESSION", sentence, SESSION_HEADER);
+    const message = `${SESSION_HEADER}: no such session, or it has ended: begin another one`;
+    throw new HttpError(404, "CONSOLE_NO_SESSION", message, SESSION_HEADER);
   }
 
   async #begin(sdk: McpSdk, request: IncomingMessage, mesh: Mesh): Promise<Open> {
     if (request.method !== "POST") {
-      const sentence = `${SESSION_HEADER}: expected the id of a session, got none`;
-      throw new HttpError(400, "CONSOLE_NO_SESSION", sentence, SESSION_HEADER);
+      const message = `${SESSION_HEADER}: expected the id of a session, got none`;
+      throw new HttpError(400, "CONSOLE_NO_SESSION", message, SESSION_HEADER);
     }
-    this.#expectRoom();
+    this.#expectCapacity();
     const { commands, nowMs } = this.#options;
     const session = new McpSession({
       line: this.#lineTo(mesh, () => open.from),
@@ -110,14 +110,14 @@ export class McpHttp {
       nowMs,
     });
     const end = await sdk.serveHttp(session, () => this.#keep(open));
-    const open: Open = { end, underWay: 0, lastMs: nowMs(), from: addressOf(request) };
+    const open: Open = { end, inFlight: 0, lastMs: nowMs(), from: addressOf(request) };
     return open;
   }
 
   /** Registers a session that its client has initialized. */
   #keep(open: Open): void {
     if (this.#isClosed) throw new HttpError(503, "CONSOLE_STOPPING", "the mesh stops");
-    const idlest = this.#expectRoom();
+    const idlest = this.#expectCapacity();
     if (idlest !== undefined) this.#end(idlest);
     this.#open.add(open);
     void open.end.closed.then(() => this.#open.delete(open));
@@ -125,11 +125,11 @@ export class McpHttp {
   }
 
   /** The session to evict for a new one; undefined if there is capacity. Throws HttpError if all are busy. */
-  #expectRoom(): Open | undefined {
+  #expectCapacity(): Open | undefined {
     if (this.#open.size < MAX_MCP_SESSIONS) return undefined;
     let idlest: Open | undefined;
     for (const open of this.#open) {
-      if (open.underWay > 0) continue;
+      if (open.inFlight > 0) continue;
       if (idlest === undefined || open.lastMs < idlest.lastMs) idlest = open;
     }
     if (idlest !== undefined) return idlest;
@@ -140,7 +140,7 @@ export class McpHttp {
   #sweep(): void {
     const beforeMs = this.#options.nowMs() - MCP_IDLE_MS;
     for (const open of this.#open)
-      if (open.underWay === 0 && open.lastMs <= beforeMs) this.#end(open);
+      if (open.inFlight === 0 && open.lastMs <= beforeMs) this.#end(open);
   }
 
   #end(open: Open): void {

@@ -37,10 +37,10 @@ export function boundedData(data: unknown): Bounded {
     .map((found) => ({ ...found, length: JSON.stringify(found.rows).length }))
     .sort((one, other) => other.length - one.length);
   // Leave space for the other members and for the `truncated` marker.
-  const room = list === undefined ? 0 : MAX_DATA - (written - list.length) - 200;
-  if (room > 0) {
+  const capacity = list === undefined ? 0 : MAX_DATA - (written - list.length) - 200;
+  if (capacity > 0) {
     const { name, rows } = list;
-    const kept = fitting(rows, room);
+    const kept = fitting(rows, capacity);
     const cut = { ...record, [name]: kept };
     return {
       shown: isRecord(data) ? cut : kept,
@@ -55,11 +55,11 @@ export function boundedData(data: unknown): Bounded {
   };
 }
 
-function fitting(rows: readonly unknown[], room: number): readonly unknown[] {
+function fitting(rows: readonly unknown[], capacity: number): readonly unknown[] {
   let used = 2;
   for (const [index, row] of rows.entries()) {
     used += (JSON.stringify(row) ?? "null").length + 1;
-    if (used > room) return rows.slice(0, index);
+    if (used > capacity) return rows.slice(0, index);
   }
   return rows;
 }

@@ -9,7 +9,7 @@ import type { RequestHandlerExtra } from "@modelcontextprotocol/sdk/shared/proto
 import type { Transport } from "@modelcontextprotocol/sdk/shared/transport.js";
 import type { ServerNotification, ServerRequest } from "@modelcontextprotocol/sdk/types.js";
 import { MAX_BODY_BYTES } from "../http/http-arguments.ts";
-import { ConsoleError, codeOf, sentenceOf } from "../terminal/exit.ts";
+import { ConsoleError, codeOf, errorMessageOf } from "../terminal/exit.ts";
 import type { Input, Output } from "../terminal/streams.ts";
 import { packageVersion } from "../terminal/version.ts";
 import { CONFIRM_WITHIN_MS } from "./mcp-confirmations.ts";
@@ -67,17 +67,17 @@ export class McpSdk {
     this.#sdk = sdk;
   }
 
-  /** Serves a client over stdio. `onTrouble` receives protocol errors. */
+  /** Serves a client over stdio. `onError` receives protocol errors. */
   serveStreams(
     session: McpSession,
     stdin: Input,
     stdout: Output,
-    onTrouble: (sentence: string) => void,
+    onError: (sentence: string) => void,
   ): Promise<McpServer> {
     const { StdioServerTransport } = this.#sdk;
     const options = { maxBufferSize: MAX_REQUEST_BYTES };
     const transport = new StdioServerTransport(stdin, stdout, options);
-    return this.serve(session, transport, onTrouble);
+    return this.serve(session, transport, onError);
   }
 
   /** Serves a client over HTTP. `onBegun` is called when the first request initializes the session. */
@@ -106,7 +106,7 @@ export class McpSdk {
   async serve(
     session: McpSession,
     transport: Transport,
-    onTrouble: (sentence: string) => void,
+    onError: (sentence: string) => void,
   ): Promise<McpServer> {
     const server = new this.#sdk.Server(
       { name: "mesh-30k", version: packageVersion() },
@@ -114,7 +114,7 @@ export class McpSdk {
     );
     this.#addTools(server, session);
     this.#addResources(server, session);
-    server.onerror = (error) => onTrouble(sentenceOf(error));
+    server.onerror = (error) => onError(errorMessageOf(error));
     const closed = new Promise<void>((resolve) => {
       server.onclose = resolve;
     });
@@ -174,7 +174,7 @@ export class McpSdk {
           : code === "CONSOLE_CURSOR"
             ? ErrorCode.InvalidParams
             : ErrorCode.InternalError;
-      throw new McpError(number, sentenceOf(error), { code });
+      throw new McpError(number, errorMessageOf(error), { code });
     }
   }
 }

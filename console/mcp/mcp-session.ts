@@ -11,9 +11,9 @@ import { type Command, checkArguments, type MeshCommand } from "../command/comma
 import { elsewhere, type MeshConnection, meshCommandNamed } from "../command/line.ts";
 import { undoTargetOf } from "../command/undo-entries.ts";
 import { writtenCommand } from "../command/written-command.ts";
-import { ConsoleError, codeOf, problemOf, sentenceOf } from "../terminal/exit.ts";
+import { ConsoleError, codeOf, errorMessageOf, problemOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
-import { paint } from "../terminal/style.ts";
+import { createStyle } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { CONFIRM_WITHIN_MS, Confirmations } from "./mcp-confirmations.ts";
 import { boundedData, boundedText } from "./mcp-output.ts";
@@ -60,7 +60,7 @@ export class McpSession {
   readonly #line: MeshConnection;
   readonly #commands: readonly Command[];
   readonly #confirmations: Confirmations;
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor({ line, commands, nowMs }: McpSessionOptions) {
     this.#line = line;
@@ -112,7 +112,7 @@ export class McpSession {
       const data = await this.#bounded(read);
       return { uri, text: JSON.stringify(boundedData(data).record) };
     } catch (error) {
-      throw codeOf(error) === "MESH_UNKNOWN_ACTOR" ? noResource(uri, sentenceOf(error)) : error;
+      throw codeOf(error) === "MESH_UNKNOWN_ACTOR" ? noResource(uri, errorMessageOf(error)) : error;
     }
   }
 
@@ -122,15 +122,15 @@ export class McpSession {
   }
 
   async #bounded<T>(task: () => Promise<T>): Promise<T> {
-    if (this.#underWay >= MAX_CALLS) {
-      const sentence = `${MAX_CALLS} calls are under way, and no more are taken: wait for one to end`;
-      throw new ConsoleError("CONSOLE_BUSY", sentence);
+    if (this.#inFlight >= MAX_CALLS) {
+      const message = `${MAX_CALLS} calls are under way, and no more are taken: wait for one to end`;
+      throw new ConsoleError("CONSOLE_BUSY", message);
     }
-    this.#underWay++;
+    this.#inFlight++;
     try {
       return await task();
     } finally {
-      this.#underWay--;
+      this.#inFlight--;
     }
   }
 
@@ -207,7 +207,7 @@ export class McpSession {
   }
 }
 
-const PLAIN = paint(false);
+const PLAIN = createStyle(false);
 
 /**
  * What a confirmation is bound to. The affected agents are left out, because they vary from moment to moment. The
@@ -234,12 +234,12 @@ function declined({ name }: MeshCommand): ConsoleError {
 }
 
 function changedMeanwhile({ name }: MeshCommand): ConsoleError {
-  const sentence = `${name}: not done, it would be another change by now; call again`;
-  return new ConsoleError("CONSOLE_CONFIRM", sentence);
+  const message = `${name}: not done, it would be another change by now; call again`;
+  return new ConsoleError("CONSOLE_CONFIRM", message);
 }
 
 function noResource(uri: string, why?: string): ConsoleError {
   const shown = escapeControls(uri.slice(0, 200));
-  const sentence = `no resource ${shown}${why === undefined ? "" : `: ${why}`}`;
-  return new ConsoleError("CONSOLE_NO_RESOURCE", sentence);
+  const message = `no resource ${shown}${why === undefined ? "" : `: ${why}`}`;
+  return new ConsoleError("CONSOLE_NO_RESOURCE", message);
 }

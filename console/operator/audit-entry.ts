@@ -1,5 +1,5 @@
 /** Audit log entries: who ran what through which front end, and the outcome. Secrets are redacted. */
-import type { FaceName, RefusalReason, Role } from "./role.ts";
+import type { FrontEndName, RefusalReason, Role } from "./role.ts";
 
 /** The outcome of an action. `begun` is written before a command that changes the mesh runs. */
 export type AuditOutcome = "begun" | "done" | "failed" | "error" | "refused";
@@ -14,7 +14,7 @@ export interface AuditEntry {
   readonly what: string;
   readonly who: string;
   readonly role?: Role | undefined;
-  readonly face?: FaceName | undefined;
+  readonly face?: FrontEndName | undefined;
   /** The arguments, redacted and truncated. */
   readonly args?: Readonly<Record<string, unknown>> | undefined;
   readonly outcome: AuditOutcome;
@@ -80,7 +80,7 @@ interface Reading {
 
 /** Arguments that are safe to log: members with secret names are hidden, and long values truncated. */
 export function withoutSecrets(args: Readonly<Record<string, unknown>>): Record<string, unknown> {
-  const kept = tamed(args, 0, { left: 4 * MAX_ARGS_LENGTH }) as Record<string, unknown>;
+  const kept = escaped(args, 0, { left: 4 * MAX_ARGS_LENGTH }) as Record<string, unknown>;
   const written = JSON.stringify(kept);
   if (written.length <= MAX_ARGS_LENGTH) return kept;
   return { cut: written.slice(0, MAX_ARGS_LENGTH), length: written.length };
@@ -96,19 +96,19 @@ export function textWithoutSecrets(text: string): string {
   return isWhole ? plain : `${plain.slice(0, MAX_TEXT)}… (${text.length})`;
 }
 
-function tamed(value: unknown, depth: number, reading: Reading): unknown {
+function escaped(value: unknown, depth: number, reading: Reading): unknown {
   if (reading.left <= 0) return "…";
   reading.left--;
   if (typeof value === "string") {
     reading.left -= Math.min(value.length, MAX_READ);
     return textWithoutSecrets(value);
   }
-  if (value instanceof URL) return tamed(value.href, depth, reading);
+  if (value instanceof URL) return escaped(value.href, depth, reading);
   if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return value;
   if (depth >= MAX_DEPTH) return "…";
   if (Array.isArray(value)) {
-    const kept = value.slice(0, MAX_MEMBERS).map((each) => tamed(each, depth + 1, reading));
+    const kept = value.slice(0, MAX_MEMBERS).map((each) => escaped(each, depth + 1, reading));
     return value.length > MAX_MEMBERS ? [...kept, `… (${value.length})`] : kept;
   }
   const members = Object.entries(value);
@@ -116,7 +116,7 @@ function tamed(value: unknown, depth: number, reading: Reading): unknown {
     .slice(0, MAX_MEMBERS)
     .map(([name, each]) => [
       name.slice(0, MAX_TEXT),
-      SECRET_MEMBER.test(name) ? HIDDEN : tamed(each, depth + 1, reading),
+      SECRET_MEMBER.test(name) ? HIDDEN : escaped(each, depth + 1, reading),
     ]);
   if (members.length > MAX_MEMBERS) kept.push(["…", members.length]);
   return Object.fromEntries(kept);

@@ -30,7 +30,7 @@ import type { Signer } from "../../trust/crypto/signatures.ts";
 import { signHead } from "../../trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
 import { logSigner } from "../../trust/keys/log-signer.ts";
-import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
+import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import type { AuditEntry, NumberedEntry } from "./audit-entry.ts";
 import {
   ANCHORED,
@@ -289,8 +289,8 @@ export class AuditLog implements AuditSink {
     try {
       act();
     } catch (error) {
-      if (!isDiskFull(error)) this.#broken = sentenceOf(error);
-      this.#refuse(sentenceOf(error));
+      if (!isDiskFull(error)) this.#broken = errorMessageOf(error);
+      this.#refuse(errorMessageOf(error));
     }
   }
 }

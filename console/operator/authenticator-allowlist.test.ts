@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import { type Attestation, SoftwareAuthenticator } from "../../test/support/authenticator.ts";
 import { issueCertificate, type KeyPair, makeAuthority } from "../../trust/keys/x509-issuer.ts";
-import { allowedMakes } from "./authenticator-allowlist.ts";
+import { loadAllowlist } from "./authenticator-allowlist.ts";
 import { creationOptions, verifyCreation } from "./webauthn.ts";
 
 const AAGUID = "2fc0579f-8113-47ea-b116-bb5a8db9202a";
@@ -38,12 +38,12 @@ async function certified(authority: KeyPair): Promise<Attestation> {
 /** Makes of an enrolled authenticator; or why it was refused. */
 async function enrolled(
   attestation: Attestation | undefined,
-  makes: ReturnType<typeof allowedMakes>,
+  allowlist: ReturnType<typeof loadAllowlist>,
 ): Promise<string> {
   const challenge = Buffer.from("a challenge of some bytes").toString("base64url");
-  const options = await creationOptions(PARTY, "alice", [], challenge, makes);
+  const options = await creationOptions(PARTY, "alice", [], challenge, allowlist);
   const answer = new SoftwareAuthenticator(ORIGIN, attestation).create(options);
-  return verifyCreation(PARTY, answer, challenge, 0, makes).then(
+  return verifyCreation(PARTY, answer, challenge, 0, allowlist).then(
     (authenticator) => authenticator.aaguid,
     (error: Error) => error.message,
   );
@@ -56,28 +56,28 @@ describe("an authenticator is enrolled", () => {
   });
 
   test("of the makes that are listed only", async () => {
-    const listed = allowedMakes([AAGUID.toUpperCase()], undefined);
+    const listed = loadAllowlist([AAGUID.toUpperCase()], undefined);
     assert.equal(await enrolled({ aaguid }, listed), AAGUID);
     assert.match(await enrolled(undefined, listed), /certain makes only .*0{12}/);
   });
 
   test("only when it proves its make, where certificates of makers are given", async () => {
-    for (const makes of [allowedMakes([AAGUID], roots), allowedMakes(undefined, roots)]) {
-      assert.equal(await enrolled(await certified(maker), makes), AAGUID);
-      assert.match(await enrolled({ aaguid }, makes), /no certificate of its maker/);
-      assert.notEqual(await enrolled(await certified(stranger), makes), AAGUID);
+    for (const allowlist of [loadAllowlist([AAGUID], roots), loadAllowlist(undefined, roots)]) {
+      assert.equal(await enrolled(await certified(maker), allowlist), AAGUID);
+      assert.match(await enrolled({ aaguid }, allowlist), /no certificate of its maker/);
+      assert.notEqual(await enrolled(await certified(stranger), allowlist), AAGUID);
     }
     assert.match(
-      await enrolled(await certified(maker), allowedMakes([AAGUID.replace("2", "3")], roots)),
+      await enrolled(await certified(maker), loadAllowlist([AAGUID.replace("2", "3")], roots)),
       /certain makes only/,
     );
   });
 });
 
 test("what is no make, and a file without certificates, are said before anything starts", () => {
-  assert.throws(() => allowedMakes(["YubiKey 5"], undefined), /expected AAGUIDs such as/);
+  assert.throws(() => loadAllowlist(["YubiKey 5"], undefined), /expected AAGUIDs such as/);
   const empty = join(folder, "empty.pem");
   writeFileSync(empty, "");
-  assert.throws(() => allowedMakes(undefined, empty), /expected certificates \(PEM\), got none/);
-  assert.throws(() => allowedMakes(undefined, join(folder, "no.pem")), /no such file/);
+  assert.throws(() => loadAllowlist(undefined, empty), /expected certificates \(PEM\), got none/);
+  assert.throws(() => loadAllowlist(undefined, join(folder, "no.pem")), /no such file/);
 });

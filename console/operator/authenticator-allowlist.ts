@@ -1,7 +1,7 @@
 /** Allowlist of authenticator models that may be enrolled. */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { ConfigError, sentenceOf } from "../terminal/exit.ts";
+import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 
 /** Requirements for an authenticator. An undefined or empty field imposes none. */
 export interface AuthenticatorAllowlist {
@@ -15,7 +15,7 @@ const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const AAGUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 /** Builds the allowlist from the settings; undefined if any model is allowed. Throws ConfigError for bad input. */
-export function allowedMakes(
+export function loadAllowlist(
   aaguids: readonly string[] | undefined,
   rootsPath: string | undefined,
 ): AuthenticatorAllowlist | undefined {
@@ -35,7 +35,7 @@ function rootsIn(path: string): readonly string[] {
     for (const root of roots) new X509Certificate(root);
     if (roots.length > 0) return roots;
   } catch (error) {
-    throw new ConfigError([`authenticator-roots: ${path}: ${sentenceOf(error)}`]);
+    throw new ConfigError([`authenticator-roots: ${path}: ${errorMessageOf(error)}`]);
   }
   throw new ConfigError([`authenticator-roots: ${path}: expected certificates (PEM), got none`]);
 }

@@ -10,7 +10,7 @@ import type { AuditStore } from "../../api/mesh/store-api.ts";
 import type { OperatorSign, Threats } from "../../api/mesh/threat-api.ts";
 import { onwardClock, wallClock } from "../../platform/clock.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
-import { codeOf, sentenceOf } from "../terminal/exit.ts";
+import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { AuditBacklog } from "./audit-backlog.ts";
 import { readAudit } from "./audit-check.ts";
 import { AuditCopy, type CopiedEntry } from "./audit-copy.ts";
@@ -24,7 +24,7 @@ import type { Limits } from "./operators.ts";
 import {
   type Caller,
   checkRole,
-  type FaceName,
+  type FrontEndName,
   type Need,
   operatorOf,
   REFUSAL_REASONS,
@@ -43,14 +43,14 @@ const MAX_WHY = 500;
 const BACKUP = "backup";
 
 /** Options of a {@link Authorizer}. */
-export interface GateOptions {
+export interface AuthorizerOptions {
   /** Where operators and the audit log are stored. Without it, everything is kept in memory. */
   readonly dataDir?: string | undefined;
   readonly env?: KeyEnvironment;
   /** Requires a login for HTTP access. */
   readonly requireLogin?: boolean;
   /** Which authenticators may be enrolled; default: all that verify their user. */
-  readonly makes?: AuthenticatorAllowlist | undefined;
+  readonly allowlist?: AuthenticatorAllowlist | undefined;
   /** Role of the HTTP token; default: {@link Authorizer.tokenRole}. */
   readonly tokenRole?: Role | "none" | undefined;
   /** Role of the control socket's owner; default: admin. */
@@ -62,7 +62,7 @@ export interface GateOptions {
 }
 
 /** A command about to be run. */
-export interface UndoEntry extends Step {
+export interface GuardedStep extends Step {
   readonly need: Need;
   /** Whether it changes the mesh with these arguments. */
   readonly changes: boolean;
@@ -83,7 +83,7 @@ interface Repetition {
 
 /** Authorizes, audits and counts commands and logins. */
 export class Authorizer {
-  readonly options: GateOptions;
+  readonly options: AuthorizerOptions;
   readonly logins: Logins;
   readonly lifts: LiftProofs;
   readonly nowMs: () => number;
@@ -98,7 +98,7 @@ export class Authorizer {
   #copy: AuditCopy | undefined;
   #entries = 0;
 
-  constructor(options: GateOptions = {}) {
+  constructor(options: AuthorizerOptions = {}) {
     this.options = options;
     const clock = onwardClock();
     this.nowMs = options.nowMs ?? (() => clock.nowMs());
@@ -221,7 +221,7 @@ export class Authorizer {
   }
 
   /** The caller for a request with the token. Throws RefusedError if the token's role is none. */
-  tokenCaller(face: FaceName, from: string): Caller {
+  tokenCaller(face: FrontEndName, from: string): Caller {
     const role = this.tokenRole;
     if (role === "none") {
       throw this.refuse(
@@ -234,7 +234,7 @@ export class Authorizer {
   }
 
   /** Checks the caller's role for a command. A refusal is logged, counted and thrown. */
-  admit(caller: Caller, { command, args, need }: UndoEntry): void {
+  admit(caller: Caller, { command, args, need }: GuardedStep): void {
     try {
       checkRole(caller, { command, args }, need);
     } catch (error) {
@@ -245,20 +245,20 @@ export class Authorizer {
   /** Authorizes, runs and audits a command. `isFailed` tells whether it ran without achieving its goal. */
   async run<T>(
     caller: Caller,
-    deed: UndoEntry,
+    guarded: GuardedStep,
     act: () => Promise<T>,
     isFailed: (data: T) => boolean = () => false,
   ): Promise<T> {
-    this.admit(caller, deed);
-    const { need, changes } = deed;
-    const about = this.#commandOf(caller, deed);
-    if (need.stepUp) await this.stepUp(caller, deed);
+    this.admit(caller, guarded);
+    const { need, changes } = guarded;
+    const about = this.#commandOf(caller, guarded);
+    if (need.stepUp) await this.stepUp(caller, guarded);
     const run = changes ? randomBytes(6).toString("hex") : undefined;
     const atMs = this.wallMs();
     // Log before running, so that the log shows who started what even if the process dies.
     if (run !== undefined) {
       const begun = { atMs, kind: "command", outcome: "begun", run, ...about } as const;
-      if (deed.command === BACKUP) this.#write(begun, true);
+      if (guarded.command === BACKUP) this.#write(begun, true);
       else this.#backlog.write(begun, true);
     }
     const began = this.nowMs();
@@ -274,14 +274,14 @@ export class Authorizer {
         ...about,
       };
       if (changes || outcome !== "done") this.#write(entry, changes);
-      else this.#look(entry, deed.isWatch === true);
+      else this.#look(entry, guarded.isWatch === true);
     };
     try {
       const data = await act();
       end(isFailed(data) ? "failed" : "done");
       return data;
     } catch (error) {
-      end("error", `${codeOf(error)}: ${sentenceOf(error)}`.slice(0, MAX_WHY));
+      end("error", `${codeOf(error)}: ${errorMessageOf(error)}`.slice(0, MAX_WHY));
       throw error;
     }
   }

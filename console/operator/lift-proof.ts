@@ -16,7 +16,7 @@ import type { Step } from "./step-digest.ts";
 /** How long an operator's signature stays valid, ms. */
 export const SIGNED_MS: number = 15 * 60_000;
 /** Maximum threats with a stored signature. The oldest is evicted first. */
-const MOST_SIGNED = 64;
+const MAX_SIGNED = 64;
 const ROOT_HOLDER = "holder of the root key";
 
 /** The facts needed to check a lift. */
@@ -37,21 +37,24 @@ export interface LiftCase {
  * Break-glass does not count. A sole operator who is suspended has to restart the mesh.
  */
 export class LiftProofs {
-  readonly #gate: Authorizer;
+  readonly #authorizer: Authorizer;
   readonly #signed = new Map<string, { readonly who: string; readonly untilMs: number }>();
 
-  constructor(gate: Authorizer) {
-    this.#gate = gate;
+  constructor(authorizer: Authorizer) {
+    this.#authorizer = authorizer;
   }
 
   /** Records a logged-in operator's signature for lifting a threat. Returns false for any other caller. */
   async sign(id: string, caller: Caller, step: Step): Promise<boolean> {
-    if (caller.stepUp === "waived" || this.#gate.logins.operators.named(caller.who) === undefined)
+    if (
+      caller.stepUp === "waived" ||
+      this.#authorizer.logins.operators.named(caller.who) === undefined
+    )
       return false;
-    await this.#gate.stepUp(caller, step);
+    await this.#authorizer.stepUp(caller, step);
     this.#signed.delete(id);
-    this.#signed.set(id, { who: caller.who, untilMs: this.#gate.nowMs() + SIGNED_MS });
-    if (this.#signed.size > MOST_SIGNED)
+    this.#signed.set(id, { who: caller.who, untilMs: this.#authorizer.nowMs() + SIGNED_MS });
+    if (this.#signed.size > MAX_SIGNED)
       this.#signed.delete(this.#signed.keys().next().value as string);
     return true;
   }
@@ -61,24 +64,24 @@ export class LiftProofs {
     if (rootSecret !== undefined) {
       const fault = rootFault(keysIn, rootSecret);
       if (fault === undefined) return ROOT_HOLDER;
-      const sentence = `threats: --root-secret: ${fault}`;
-      const refused = new RefusedError("root-key", "CONSOLE_ROOT_KEY", sentence);
-      throw this.#gate.refuseCommand(refused, caller, step);
+      const message = `threats: --root-secret: ${fault}`;
+      const refused = new RefusedError("root-key", "CONSOLE_ROOT_KEY", message);
+      throw this.#authorizer.refuseCommand(refused, caller, step);
     }
-    const others = this.#gate.logins.operators.list
+    const others = this.#authorizer.logins.operators.list
       .filter(({ name, role }) => includes(role, "operate") && !suspended.includes(name))
       .map(({ name }) => name);
     const { who = "", untilMs = 0 } = this.#signed.get(id) ?? {};
-    if (others.includes(who) && this.#gate.nowMs() < untilMs) return who;
+    if (others.includes(who) && this.#authorizer.nowMs() < untilMs) return who;
     const ways: string[] = [];
     if (keysIn !== undefined)
       ways.push("--root-secret FILE, with the passphrase or the key file that opens the root key");
     if (others.length > 0)
       ways.push(`threats lift ${id} by ${others.join(" or ")} in the dashboard first, signed for`);
     if (ways.length > 0) {
-      const sentence = `threats: ${id} is of an operator: expected ${ways.join(", or ")}`;
-      const refused = new RefusedError("step-up", "CONSOLE_STEP_UP", sentence);
-      throw this.#gate.refuseCommand(refused, caller, step);
+      const message = `threats: ${id} is of an operator: expected ${ways.join(", or ")}`;
+      const refused = new RefusedError("step-up", "CONSOLE_STEP_UP", message);
+      throw this.#authorizer.refuseCommand(refused, caller, step);
     }
     if (!suspended.includes(caller.who)) return caller.who;
     throw new ConsoleError(

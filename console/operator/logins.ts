@@ -8,13 +8,13 @@
  */
 import { ConsoleError } from "../terminal/exit.ts";
 import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
-import type { Authorizer, GateOptions } from "./authorizer.ts";
+import type { Authorizer, AuthorizerOptions } from "./authorizer.ts";
 import { BreakGlass, type BreakGlassFault, type BreakGlassSecrets } from "./break-glass.ts";
 import { Challenges } from "./challenges.ts";
 import { LockOut } from "./lock-out.ts";
 import { type LoginSession, LoginSessions, type OpenSession } from "./login-sessions.ts";
 import { Operators } from "./operators.ts";
-import { type Caller, type FaceName, RefusedError, type Role } from "./role.ts";
+import { type Caller, type FrontEndName, RefusedError, type Role } from "./role.ts";
 import { type Step, stepDigest } from "./step-digest.ts";
 import {
   CEREMONY_MS,
@@ -73,22 +73,22 @@ export class Logins {
   readonly operators: Operators;
   readonly breakGlass: BreakGlass;
   readonly sessions: LoginSessions;
-  readonly #gate: Authorizer;
-  readonly #makes: AuthenticatorAllowlist | undefined;
+  readonly #authorizer: Authorizer;
+  readonly #allowlist: AuthenticatorAllowlist | undefined;
   readonly #asked = new Challenges<Asked>(CEREMONY_MS);
   readonly #invited = new Challenges<Enrolment>(INVITED_MS);
   readonly #lockOut = new LockOut();
   readonly #codeLock = new LockOut(BREAK_GLASS_LOCK_MS);
 
-  constructor(gate: Authorizer, { dataDir, makes }: GateOptions) {
-    this.#gate = gate;
-    this.#makes = makes;
+  constructor(authorizer: Authorizer, { dataDir, allowlist }: AuthorizerOptions) {
+    this.#authorizer = authorizer;
+    this.#allowlist = allowlist;
     this.operators = new Operators(dataDir);
     this.breakGlass = new BreakGlass(dataDir);
     this.sessions = new LoginSessions(({ id, who, role, from }, how) => {
       const more = { session: id, how, from };
       try {
-        gate.access("session-end", who, { role, face: "dashboard", more });
+        authorizer.access("session-end", who, { role, face: "dashboard", more });
       } catch {
         // An unwritable log must neither keep a session open nor crash the process from the sweep timer.
       }
@@ -103,7 +103,7 @@ export class Logins {
   /** Creates a single-use bearer invitation to enrol. It replaces any earlier one for this name. */
   invite(name: string, role: Role): string {
     this.expectInvitable(name, role);
-    const nowMs = this.#gate.nowMs();
+    const nowMs = this.#authorizer.nowMs();
     this.#invited.revoke(name, nowMs);
     return this.#invited.issue({ name, role }, name, nowMs);
   }
@@ -121,7 +121,7 @@ export class Logins {
 
   /** The name and role of an invitation, without consuming it. */
   invited(word: string): Enrolment | undefined {
-    return this.#invited.peek(word, this.#gate.nowMs());
+    return this.#invited.peek(word, this.#authorizer.nowMs());
   }
 
   /** The WebAuthn options for an enrolment. Only {@link enrol} consumes the invitation. */
@@ -131,16 +131,16 @@ export class Logins {
     if (enrolment === undefined) throw this.#failed(badInvitation(), "enrol", "nobody", visit);
     const { name } = enrolment;
     const asked = { for: "enrol", invited: enrolment } as const;
-    const challenge = this.#asked.issue(asked, visit.from, this.#gate.nowMs());
+    const challenge = this.#asked.issue(asked, visit.from, this.#authorizer.nowMs());
     const known = this.operators.named(name)?.authenticators ?? [];
-    return creationOptions(visit.party, name, known, challenge, this.#makes);
+    return creationOptions(visit.party, name, known, challenge, this.#allowlist);
   }
 
   /** Enrols an authenticator, and logs its operator in. */
   async enrol(answer: unknown, invitation: string, visit: Visit): Promise<LoggedIn> {
     this.#expectFree(visit);
     const challenge = challengeOf(answer) ?? "";
-    const asked = this.#asked.take(challenge, this.#gate.nowMs());
+    const asked = this.#asked.take(challenge, this.#authorizer.nowMs());
     const who = asked?.for === "enrol" ? asked.invited.name : "nobody";
     try {
       if (asked?.for !== "enrol") throw notAsked("enrolment");
@@ -150,14 +150,15 @@ export class Logins {
         visit.party,
         answer,
         challenge,
-        this.#gate.wallMs(),
-        this.#makes,
+        this.#authorizer.wallMs(),
+        this.#allowlist,
       );
       // Of two concurrent enrolments, only one consumes the invitation.
-      if (this.#invited.take(invitation, this.#gate.nowMs()) === undefined) throw badInvitation();
+      if (this.#invited.take(invitation, this.#authorizer.nowMs()) === undefined)
+        throw badInvitation();
       const operator = this.operators.enrol(who, asked.invited.role, authenticator);
       const { aaguid, isSynced } = authenticator;
-      this.#gate.access("enrol", who, {
+      this.#authorizer.access("enrol", who, {
         role: operator.role,
         face: "dashboard",
         more: {
@@ -168,7 +169,7 @@ export class Logins {
         },
       });
       // End old sessions first, so that a new device at another address does not look like a stolen credential.
-      this.sessions.kill(operator.name, this.#gate.nowMs(), "enrolled");
+      this.sessions.kill(operator.name, this.#authorizer.nowMs(), "enrolled");
       return this.#begin(operator.name, operator.role, "authenticator", visit);
     } catch (error) {
       throw error instanceof RefusedError ? this.#failed(error, "enrol", who, visit) : error;
@@ -177,7 +178,7 @@ export class Logins {
 
   /** The WebAuthn options for a login. */
   async beginLogin({ party, from }: Visit): Promise<unknown> {
-    const challenge = this.#asked.issue({ for: "login" }, from, this.#gate.nowMs());
+    const challenge = this.#asked.issue({ for: "login" }, from, this.#authorizer.nowMs());
     const all = this.operators.list.flatMap(({ authenticators }) => authenticators);
     return requestOptions(party, all, challenge);
   }
@@ -185,7 +186,7 @@ export class Logins {
   /** Verifies an assertion and logs its operator in. */
   async login(answer: unknown, visit: Visit): Promise<LoggedIn> {
     const challenge = challengeOf(answer) ?? "";
-    const asked = this.#asked.take(challenge, this.#gate.nowMs());
+    const asked = this.#asked.take(challenge, this.#authorizer.nowMs());
     const holder = this.operators.holder(credentialOf(answer));
     const who = holder?.operator.name ?? "nobody";
     try {
@@ -205,39 +206,39 @@ export class Logins {
 
   /** Logs in with the break-glass passphrase and code. The session can only read and freeze. */
   async breakIn(passphrase: string, code: string, visit: Visit): Promise<LoggedIn> {
-    const waitMs = this.#codeLock.waitMs(BREAK_GLASS, this.#gate.nowMs());
+    const waitMs = this.#codeLock.waitMs(BREAK_GLASS, this.#authorizer.nowMs());
     if (waitMs > 0) throw this.#refuse(lockedOut(waitMs), "break-glass", BREAK_GLASS, visit);
-    const fault = await this.breakGlass.check(passphrase, code, this.#gate.wallMs());
+    const fault = await this.breakGlass.check(passphrase, code, this.#authorizer.wallMs());
     if (fault === undefined) {
       this.#codeLock.succeeded(BREAK_GLASS);
       return this.#begin(BREAK_GLASS, "observe", "break-glass", visit);
     }
     // Only the six-digit code is guessable. A caller without the passphrase must not be able to lock others out.
-    if (fault !== "passphrase") this.#codeLock.failed(BREAK_GLASS, this.#gate.nowMs());
+    if (fault !== "passphrase") this.#codeLock.failed(BREAK_GLASS, this.#authorizer.nowMs());
     throw this.#failed(wrongCode(fault), "break-glass", BREAK_GLASS, visit);
   }
 
   /** Generates new break-glass secrets, to be shown once, and ends existing break-glass sessions. */
   async setBreakGlass(): Promise<BreakGlassSecrets> {
     const secrets = await this.breakGlass.set(BREAK_GLASS);
-    this.sessions.kill(BREAK_GLASS, this.#gate.nowMs());
+    this.sessions.kill(BREAK_GLASS, this.#authorizer.nowMs());
     return secrets;
   }
 
   /** Disables break-glass login and ends its sessions. */
   clearBreakGlass(): void {
     this.breakGlass.clear();
-    this.sessions.kill(BREAK_GLASS, this.#gate.nowMs());
+    this.sessions.kill(BREAK_GLASS, this.#authorizer.nowMs());
   }
 
   /** Logs a session out. */
   logout({ id }: LoginSession): void {
-    this.sessions.kill(id, this.#gate.nowMs(), "logout");
+    this.sessions.kill(id, this.#authorizer.nowMs(), "logout");
   }
 
   /** Removes an operator, revokes their invitation and ends their sessions. Returns false if neither existed. */
   remove(name: string): boolean {
-    const nowMs = this.#gate.nowMs();
+    const nowMs = this.#authorizer.nowMs();
     const wasInvited = this.#invited.revoke(name, nowMs);
     const isGone = this.operators.remove(name);
     if (isGone) this.sessions.kill(name, nowMs, "removed");
@@ -254,11 +255,11 @@ export class Logins {
     { from, seesBrowser }: { readonly from: string; readonly seesBrowser: boolean },
   ): OpenSession {
     try {
-      const nowMs = this.#gate.nowMs();
+      const nowMs = this.#authorizer.nowMs();
       return this.sessions.find(token, nowMs, isUse, seesBrowser ? from : undefined);
     } catch (error) {
       const about = { what: "session", who: "nobody", face: "dashboard" as const, more: { from } };
-      throw error instanceof RefusedError ? this.#gate.refuse(error, about) : error;
+      throw error instanceof RefusedError ? this.#authorizer.refuse(error, about) : error;
     }
   }
 
@@ -269,7 +270,7 @@ export class Logins {
       face,
       from,
       party,
-    }: { readonly face: FaceName; readonly from: string; readonly party: RelyingParty },
+    }: { readonly face: FrontEndName; readonly from: string; readonly party: RelyingParty },
     assertion: unknown,
   ): Caller {
     const { who, role, way, ended } = session;
@@ -296,7 +297,7 @@ export class Logins {
     const operator = this.operators.named(who);
     if (operator === undefined) throw breakGlassOnly(step.command);
     const asked = { for: "step-up", session: id, digest: stepDigest(step) } as const;
-    const challenge = this.#asked.issue(asked, id, this.#gate.nowMs());
+    const challenge = this.#asked.issue(asked, id, this.#authorizer.nowMs());
     return requestOptions(party, operator.authenticators, challenge);
   }
 
@@ -316,7 +317,7 @@ export class Logins {
       );
     }
     const challenge = challengeOf(assertion) ?? "";
-    const asked = this.#asked.take(challenge, this.#gate.nowMs());
+    const asked = this.#asked.take(challenge, this.#authorizer.nowMs());
     if (asked?.for !== "step-up" || asked.session !== id) throw notAsked("step-up");
     if (asked.digest !== stepDigest(step)) {
       throw new RefusedError(
@@ -335,20 +336,20 @@ export class Logins {
   }
 
   #begin(who: string, role: Role, way: LoginSession["way"], { from }: Visit): LoggedIn {
-    const begun = this.sessions.begin({ who, role, way, from }, this.#gate.nowMs());
+    const begun = this.sessions.begin({ who, role, way, from }, this.#authorizer.nowMs());
     this.#lockOut.succeeded(from);
     const more = { session: begun.session.id, from, way };
-    this.#gate.access("login", who, { role, face: "dashboard", more });
+    this.#authorizer.access("login", who, { role, face: "dashboard", more });
     return begun;
   }
 
   /** Refuses enrolment during an operator threat, so that the set of operators who can lift it stays fixed. */
   #expectFree({ from }: Visit): void {
-    if (!this.#gate.isHeld) return;
-    const sentence =
+    if (!this.#authorizer.isHeld) return;
+    const message =
       "invitation: the mesh is frozen because of an operator: nobody is enrolled until that is lifted";
     const about = { what: "enrol", who: "nobody", face: "dashboard", more: { from } } as const;
-    throw this.#gate.refuse(new RefusedError("invitation", "MESH_HELD", sentence), about);
+    throw this.#authorizer.refuse(new RefusedError("invitation", "MESH_HELD", message), about);
   }
 
   /**
@@ -356,20 +357,20 @@ export class Logins {
    * then, because clients can share an address, and keys and long random tokens cannot be guessed.
    */
   #failed(error: RefusedError, what: string, who: string, visit: Visit): RefusedError {
-    const nowMs = this.#gate.nowMs();
+    const nowMs = this.#authorizer.nowMs();
     const waitMs = this.#lockOut.waitMs(visit.from, nowMs);
     if (waitMs === 0) this.#lockOut.failed(visit.from, nowMs);
     return this.#refuse(waitMs === 0 ? error : lockedOut(waitMs), what, who, visit);
   }
 
   #refuse(error: RefusedError, what: string, who: string, { from }: Visit): RefusedError {
-    return this.#gate.refuse(error, { what, who, face: "dashboard", more: { from } });
+    return this.#authorizer.refuse(error, { what, who, face: "dashboard", more: { from } });
   }
 }
 
 function lockedOut(waitMs: number): RefusedError {
-  const sentence = `too many failures: try again in ${Math.ceil(waitMs / 1_000)}s`;
-  return new RefusedError("locked-out", "CONSOLE_LOCKED_OUT", sentence, { waitMs });
+  const message = `too many failures: try again in ${Math.ceil(waitMs / 1_000)}s`;
+  return new RefusedError("locked-out", "CONSOLE_LOCKED_OUT", message, { waitMs });
 }
 
 function checkName(name: string): void {
@@ -410,8 +411,8 @@ function unknownAuthenticator(): RefusedError {
 }
 
 function breakGlassOnly(command: string): RefusedError {
-  const sentence = `${command}: break-glass may look and freeze, nothing else`;
-  return new RefusedError("role", "CONSOLE_FORBIDDEN", sentence);
+  const message = `${command}: break-glass may look and freeze, nothing else`;
+  return new RefusedError("role", "CONSOLE_FORBIDDEN", message);
 }
 
 function wrongCode(fault: BreakGlassFault): RefusedError {

@@ -62,35 +62,35 @@ describe("what a command needs", () => {
 
 test("what is usual for an operator is told to those who watch, at once and by each later process", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mesh-operators-"));
-  const begin = (): { gate: Authorizer; told: unknown[] } => {
+  const begin = (): { authorizer: Authorizer; told: unknown[] } => {
     const told: unknown[] = [];
-    const gate = new Authorizer({ dataDir });
+    const authorizer = new Authorizer({ dataDir });
     const { threats, mesh } = new FakeMesh();
     const enrol: Threats["enrol"] = (name, usual) => void told.push([name, usual]);
-    gate.watchedBy({ on: mesh.on.bind(mesh), threats: { ...threats, enrol } });
-    return { gate, told };
+    authorizer.watchedBy({ on: mesh.on.bind(mesh), threats: { ...threats, enrol } });
+    return { authorizer, told };
   };
   const first = begin();
   const key = { id: "a", publicKey: "b", counter: 0, aaguid: "", transports: [], isSynced: false };
-  first.gate.logins.operators.enrol("alice", "admin", { ...key, enrolledMs: 0 });
-  assert.isFalse(first.gate.limit("bob", {}));
-  assert.isTrue(first.gate.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
+  first.authorizer.logins.operators.enrol("alice", "admin", { ...key, enrolledMs: 0 });
+  assert.isFalse(first.authorizer.limit("bob", {}));
+  assert.isTrue(first.authorizer.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
   const usual = ["alice", { origins: ["http 10.0.0.7"], hours: [8, 18] }];
   assert.deepEqual(first.told, [usual]);
   assert.deepEqual(begin().told, [usual]);
   // However it is written: a server of both kinds of IP sees the last as IPv6.
   const from = ["2001:DB8:0::7", "::ffff:10.0.0.7"];
-  assert.isTrue(first.gate.limit("alice", { from }));
+  assert.isTrue(first.authorizer.limit("alice", { from }));
   const places = from.map((remoteAddress) => addressOf({ socket: { remoteAddress } } as never));
   assert.deepEqual(places, ["2001:db8::7", "10.0.0.7"]);
   const origins = places.map((place) => `http ${place}`);
   assert.deepEqual(first.told.pop(), ["alice", { origins }]);
-  assert.isTrue(first.gate.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
+  assert.isTrue(first.authorizer.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
   const byName = { action: "limit", name: "alice", from: "10.0.0.7,desk.example.com" };
   assert.throws(() => checkArguments(operatorsCommand, byName), /got "desk.example.com"/);
   // Another authenticator leaves it as it is.
   const again = begin();
-  again.gate.logins.operators.enrol("alice", "admin", { ...key, id: "c", enrolledMs: 0 });
+  again.authorizer.logins.operators.enrol("alice", "admin", { ...key, id: "c", enrolledMs: 0 });
   assert.deepEqual(begin().told, [usual]);
   rmSync(dataDir, { recursive: true });
 });
@@ -116,12 +116,12 @@ describe("the copy of an audit log in a store", () => {
 
   test("has what was written before the mesh ran, and while the store was away, once and in order", async () => {
     let nowMs = 0;
-    const gate = new Authorizer({ nowMs: () => nowMs });
-    const log = (): void => gate.access("login", "alice", {});
+    const authorizer = new Authorizer({ nowMs: () => nowMs });
+    const log = (): void => authorizer.access("login", "alice", {});
     const shared = store();
     shared.isAway = true;
     log();
-    gate.shareWith(shared);
+    authorizer.shareWith(shared);
     await settled();
     log();
     assert.deepEqual(shared.has, []);
@@ -133,7 +133,7 @@ describe("the copy of an audit log in a store", () => {
     log();
     assert.deepEqual(shared.has, [1, 2, 3, 4, 5]);
     // Another process goes on with the same log.
-    gate.shareWith(shared);
+    authorizer.shareWith(shared);
     await settled();
     log();
     assert.deepEqual(shared.has, [1, 2, 3, 4, 5, 6]);
@@ -205,24 +205,24 @@ test("what is written down has no secrets, and an end", () => {
 
 test("looks that are repeated, and refusals in ever new ways, do not write the log full", async () => {
   let nowMs = 0;
-  const gate = new Authorizer({ nowMs: () => nowMs, wallMs: () => nowMs });
+  const authorizer = new Authorizer({ nowMs: () => nowMs, wallMs: () => nowMs });
   const look = {
     command: "status",
     args: {},
     need: { role: "observe", stepUp: false },
     changes: false,
   } as const;
-  for (let i = 0; i < 100; i++) await gate.run(ownerOf("repl"), look, async () => 1);
-  assert.equal(gate.entries, 1);
+  for (let i = 0; i < 100; i++) await authorizer.run(ownerOf("repl"), look, async () => 1);
+  assert.equal(authorizer.entries, 1);
   for (let i = 0; i < 2_000; i++) {
     const error = new RefusedError("token", "CONSOLE_UNAUTHORIZED", "no");
-    gate.refuse(error, { what: "token", who: "nobody", more: { from: `${i}` } });
+    authorizer.refuse(error, { what: "token", who: "nobody", more: { from: `${i}` } });
   }
-  assert.equal(gate.refused.get("token"), 2_000);
-  assert.isBelow(gate.entries, 300);
+  assert.equal(authorizer.refused.get("token"), 2_000);
+  assert.isBelow(authorizer.entries, 300);
   nowMs += 61_000;
-  await gate.run(ownerOf("repl"), { ...look, args: { other: 1 } }, async () => 1);
-  const repeated = gate.auditMemory?.entries.map(({ repeated }) => repeated ?? 0) ?? [];
+  await authorizer.run(ownerOf("repl"), { ...look, args: { other: 1 } }, async () => 1);
+  const repeated = authorizer.auditMemory?.entries.map(({ repeated }) => repeated ?? 0) ?? [];
   assert.include(repeated, 99);
   assert.isAbove(Math.max(...repeated), 1_700);
 });

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "../../platform/atomic-write.ts";
 import { isDiskFull } from "../../platform/disk-full.ts";
-import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
+import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { ROLES, type Role } from "./role.ts";
 
 /** Maximum enrolled operators. */
@@ -157,7 +157,7 @@ function readFrom(path: string): readonly Operator[] {
   } catch (error) {
     throw new ConsoleError(
       "CONSOLE_OPERATORS",
-      `${path}: expected operators as JSON: ${sentenceOf(error)}`,
+      `${path}: expected operators as JSON: ${errorMessageOf(error)}`,
     );
   }
   const { operators } = (document ?? {}) as { operators?: unknown };

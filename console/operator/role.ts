@@ -22,7 +22,7 @@ export interface Need {
 }
 
 /** The front end through which a command arrived. `offline` is the CLI with no mesh running. */
-export type FaceName =
+export type FrontEndName =
   | "repl"
   | "run"
   | "offline"
@@ -38,7 +38,7 @@ export interface Caller {
   /** The name in the audit log: `uid 1000`, `token`, `alice`. */
   readonly who: string;
   readonly role: Role;
-  readonly face: FaceName;
+  readonly face: FrontEndName;
   /** Remote address; absent for a local caller, who uses no credential that could be stolen. */
   readonly from?: string;
   /** Aborts when the caller's session ends, which cancels its running commands. Absent without a session. */
@@ -90,10 +90,10 @@ export class RefusedError extends ConsoleError {
   constructor(
     reason: RefusalReason,
     code: string,
-    sentence: string,
+    message: string,
     { waitMs, step }: { readonly waitMs?: number; readonly step?: Step } = {},
   ) {
-    super(code, sentence);
+    super(code, message);
     this.reason = reason;
     this.waitMs = waitMs;
     this.step = step;
@@ -111,7 +111,7 @@ export function lesser(one: Role, other: Role): Role {
 }
 
 /** The caller for the owner of the process or its socket. Step-up is waived, since the owner could bypass it. */
-export function ownerOf(face: FaceName, role: Role = "admin"): Caller {
+export function ownerOf(face: FrontEndName, role: Role = "admin"): Caller {
   const uid = process.getuid?.();
   return { who: uid === undefined ? "owner" : `uid ${uid}`, role, face, stepUp: "waived" };
 }

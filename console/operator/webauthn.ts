@@ -2,7 +2,7 @@
  * WebAuthn: builds the options for the browser and verifies its responses. User presence and user verification
  * (biometrics or the authenticator's PIN) are always required. The library is loaded on first use.
  */
-import { sentenceOf } from "../terminal/exit.ts";
+import { errorMessageOf } from "../terminal/exit.ts";
 import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
 import type { Authenticator } from "./operators.ts";
 import { RefusedError } from "./role.ts";
@@ -39,7 +39,7 @@ export async function creationOptions(
   name: string,
   known: readonly Authenticator[],
   challenge: string,
-  makes?: AuthenticatorAllowlist,
+  allowlist?: AuthenticatorAllowlist,
 ): Promise<unknown> {
   const { generateRegistrationOptions } = await load();
   return generateRegistrationOptions({
@@ -49,7 +49,7 @@ export async function creationOptions(
     userDisplayName: name,
     challenge: new Uint8Array(Buffer.from(challenge, "base64url")),
     timeout: CEREMONY_MS,
-    attestationType: makes === undefined ? "none" : "direct",
+    attestationType: allowlist === undefined ? "none" : "direct",
     excludeCredentials: known.map(({ id, transports }) => ({ id, transports: [...transports] })),
     authenticatorSelection: { residentKey: "preferred", userVerification: "required" },
     supportedAlgorithmIDs: ALGORITHMS,
@@ -95,10 +95,10 @@ export async function verifyCreation(
   answer: unknown,
   challenge: string,
   nowMs: number,
-  makes?: AuthenticatorAllowlist,
+  allowlist?: AuthenticatorAllowlist,
 ): Promise<Authenticator> {
   const { verifyRegistrationResponse, SettingsService } = await load();
-  const certificates = [...(makes?.roots ?? [])];
+  const certificates = [...(allowlist?.roots ?? [])];
   if (certificates.length > 0)
     for (const identifier of ATTESTATIONS as Parameters<
       typeof SettingsService.setRootCertificates
@@ -118,7 +118,7 @@ export async function verifyCreation(
   const info = verified.registrationInfo;
   if (!verified.verified || info === undefined || !info.userVerified) throw refused("not verified");
   const { credential, aaguid, credentialDeviceType } = info;
-  if (makes !== undefined) await expectMake(makes, info);
+  if (allowlist !== undefined) await expectAllowedModel(allowlist, info);
   return {
     id: credential.id,
     publicKey: Buffer.from(credential.publicKey).toString("base64url"),
@@ -131,7 +131,7 @@ export async function verifyCreation(
 }
 
 /** Rejects an authenticator whose model is not allowed or, if roots are configured, not attested. */
-async function expectMake(
+async function expectAllowedModel(
   { aaguids, roots }: AuthenticatorAllowlist,
   { aaguid, attestationObject }: { aaguid: string; attestationObject: Uint8Array<ArrayBuffer> },
 ): Promise<void> {
@@ -179,7 +179,7 @@ async function verify<T>(check: () => Promise<T>): Promise<T> {
     return await check();
   } catch (error) {
     // The library's message names the fault: challenge, origin, RP id, flags, signature or counter.
-    throw refused(sentenceOf(error));
+    throw refused(errorMessageOf(error));
   }
 }
 

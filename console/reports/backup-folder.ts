@@ -30,7 +30,7 @@ import { createTopology } from "../../coordination/topology.ts";
 import { frozenFile, readCut, writeCut } from "../../persistence/freeze/cut-file.ts";
 import { makeFolder } from "../../platform/make-directory.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
-import { ConsoleError, sentenceOf } from "../terminal/exit.ts";
+import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { packageVersion } from "../terminal/version.ts";
 
 const STATE = "state.mesh";
@@ -123,7 +123,7 @@ export async function verifyBackup(path: string): Promise<Backup> {
   const manifest = await readManifest(path);
   for (const { name, bytes, sha256 } of manifest.files) {
     const found = await fileAt(join(path, name)).catch((error: unknown) => {
-      throw broken(path, `${name} cannot be read: ${sentenceOf(error)}`);
+      throw broken(path, `${name} cannot be read: ${errorMessageOf(error)}`);
     });
     if (found.sha256 !== sha256)
       throw broken(
@@ -168,8 +168,8 @@ export async function restoreBackup(
   const backup = await verifyBackup(from);
   const inside = await readdir(data).catch(() => []);
   if (inside.length > 0) {
-    const sentence = `restore: ${data} is in use (it has ${inside[0]}): expected an empty or a new folder (--data)`;
-    throw new ConsoleError("CONSOLE_DATA_USED", sentence);
+    const message = `restore: ${data} is in use (it has ${inside[0]}): expected an empty or a new folder (--data)`;
+    throw new ConsoleError("CONSOLE_DATA_USED", message);
   }
   const restored = { backup, data, state: frozenFile(data, backup.takenMs) };
   if (dryRun) return restored;
@@ -203,7 +203,7 @@ async function readManifest(path: string): Promise<Manifest> {
     if (size > MAX_MANIFEST_BYTES) throw new Error(`${size} bytes are too many`);
     sealed = JSON.parse(await readFile(file, "utf8"));
   } catch (error) {
-    throw broken(path, `expected a ${MANIFEST}: ${sentenceOf(error)}`);
+    throw broken(path, `expected a ${MANIFEST}: ${errorMessageOf(error)}`);
   }
   const { manifest, sha256 } = sealed;
   if (manifest === undefined || sealOf(manifest) !== sha256)
@@ -264,8 +264,8 @@ async function newPlace(wanted: string): Promise<{ readonly path: string; readon
   }
 }
 
-function broken(path: string, sentence: string): ConsoleError {
-  return new ConsoleError("CONSOLE_BACKUP", `${path}: ${sentence}`);
+function broken(path: string, message: string): ConsoleError {
+  return new ConsoleError("CONSOLE_BACKUP", `${path}: ${message}`);
 }
 
 /** Counts existing agents, without the vacant slots reserved for growth. */

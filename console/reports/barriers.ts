@@ -5,7 +5,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMoment } from "../terminal/format.ts";
 
 /** Maximum breakers reported for one address. */
-const MOST_CIRCUITS = 10;
+const MAX_CIRCUITS = 10;
 
 /** The frozen scopes inside or around an address. */
 export function frozenAt(mesh: Mesh, place: string): readonly Frozen[] {
@@ -18,7 +18,7 @@ export function circuitsAt(mesh: Mesh, place: string): readonly CircuitStatus[] 
   return mesh.circuits
     .list()
     .filter(({ level, target }) => level === "global" || isOneLine(target, place))
-    .slice(0, MOST_CIRCUITS);
+    .slice(0, MAX_CIRCUITS);
 }
 
 /** Whether one of two addresses is within the other. */

@@ -209,7 +209,7 @@ describe("what is not well has its grade, and the command to type", () => {
       },
     ],
   ];
-  for (const [what, name, grade, cure, spoil] of cases) {
+  for (const [what, name, grade, fix, spoil] of cases) {
     test(`${what}: ${name} ${grade}`, async () => {
       const made = wellMesh();
       spoil(made);
@@ -217,10 +217,10 @@ describe("what is not well has its grade, and the command to type", () => {
       const ill = lines.filter((line) => line.grade !== "ok");
       assert.deepEqual(
         ill.map((line) => [line.name, line.grade, line.cure]),
-        [[name, grade, cure]],
+        [[name, grade, fix]],
       );
       assert.equal(verdict, grade);
-      assert.deepEqual(todo, [cure]);
+      assert.deepEqual(todo, [fix]);
     });
   }
 

@@ -45,7 +45,7 @@ const ENOUGH_ANSWERS = 100;
 /** Conflicts of this priority or higher are critical. */
 const CRITICAL_PRIORITY = 4;
 /** Maximum unresolved conflicts read per state. */
-const MOST_CONFLICTS = 1_000;
+const MAX_CONFLICTS = 1_000;
 /** Below this share of active agents the mesh counts as unavailable. */
 const AVAILABLE = 0.95;
 /** Keys that cannot be renewed become critical this many days before they expire. */
@@ -83,12 +83,12 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     lines.filter((line) => line.grade === grade),
   );
   const verdict = urgent[0].length > 0 ? "critical" : urgent[1].length > 0 ? "attention" : "ok";
-  const todo = urgent.flat().flatMap(({ cure }) => (cure === undefined ? [] : [cure]));
+  const todo = urgent.flat().flatMap(({ cure: fix }) => (fix === undefined ? [] : [fix]));
   return { verdict, checkedMs: nowMs, lines, todo: [...new Set(todo)] };
 }
 
-function line(name: string, grade: HealthGrade, found: string, cure: string): HealthLine {
-  return grade === "ok" ? { name, grade, found } : { name, grade, found, cure };
+function line(name: string, grade: HealthGrade, found: string, fix: string): HealthLine {
+  return grade === "ok" ? { name, grade, found } : { name, grade, found, cure: fix };
 }
 
 function modeLine(mesh: Mesh): HealthLine {
@@ -99,14 +99,14 @@ function modeLine(mesh: Mesh): HealthLine {
   const active = `${mode}, ${formatShare(agents.active, agents.total)} of the agents active${degraded}`;
   if (frozen.length > 0) {
     const scopes = frozen.slice(0, NAMED).map(({ scope }) => scope);
-    const cure = frozen[0].scope === "all" ? "thaw" : `thaw ${frozen[0].scope}`;
-    return line("mesh", "attention", `${active}; frozen: ${scopes.join(", ")}`, cure);
+    const fix = frozen[0].scope === "all" ? "thaw" : `thaw ${frozen[0].scope}`;
+    return line("mesh", "attention", `${active}; frozen: ${scopes.join(", ")}`, fix);
   }
   const found = `${active}; ${formatNumber(sectors.healthy)} of ${formatNumber(sectors.total)} sectors healthy`;
   const sick = sickestSector(mesh);
-  const cure = sick === undefined ? "agents --state offline" : `incident ${sick}`;
-  if (agents.active < AVAILABLE * agents.total) return line("mesh", "critical", found, cure);
-  return line("mesh", sectors.healthy < sectors.total ? "attention" : "ok", found, cure);
+  const fix = sick === undefined ? "agents --state offline" : `incident ${sick}`;
+  if (agents.active < AVAILABLE * agents.total) return line("mesh", "critical", found, fix);
+  return line("mesh", sectors.healthy < sectors.total ? "attention" : "ok", found, fix);
 }
 
 function sickestSector(mesh: Mesh): string | undefined {
@@ -191,9 +191,9 @@ function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   const last = recent.findLast(({ fromMs }) => fromMs > nowMs - 2 * HOUR_MS)?.conflictRate;
   const before = recent.slice(0, -1).map(({ conflictRate }) => conflictRate);
   const share = last?.value;
-  const cure = "conflicts list --last 1h";
+  const fix = "conflicts list --last 1h";
   if (last === undefined || share === undefined)
-    return line("conflict trend", "ok", "no answer in the last hour", cure);
+    return line("conflict trend", "ok", "no answer in the last hour", fix);
   const answers = before.reduce((sum, { count }) => sum + count, 0);
   const conflicts = before.reduce((sum, { value = 0, count }) => sum + value * count, 0);
   const usual = answers >= ENOUGH_ANSWERS ? conflicts / answers : undefined;
@@ -205,7 +205,7 @@ function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   const says = last.count >= ENOUGH_ANSWERS;
   const rising = usual !== undefined && share > RISING * usual && share > CONFLICT_TARGET / RISING;
   const grade = says && (share > CONFLICT_TARGET || rising) ? "attention" : "ok";
-  return line("conflict trend", grade, `${percent}, ${compared}`, cure);
+  return line("conflict trend", grade, `${percent}, ${compared}`, fix);
 }
 
 /** Empty while the journal is writable. */
@@ -267,9 +267,7 @@ async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
   let lists: readonly (readonly RecordedConflict[])[];
   try {
     lists = await Promise.all(
-      (["open", "review"] as const).map((state) =>
-        conflicts.list({ state, limit: MOST_CONFLICTS }),
-      ),
+      (["open", "review"] as const).map((state) => conflicts.list({ state, limit: MAX_CONFLICTS })),
     );
   } catch (error) {
     const found = `not known, their log cannot be read: ${firstLine((error as Error).message)}`;
@@ -298,10 +296,10 @@ function churnLine(mesh: Mesh, nowMs: number): HealthLine {
   const found =
     `${formatNumber(agents.offline)} offline, ${formatNumber(agents.quarantined)} quarantined; ` +
     `${formatNumber(restarted)} restarts in the last day, ${formatNumber(restarts.agents)} since the start`;
-  const cure = agents.quarantined > 0 ? "agents --state quarantined" : "agents --state offline";
+  const fix = agents.quarantined > 0 ? "agents --state quarantined" : "agents --state offline";
   const lost = agents.offline + agents.quarantined;
-  if (lost > (1 - AVAILABLE) * agents.total) return line("churn", "critical", found, cure);
-  return line("churn", lost > 0 ? "attention" : "ok", found, cure);
+  if (lost > (1 - AVAILABLE) * agents.total) return line("churn", "critical", found, fix);
+  return line("churn", lost > 0 ? "attention" : "ok", found, fix);
 }
 
 function workerLine(mesh: Mesh, nowMs: number): HealthLine {
@@ -316,14 +314,14 @@ function workerLine(mesh: Mesh, nowMs: number): HealthLine {
     (last === undefined ? "" : `; last ${last.subject}: ${firstLine(last.error)}`);
   if (blocked.length > 0) {
     const { name, current } = blocked[0];
-    const cure = current === undefined ? `heal ${name}` : `why ${current.address}`;
-    return line("workers", "critical", `${name} is blocked; ${found}`, cure);
+    const fix = current === undefined ? `heal ${name}` : `why ${current.address}`;
+    return line("workers", "critical", `${name} is blocked; ${found}`, fix);
   }
   const unwanted = lost.find(({ error }) => error !== BY_OPERATOR);
-  const cure = unwanted?.subject.includes("/agent-")
+  const fix = unwanted?.subject.includes("/agent-")
     ? `why ${unwanted.subject}`
     : "heal auto --dry-run";
-  return line("workers", unwanted === undefined ? "ok" : "attention", found, cure);
+  return line("workers", unwanted === undefined ? "ok" : "attention", found, fix);
 }
 
 function firstLine(error: string): string {

@@ -30,9 +30,9 @@ export interface ImpedanceSurvey {
 }
 
 /** Approximate maximum of agents per survey. */
-const MOST_AGENTS = 200_000;
+const MAX_AGENTS = 200_000;
 /** Maximum agents and clusters reported. */
-const MOST_NAMED = 100;
+const MAX_NAMED = 100;
 /** Multiples of the class median above which an agent is slow and a cluster is high. */
 const SLOW = 3;
 const HIGH = 1.5;
@@ -49,7 +49,7 @@ const WIDTHS = 3;
  */
 export function surveyImpedance(mesh: Mesh): ImpedanceSurvey {
   const { agents, sectors } = mesh.topology;
-  const stride = Math.ceil(agents / MOST_AGENTS);
+  const stride = Math.ceil(agents / MAX_AGENTS);
   const rows: AgentImpedance[] = [];
   for (let sector = 1; sector <= sectors; sector += stride)
     // An agent that has not reported yet has no score.
@@ -64,8 +64,8 @@ export function surveyImpedance(mesh: Mesh): ImpedanceSurvey {
     .sort((a, b) => b.score / (b.usual || 1) - a.score / (a.usual || 1));
   return {
     looked: rows.length,
-    clusters: highClusters(rows, of, highOf).slice(0, MOST_NAMED),
-    slow: slow.slice(0, MOST_NAMED),
+    clusters: highClusters(rows, of, highOf).slice(0, MAX_NAMED),
+    slow: slow.slice(0, MAX_NAMED),
   };
 }
 

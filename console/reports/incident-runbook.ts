@@ -34,8 +34,8 @@ export interface Finding {
 
 const REACHED = "1 Is the sector unresponsive?";
 /** Maximum clusters handled in one run. */
-const MOST_CLUSTERS = 10;
-const MOST_CAUSES = 3;
+const MAX_CLUSTERS = 10;
+const MAX_CAUSES = 3;
 const HOUR_MS = 3_600_000;
 
 /**
@@ -176,7 +176,7 @@ class Walk {
     const clusters = this.#clusters();
     const failing = clusters.filter(({ fails }) => fails);
     const found = failing
-      .slice(0, MOST_CLUSTERS)
+      .slice(0, MAX_CLUSTERS)
       .map(
         ({ address, active, total, silentMs }) =>
           `${address}: ${formatNumber(active)} of ${formatNumber(total)} active, reported ${agoOf(silentMs)}`,
@@ -189,7 +189,7 @@ class Walk {
       found.push("too many to take them one by one: step 4");
       return { step, state: "critical", found, proposals: [], decide: [] };
     }
-    const named = failing.slice(0, MOST_CLUSTERS);
+    const named = failing.slice(0, MAX_CLUSTERS);
     const proposals = named.flatMap(({ address }) => [
       this.#isolation(address, "operations and delegations go to healthy clusters"),
       this.#recovery(address, "its agents begin anew"),
@@ -289,7 +289,7 @@ class Walk {
     }
     return [...counts]
       .sort((a, b) => b[1] - a[1])
-      .slice(0, MOST_CAUSES)
+      .slice(0, MAX_CAUSES)
       .map(([error, count]) => `${formatNumber(count)} × ${error.slice(0, 100)}`);
   }
 

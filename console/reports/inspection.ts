@@ -12,54 +12,54 @@ import {
   formatNumber,
   formatRatio,
 } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
-import { escapeControls, tameLines } from "../terminal/text-width.ts";
+import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 
 /** An inspection as a page of facts. */
-export function renderInspection(found: Inspection, paint: Paint): string {
+export function renderInspection(found: Inspection, style: Style): string {
   const row = found.impedance;
   // Leads and coordinators are internal: they have no registry row, only a summary of their agents.
   const hasRow = found.kind === "agent" || found.kind === "spawned";
   const kind = hasRow ? `${found.kind}, ${row.agentClass}` : found.kind;
   const pairs: [string, string][] = [
-    ["address", paint.bold(found.address)],
+    ["address", style.bold(found.address)],
     ["kind", `${kind}, on ${found.worker}`],
-    ...(hasRow ? rowFacts(found, paint) : []),
+    ...(hasRow ? rowFacts(found, style) : []),
     ...summaryFacts(found),
-    ["own state", ownState(found, paint)],
-    ["incidents", incidentLines(found.incidents, paint)],
+    ["own state", ownState(found, style)],
+    ["incidents", incidentLines(found.incidents, style)],
     ...lastErrorFacts(found.incidents),
   ];
-  return facts(pairs, paint);
+  return facts(pairs, style);
 }
 
 /** The newest error that was thrown, with its stack and causes. */
 function lastErrorFacts(incidents: readonly Incident[]): [string, string][] {
   const exception = incidents.find((incident) => incident.exception !== undefined)?.exception;
-  return exception === undefined ? [] : [["last error", tameLines(formatError(exception))]];
+  return exception === undefined ? [] : [["last error", escapeLines(formatError(exception))]];
 }
 
 /** Failures and what was decided, newest first, one a line. */
-export function incidentLines(incidents: readonly Incident[], paint: Paint): string {
+export function incidentLines(incidents: readonly Incident[], style: Style): string {
   if (incidents.length === 0) return "none";
   return incidents
     .map((incident) => {
       const after = incident.delayMs > 0 ? ` after ${formatDuration(incident.delayMs)}` : "";
-      const decision = paint.yellow(`${incident.decision}${after}`);
+      const decision = style.yellow(`${incident.decision}${after}`);
       const kind = incident.class === undefined ? "" : `${incident.class}: `;
-      const more = incident.escalated === true ? paint.red(", escalated") : "";
+      const more = incident.escalated === true ? style.red(", escalated") : "";
       const what = `${kind}${oneLine(incident.error)}`;
       return `${formatMoment(incident.atMs)} ${incident.subject}: ${what} → ${decision}${more}`;
     })
     .join("\n");
 }
 
-function rowFacts(found: Inspection, paint: Paint): [string, string][] {
+function rowFacts(found: Inspection, style: Style): [string, string][] {
   const row = found.impedance;
   return [
-    ["state", paintState(row.operationalState, paint)],
-    ["current message", currentOf(found, paint)],
+    ["state", styleState(row.operationalState, style)],
+    ["current message", currentOf(found, style)],
     ["waits on", waitsOnOf(found)],
     ["queue", `${formatNumber(found.queue.depth)} messages, ${formatBytes(found.queue.bytes)}`],
     ["handled", `${formatNumber(found.handled)}, ${formatNumber(found.failed)} failed`],
@@ -75,10 +75,10 @@ function rowFacts(found: Inspection, paint: Paint): [string, string][] {
   ];
 }
 
-function currentOf({ current }: Inspection, paint: Paint): string {
+function currentOf({ current }: Inspection, style: Style): string {
   if (current === undefined) return "none";
   const how = current.suspended ? ", awaiting something" : "";
-  return paint.yellow(`number ${current.sequence}, for ${formatDuration(current.sinceMs)}${how}`);
+  return style.yellow(`number ${current.sequence}, for ${formatDuration(current.sinceMs)}${how}`);
 }
 
 function waitsOnOf({ current }: Inspection): string {
@@ -130,9 +130,9 @@ function leadOf({ heldBy, term, adoptedBy, caresFor }: LeadReport): string {
   return `held by ${heldBy ?? "nobody"}, term ${formatNumber(term)}${adopted}${guests}`;
 }
 
-function ownState({ state }: Inspection, paint: Paint): string {
-  if ("value" in state) return tameLines(state.value, "");
-  return paint.red(`not to be had: ${escapeControls(state.unavailable)}`);
+function ownState({ state }: Inspection, style: Style): string {
+  if ("value" in state) return escapeLines(state.value, "");
+  return style.red(`not to be had: ${escapeControls(state.unavailable)}`);
 }
 
 function oneLine(error: string): string {

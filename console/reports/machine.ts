@@ -18,7 +18,7 @@ import { promisify } from "node:util";
 import { systemClock } from "../../platform/clock.ts";
 import type { FrontEnd } from "../command/front-end.ts";
 import { socketPath } from "../command/socket-path.ts";
-import { sentenceOf } from "../terminal/exit.ts";
+import { errorMessageOf } from "../terminal/exit.ts";
 
 /** The properties of a machine that matter to a mesh. */
 export interface Machine {
@@ -55,10 +55,14 @@ export interface DataFolder {
 }
 
 /** The dashboard's default port. */
-export const STANDARD_PORT = 7_300;
+export const DEFAULT_PORT = 7_300;
 
 /** Probes the machine. Changes nothing, except for briefly creating a file in the data directory. */
-export async function lookAtMachine(face: FrontEnd, data: string, port: number): Promise<Machine> {
+export async function inspectMachine(
+  frontEnd: FrontEnd,
+  data: string,
+  port: number,
+): Promise<Machine> {
   return {
     cores: availableParallelism(),
     memoryBytes: memoryBytes(),
@@ -71,8 +75,8 @@ export async function lookAtMachine(face: FrontEnd, data: string, port: number):
     nativeCodec: hasNativeCodec(),
     sqlite: sqliteDriver(),
     data: dataFolderAt(data),
-    port: { number: port, trouble: await portTrouble(port) },
-    socket: socketOf(data, face.env),
+    port: { number: port, trouble: await portError(port) },
+    socket: socketOf(data, frontEnd.env),
   };
 }
 
@@ -140,10 +144,10 @@ function dataFolderAt(path: string): DataFolder {
   // A missing directory would be created in its nearest existing parent.
   let folder = path;
   while (!existsSync(folder) && dirname(folder) !== folder) folder = dirname(folder);
-  return { path, exists, trouble: writeTrouble(folder, exists), freeBytes: freeBytes(folder) };
+  return { path, exists, trouble: writeError(folder, exists), freeBytes: freeBytes(folder) };
 }
 
-function writeTrouble(folder: string, isData: boolean): string | undefined {
+function writeError(folder: string, isData: boolean): string | undefined {
   try {
     if (!statSync(folder).isDirectory()) return `${folder} is no folder`;
     if (!isData) {
@@ -156,7 +160,7 @@ function writeTrouble(folder: string, isData: boolean): string | undefined {
     unlinkSync(probe);
     return undefined;
   } catch (error) {
-    return sentenceOf(error);
+    return errorMessageOf(error);
   }
 }
 
@@ -169,10 +173,10 @@ function freeBytes(folder: string): number | undefined {
   }
 }
 
-async function portTrouble(port: number): Promise<string | undefined> {
+async function portError(port: number): Promise<string | undefined> {
   const server = createServer();
   return new Promise((resolve) => {
-    server.once("error", (error) => resolve(sentenceOf(error)));
+    server.once("error", (error) => resolve(errorMessageOf(error)));
     server.listen(port, "127.0.0.1", () => server.close(() => resolve(undefined)));
   });
 }
@@ -181,6 +185,6 @@ function socketOf(data: string, env: FrontEnd["env"]): Machine["socket"] {
   try {
     return { path: socketPath(data, env) };
   } catch (error) {
-    return { trouble: sentenceOf(error) };
+    return { trouble: errorMessageOf(error) };
   }
 }

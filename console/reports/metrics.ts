@@ -32,18 +32,18 @@ export function metricsOf(mesh: Mesh): string {
 }
 
 /** Access control metrics: refusals, sessions and audit log entries. */
-export function gateMetrics(gate: Authorizer): string {
+export function authorizerMetrics(authorizer: Authorizer): string {
   const text = new MetricsText();
   text.family(
     "mesh_operator_refusals_total",
     "counter",
     "Commands, logins and requests that were refused, by reason.",
-    [...gate.refused].map(([reason, count]) => [{ reason }, count]),
+    [...authorizer.refused].map(([reason, count]) => [{ reason }, count]),
   );
-  const sessions = gate.logins.sessions.list(gate.nowMs()).length;
+  const sessions = authorizer.logins.sessions.list(authorizer.nowMs()).length;
   text.one("mesh_operator_sessions", "gauge", "Operators who are logged in.", sessions);
-  text.one("mesh_audit_entries_total", "counter", "Entries of the audit log.", gate.entries);
-  const { waiting, dropped } = gate.unwritten;
+  text.one("mesh_audit_entries_total", "counter", "Entries of the audit log.", authorizer.entries);
+  const { waiting, dropped } = authorizer.unwritten;
   text.one("mesh_audit_entries_waiting", "gauge", "Audit entries that wait for the disk.", waiting);
   text.one(
     "mesh_audit_entries_dropped_total",

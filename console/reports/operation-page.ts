@@ -8,7 +8,7 @@ import {
   formatNumber,
   formatShare,
 } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import type { ErrorQuantiles, OperationDocument, PhaseDocument } from "./operation-report.ts";
@@ -20,7 +20,7 @@ const SKIP_COLUMNS: readonly Column[] = [
 ];
 
 /** The page of `scatter` and `cascade`. */
-export function renderOperation(document: OperationDocument, paint: Paint): string {
+export function renderOperation(document: OperationDocument, style: Style): string {
   const { addressed, ready, conflict, transit, failed, refused, skipped, selected } = document;
   const { achieved, count, p50Ms, p95Ms, p99Ms, elapsedMs } = document;
   const pairs: [string, string][] = [
@@ -52,7 +52,7 @@ export function renderOperation(document: OperationDocument, paint: Paint): stri
     const share = `${formatNumber(tier.reached)} of ${formatNumber(tier.expected)}`;
     pairs.push([name, `${share} confirmed after ${formatMs(tier.elapsedMs)}`]);
   }
-  for (const phase of document.phases ?? []) pairs.push([phase.class, phaseLine(phase, paint)]);
+  for (const phase of document.phases ?? []) pairs.push([phase.class, phaseLine(phase, style)]);
   const conflicts = document.conflicts.map(({ address, detail }) =>
     escapeControls(`${address}: ${detail.type}`),
   );
@@ -62,11 +62,11 @@ export function renderOperation(document: OperationDocument, paint: Paint): stri
   );
   if (refusals.length > 0) pairs.push(["refused", refusals.join("\n")]);
   pairs.push(["operation", document.operationId]);
-  return `${headline(document, paint)}\n${facts(pairs, paint)}`;
+  return `${headline(document, style)}\n${facts(pairs, style)}`;
 }
 
 /** The page of `forecast`. */
-export function renderForecast(forecast: Forecast, paint: Paint): string {
+export function renderForecast(forecast: Forecast, style: Style): string {
   const { arrivalMs, availableMs, earliestQuorumMs, selected, scheduled, skipped } = forecast;
   const share = formatShare(forecast.expectedReady, scheduled);
   const ready = `${formatNumber(forecast.expectedReady)} (${share} of those scheduled)`;
@@ -81,9 +81,9 @@ export function renderForecast(forecast: Forecast, paint: Paint): string {
       ["quorum", `${formatShare(forecast.quorumProbability, 1)} probable`],
       ["earliest quorum", earliest(earliestQuorumMs, earliestInMs)],
     ],
-    paint,
+    style,
   );
-  return skipped === 0 ? page : `${page}\n\n${skipTable(forecast.skips, paint)}`;
+  return skipped === 0 ? page : `${page}\n\n${skipTable(forecast.skips, style)}`;
 }
 
 /** ` (12 avoided, 3 stopped)`, to follow a count of skipped agents; empty when there are none. */
@@ -92,17 +92,17 @@ export function skipReasons(counts: SkipCounts = {}): string {
   return reasons === "" ? "" : ` (${reasons})`;
 }
 
-function headline(document: OperationDocument, paint: Paint): string {
+function headline(document: OperationDocument, style: Style): string {
   const { count, achieved, quorum, addressed } = document;
   const agents = `${formatNumber(addressed)} agents`;
   const name = nameOf(document);
   const what =
     count === 1 ? `${name} to ${agents}` : `${formatNumber(count)} ${name}s, ${agents} in all`;
-  if (quorum.achieved) return `${paint.green("READY")} ${what}`;
+  if (quorum.achieved) return `${style.green("READY")} ${what}`;
   const missed = count === 1 ? "" : ` in ${formatNumber(count - achieved)} of`;
   const { decision, reason, recommendation } = quorum;
   return [
-    `${paint.red(`quorum missed${missed}`)} ${what}`,
+    `${style.red(`quorum missed${missed}`)} ${what}`,
     unconfirmed(document) ?? `${decision}: ${reason}; ${recommendation}`,
   ].join("\n");
 }
@@ -136,9 +136,9 @@ function errors(name: string, quantiles: ErrorQuantiles, within50?: number): [st
   return [[name, line + near]];
 }
 
-function phaseLine({ addressed, ready, threshold, degraded }: PhaseDocument, paint: Paint): string {
+function phaseLine({ addressed, ready, threshold, degraded }: PhaseDocument, style: Style): string {
   const line = `${formatNumber(ready)} of ${formatNumber(addressed)} ready, ${formatShare(threshold, 1)} wanted`;
-  return degraded ? `${line}, ${paint.yellow("degraded")}` : line;
+  return degraded ? `${line}, ${style.yellow("degraded")}` : line;
 }
 
 function earliest(atMs: number, inMs: number): string {
@@ -146,13 +146,13 @@ function earliest(atMs: number, inMs: number): string {
   return `in ${formatDuration(Math.max(0, inMs))}, at ${formatMoment(atMs)}`;
 }
 
-function skipTable(skips: Forecast["skips"], paint: Paint): string {
+function skipTable(skips: Forecast["skips"], style: Style): string {
   const rows = skips.map((skip: Extract<AgentPlan, { status: "SKIP" }>) =>
     skip.reason === "insufficient_lead_time"
       ? [skip.address, formatMs(skip.wouldNeedMs), formatMs(skip.availableMs)]
       : [skip.address, skip.reason.replace("_", " "), "–"],
   );
-  return table(SKIP_COLUMNS, rows, "none of them listed", paint);
+  return table(SKIP_COLUMNS, rows, "none of them listed", style);
 }
 
 /** NaN and infinite figures arrive as null after JSON. */

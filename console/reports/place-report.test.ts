@@ -1,9 +1,9 @@
 import { assert, describe, test } from "vitest";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
-import { paintFor } from "../terminal/style.ts";
+import { styleFor } from "../terminal/style.ts";
 import { type PlaceReport, placeReport, renderPlace, suspectsOf } from "./place-report.ts";
 
-const PLAIN = paintFor({ isTTY: false } as never, { NO_COLOR: "1" });
+const PLAIN = styleFor({ isTTY: false } as never, { NO_COLOR: "1" });
 
 type Row = ReturnType<FakeMesh["agents"]>[number];
 

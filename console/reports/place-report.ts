@@ -4,7 +4,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
 import type { ClusterSummary } from "../../coordination/summary.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 import { statusDocument } from "./status.ts";
@@ -14,9 +14,9 @@ const SLOW_SCORE = 500;
 /** A slow agent stands out only above this multiple of its usual score: some agents are always slow. */
 const UNUSUAL = 1.5;
 /** Maximum slow agents considered. */
-const MOST_SLOW = 50;
+const MAX_SLOW = 50;
 /** Maximum freezes and breakers shown in the text report. */
-const MOST_BARRIERS = 5;
+const MAX_BARRIERS = 5;
 /** Multiples of the mesh's mean above which a mean is slightly elevated, and elevated. */
 const SLIGHTLY = 1.1;
 const ELEVATED = 1.5;
@@ -70,9 +70,9 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
       ({ impedanceScore, usualScore }) =>
         impedanceScore > Math.max(SLOW_SCORE, UNUSUAL * usualScore),
     )
-    .slice(0, MOST_SLOW);
+    .slice(0, MAX_SLOW);
   const notable = notableOf(slow);
-  const quarantined = mesh.agents({ within: target, state: "quarantined", limit: MOST_SLOW });
+  const quarantined = mesh.agents({ within: target, state: "quarantined", limit: MAX_SLOW });
   const overdue = overdueIn(mesh, target);
   return {
     target,
@@ -135,7 +135,7 @@ function overdueIn(mesh: Mesh, target: string): PlaceReport["overdue"] {
   return [...oldest]
     .map(([address, sinceMs]) => ({ address, sinceMs }))
     .sort((a, b) => b.sinceMs - a.sinceMs)
-    .slice(0, MOST_SLOW);
+    .slice(0, MAX_SLOW);
 }
 
 function notableOf(slow: readonly AgentImpedance[]): PlaceReport["notable"] {
@@ -220,9 +220,9 @@ export function suspectsOf(
 }
 
 /** Renders the report as a short bulleted summary. */
-export function renderPlace(report: PlaceReport, paint: Paint): string {
+export function renderPlace(report: PlaceReport, style: Style): string {
   const { agents, notable, overdue, barriers } = report;
-  const level = report.impedance === "normal" ? "" : ` (${paint.yellow(report.impedance)})`;
+  const level = report.impedance === "normal" ? "" : ` (${style.yellow(report.impedance)})`;
   const reason = report.quarantineReason === null ? "" : ` (${report.quarantineReason})`;
   const cascade =
     report.lastCascadeMs === null ? "never" : `${formatDuration(report.lastCascadeMs)} ago`;
@@ -232,7 +232,7 @@ export function renderPlace(report: PlaceReport, paint: Paint): string {
     `- Mean impedance: ${formatNumber(report.meanImpedance)}ms${level}`,
     agents.quarantined === 0
       ? "- No agents in quarantine"
-      : `- ${paint.yellow(formatCount(agents.quarantined, "agent"))} in quarantine${reason}`,
+      : `- ${style.yellow(formatCount(agents.quarantined, "agent"))} in quarantine${reason}`,
     `- Last successful cascade: ${cascade}`,
     ...notable
       .slice(0, 3)
@@ -247,12 +247,12 @@ export function renderPlace(report: PlaceReport, paint: Paint): string {
       `- Overdue: ${formatCount(overdue.length, "agent")} with delegated tasks, for up to ${longest}`,
     );
   }
-  for (const { what, command } of barriers.slice(0, MOST_BARRIERS))
-    lines.push(`- ${paint.yellow(escapeControls(what))} (${paint.cyan(command)})`);
-  if (barriers.length > MOST_BARRIERS)
-    lines.push(`- and ${formatNumber(barriers.length - MOST_BARRIERS)} more, which --json lists`);
+  for (const { what, command } of barriers.slice(0, MAX_BARRIERS))
+    lines.push(`- ${style.yellow(escapeControls(what))} (${style.cyan(command)})`);
+  if (barriers.length > MAX_BARRIERS)
+    lines.push(`- and ${formatNumber(barriers.length - MAX_BARRIERS)} more, which --json lists`);
   if (report.recommendation !== null) lines.push(`Recommendation: ${report.recommendation}`);
   else if (agents.active === agents.total && barriers.length === 0)
-    lines.push(paintState("healthy", paint));
+    lines.push(styleState("healthy", style));
   return lines.join("\n");
 }

@@ -1,6 +1,6 @@
 import type { NodesStatus } from "../../api/mesh/node-api.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 
 /** The nodes missing from a multi-node answer. */
 export interface Silence {
@@ -22,7 +22,7 @@ export function silenceOf(nodes: NodesStatus | undefined): Silence {
 }
 
 /** Appends to a page a warning about nodes whose data may be missing. */
-export function renderSilence(page: string, { silent }: Silence, paint: Paint): string {
+export function renderSilence(page: string, { silent }: Silence, style: Style): string {
   if (silent === undefined) return page;
-  return `${page}\n${paint.red(`${silent.join("; ")}: what only they know is missing`)}`;
+  return `${page}\n${style.red(`${silent.join("; ")}: what only they know is missing`)}`;
 }

@@ -32,13 +32,13 @@ export class SimulationProgress {
     this.#ticker.done();
   }
 
-  #show(percent: number, sentence: string): void {
+  #show(percent: number, message: string): void {
     if (percent <= this.#toldPercent) return;
     if (this.#out.isTTY === true) {
-      this.#ticker.show(`${sentence} (${percent}%)`);
+      this.#ticker.show(`${message} (${percent}%)`);
     } else {
       if (Math.floor(percent / STEP) === Math.floor(this.#toldPercent / STEP)) return;
-      this.#out.write(`${sentence} (${percent}%)\n`);
+      this.#out.write(`${message} (${percent}%)\n`);
     }
     this.#toldPercent = percent;
   }

@@ -3,10 +3,10 @@ import type { TrustStatus } from "../../api/mesh/trust-api.ts";
 import { modeOf } from "../../coordination/operating-mode.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { REFUSALS } from "../../trust/lanes/trust-plan.ts";
-import { paint } from "../terminal/style.ts";
+import { createStyle } from "../terminal/style.ts";
 import { renderStatus, statusDocument } from "./status.ts";
 
-const PLAIN = paint(false);
+const PLAIN = createStyle(false);
 
 function statusOf(change: FakeMesh["status_"]) {
   const mesh = new FakeMesh();
@@ -91,7 +91,7 @@ describe("the box of spec 7.1", () => {
   });
 
   test("is as wide in colour as without", () => {
-    const coloured = renderStatus(statusOf({}), paint(true));
+    const coloured = renderStatus(statusOf({}), createStyle(true));
     assert.include(coloured, "\x1b[32mFULL");
     // biome-ignore lint/suspicious/noControlCharactersInRegex: colours are what is taken away
     assert.equal(coloured.replaceAll(/\x1b\[\d+m/g, ""), renderStatus(statusOf({}), PLAIN));

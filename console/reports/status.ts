@@ -4,7 +4,7 @@ import type { MeshStatus, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import { modeOf, type OperatingMode } from "../../coordination/operating-mode.ts";
 import { box } from "../terminal/box.ts";
 import { formatDuration, formatMoment, formatNumber, formatShare } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 
 /** The status as `status --json` and the end of `start --json` print it. */
 export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascadeMs"> {
@@ -34,14 +34,14 @@ export function statusDocument(status: MeshStatus): StatusDocument {
 }
 
 /** Renders the status box. */
-export function renderStatus(status: StatusDocument, paint: Paint): string {
+export function renderStatus(status: StatusDocument, style: Style): string {
   const { agents, sectors } = status;
   const share = formatShare(agents.active, agents.total);
   const active = `${formatNumber(agents.active)} / ${formatNumber(agents.total)} active (${share})`;
   const cascade =
     status.lastCascadeMs === null ? "never" : `${formatDuration(status.lastCascadeMs)} ago`;
   const frozen = (status.frozen ?? []).map(
-    ({ scope, sinceMs }) => `Frozen: ${paint.yellow(scope)} since ${formatMoment(sinceMs)}`,
+    ({ scope, sinceMs }) => `Frozen: ${style.yellow(scope)} since ${formatMoment(sinceMs)}`,
   );
   const lines = [
     ...frozen.slice(0, 5),
@@ -49,49 +49,49 @@ export function renderStatus(status: StatusDocument, paint: Paint): string {
     `Sectors: ${formatNumber(sectors.healthy)}/${formatNumber(sectors.total)} healthy`,
     `Mean Impedance: ${formatNumber(status.meanImpedance)}ms`,
     `Conflicts (last hour): ${formatNumber(status.conflictsLastHour)}`,
-    `Mode: ${paintState(status.mode, paint)}`,
+    `Mode: ${styleState(status.mode, style)}`,
     `Last cascade: ${cascade}`,
-    ...circuitLine(status, paint),
-    ...trustLine(status, paint),
-    ...diskLines(status, paint),
-    ...storeLine(status, paint),
-    ...nodeLines(status, paint),
-    ...threatLine(status, paint),
+    ...circuitLine(status, style),
+    ...trustLine(status, style),
+    ...diskLines(status, style),
+    ...storeLine(status, style),
+    ...nodeLines(status, style),
+    ...threatLine(status, style),
   ];
-  return box("MESH-30K STATUS", lines, paint);
+  return box("MESH-30K STATUS", lines, style);
 }
 
 /** Empty while all breakers are closed. */
-function circuitLine(status: StatusDocument, paint: Paint): string[] {
+function circuitLine(status: StatusDocument, style: Style): string[] {
   const { openCircuits, isolatedAgents, agents } = status;
   if (openCircuits === undefined) return [];
   const open = Object.entries(openCircuits).filter(([, count]) => count > 0);
   const words = open.map(([level, count]) => `${formatNumber(count)} ${level}`);
-  const line = `Circuits not closed: ${paint.red(words.join(", "))}`;
+  const line = `Circuits not closed: ${style.red(words.join(", "))}`;
   if (isolatedAgents === undefined) return [line];
   const refused = `${formatNumber(isolatedAgents)} agents (${formatShare(isolatedAgents, agents.total)})`;
-  return [line, `Refused by breakers: ${paint.red(refused)}`];
+  return [line, `Refused by breakers: ${style.red(refused)}`];
 }
 
 /** Empty while the journal and the log are writable. */
-function diskLines({ journal, droppedLogLines = 0 }: StatusDocument, paint: Paint): string[] {
+function diskLines({ journal, droppedLogLines = 0 }: StatusDocument, style: Style): string[] {
   return [
-    ...(journal?.state === "failing" ? [`Journal: ${paint.red("cannot be written")}`] : []),
+    ...(journal?.state === "failing" ? [`Journal: ${style.red("cannot be written")}`] : []),
     ...(droppedLogLines > 0
-      ? [`Log lines dropped: ${paint.yellow(formatNumber(droppedLogLines))}`]
+      ? [`Log lines dropped: ${style.yellow(formatNumber(droppedLogLines))}`]
       : []),
   ];
 }
 
 /** Empty for a local conflict log that is writable. */
-function storeLine({ store }: StatusDocument, paint: Paint): string[] {
+function storeLine({ store }: StatusDocument, style: Style): string[] {
   if (store === undefined || (store.reachable && store.kind !== "postgres")) return [];
   const { kind, node, waiting, trouble } = store;
   const name = node === undefined ? kind : `${kind}, ${node}`;
   if (trouble === undefined) return [`Store: ${name}`];
   const since = formatMoment(trouble.sinceMs);
   return [
-    `Store: ${name}, ${paint.red("out of reach")} since ${since}, ${formatNumber(waiting)} entries wait`,
+    `Store: ${name}, ${style.red("out of reach")} since ${since}, ${formatNumber(waiting)} entries wait`,
   ];
 }
 
@@ -99,35 +99,35 @@ function storeLine({ store }: StatusDocument, paint: Paint): string[] {
 const SHOWN_NODES = 8;
 
 /** Empty for a single-process mesh. */
-function nodeLines({ nodes, sectors }: StatusDocument, paint: Paint): string[] {
+function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
   if (nodes === undefined) return [];
   const { nodes: all, lost, unhosted, connected, copied } = nodes;
   const lines = all.slice(0, SHOWN_NODES).map(({ name, here, sectors: own, ...node }) => {
     const way = node.latencyMs === undefined ? "" : `, ${node.latencyMs.toFixed(1)}ms away`;
     const role = node.orchestrator ? ", orchestrator" : "";
-    const leaves = node.state === "draining" ? `, ${paint.yellow("leaves")}` : "";
+    const leaves = node.state === "draining" ? `, ${style.yellow("leaves")}` : "";
     const silence =
       node.silentMs === undefined
         ? ""
-        : `, ${paint.red(`has not answered for ${formatDuration(node.silentMs)}`)}`;
+        : `, ${style.red(`has not answered for ${formatDuration(node.silentMs)}`)}`;
     const what = `${formatNumber(own)} sectors${here ? ", here" : way}${role}${leaves}${silence}`;
     return `Node ${name}: ${what}`;
   });
   if (all.length > SHOWN_NODES)
     lines.push(`and ${formatNumber(all.length - SHOWN_NODES)} more nodes`);
   for (const { name, sinceMs } of lost.slice(0, SHOWN_NODES))
-    lines.push(`Node ${name}: ${paint.red(`lost since ${formatMoment(sinceMs)}`)}`);
+    lines.push(`Node ${name}: ${style.red(`lost since ${formatMoment(sinceMs)}`)}`);
   if (unhosted > 0)
     lines.push(
-      paint.red(`No node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`),
+      style.red(`No node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`),
     );
-  if (!connected) lines.push(paint.red("No NATS server answers: this node is alone"));
-  else if (copied === false) lines.push(paint.yellow("Its journal is not at the server yet"));
+  if (!connected) lines.push(style.red("No NATS server answers: this node is alone"));
+  else if (copied === false) lines.push(style.yellow("Its journal is not at the server yet"));
   return lines;
 }
 
 /** Empty while no threat is open. */
-function threatLine({ threats }: StatusDocument, paint: Paint): string[] {
+function threatLine({ threats }: StatusDocument, style: Style): string[] {
   if (threats === undefined || threats.open === 0) return [];
   const { open, held, weightsLocked, suspended } = threats;
   const what = [
@@ -136,14 +136,14 @@ function threatLine({ threats }: StatusDocument, paint: Paint): string[] {
     ...(weightsLocked ? ["impedance weights locked"] : []),
     ...(suspended.length > 0 ? [`${formatNumber(suspended.length)} suspended`] : []),
   ];
-  return [`Threats: ${paint.red(what.join(", "))}`];
+  return [`Threats: ${style.red(what.join(", "))}`];
 }
 
 /** Empty unless a signature check has refused something. */
-function trustLine({ trust }: StatusDocument, paint: Paint): string[] {
+function trustLine({ trust }: StatusDocument, style: Style): string[] {
   if (trust === undefined) return [];
   const refused = Object.values(trust.refused).reduce((sum, count) => sum + count, 0);
   if (refused === 0) return [];
-  const word = paint.red(`${formatNumber(refused)} refused`);
+  const word = style.red(`${formatNumber(refused)} refused`);
   return [`Trust: ${trust.level}, ${formatNumber(trust.verified)} batches verified, ${word}`];
 }

@@ -5,7 +5,7 @@ import { SHORTEST_RATE_MS } from "../../coordination/count-rates.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { AGENT_COLUMNS, type AgentRow, agentCells, delayOf } from "../terminal/row.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import { table } from "../terminal/table.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 import { GROUP_SORTS, type GroupRow, groupCells, groupColumns, groupRows } from "./top-groups.ts";
@@ -113,33 +113,33 @@ function agentRows(
 }
 
 /** Renders a frame. */
-export function renderFrame(frame: TopFrame, paint: Paint): string {
+export function renderFrame(frame: TopFrame, style: Style): string {
   const { per } = frame;
   const { workerDetails, nodes } = frame.status;
   const cells =
     per === "agent"
-      ? frame.agents.map((row) => agentCells(row, paint))
-      : frame.groups.map((row) => groupCells(row, paint));
+      ? frame.agents.map((row) => agentCells(row, style))
+      : frame.groups.map((row) => groupCells(row, style));
   const columns = (per === "agent" ? AGENT_COLUMNS : groupColumns(per)).map((column) =>
     column.heading.toLowerCase().startsWith(frame.sort)
       ? { ...column, heading: `${column.heading}▼` }
       : column,
   );
   return [
-    ...summaryLines(frame, paint),
+    ...summaryLines(frame, style),
     "",
-    ...workersOf(workerDetails, nodes).map((worker) => workerLine(worker, paint)),
+    ...workersOf(workerDetails, nodes).map((worker) => workerLine(worker, style)),
     "",
-    table(columns, cells, `no ${per} fits`, paint),
+    table(columns, cells, `no ${per} fits`, style),
   ].join("\n");
 }
 
-function summaryLines({ status, within }: TopFrame, paint: Paint): string[] {
+function summaryLines({ status, within }: TopFrame, style: Style): string[] {
   const { agents, messages, restarts } = status;
   const share = formatShare(agents.active, agents.total);
   const where = within === undefined ? "" : `, showing ${within}`;
   return [
-    `${paint.bold("MESH-30K")} ${paintState(status.mode, paint)}, up ${formatDuration(status.uptimeMs)}${where}`,
+    `${style.bold("MESH-30K")} ${styleState(status.mode, style)}, up ${formatDuration(status.uptimeMs)}${where}`,
     `agents ${formatNumber(agents.active)} / ${formatNumber(agents.total)} active (${share}), ` +
       `${formatNumber(agents.degraded)} degraded, ${formatNumber(agents.offline)} offline, ` +
       `${formatNumber(agents.quarantined)} quarantined`,
@@ -152,9 +152,9 @@ function summaryLines({ status, within }: TopFrame, paint: Paint): string[] {
   ];
 }
 
-function workerLine(worker: WorkerStatus, paint: Paint): string {
+function workerLine(worker: WorkerStatus, style: Style): string {
   const name = `${worker.name.padEnd(9)} `;
-  const state = paintState(worker.state, paint) + " ".repeat(Math.max(0, 11 - worker.state.length));
+  const state = styleState(worker.state, style) + " ".repeat(Math.max(0, 11 - worker.state.length));
   const counts =
     `${formatNumber(worker.agents)} agents, ${formatNumber(worker.turns)} turns, ` +
     `${formatNumber(worker.restarts)} restarts`;

@@ -3,7 +3,7 @@ import type { CircuitState } from "../../api/mesh/circuit-api.ts";
 import type { GroupLevel, GroupLoad } from "../../api/mesh/live-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 import type { Column } from "../terminal/table.ts";
 
 /** What clusters and sectors can be sorted by. */
@@ -82,13 +82,13 @@ export function groupColumns(level: GroupLevel): readonly Column[] {
 }
 
 /** A cluster or a sector as cells of a table. */
-export function groupCells(row: GroupRow, paint: Paint): string[] {
+export function groupCells(row: GroupRow, style: Style): string[] {
   const { total, active, degraded } = row.agents;
   return [
     row.address,
-    paintState(row.circuit, paint),
+    styleState(row.circuit, style),
     formatNumber(total),
-    active === total ? formatNumber(active) : paint.yellow(formatNumber(active)),
+    active === total ? formatNumber(active) : style.yellow(formatNumber(active)),
     formatNumber(degraded),
     formatNumber(row.busy),
     formatNumber(row.messages),

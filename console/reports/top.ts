@@ -3,7 +3,7 @@
  * flicker. The terminal is restored on every exit path.
  */
 import { emitKeypressEvents } from "node:readline";
-import { type FrontEnd, paintOf, print, printJson } from "../command/front-end.ts";
+import { type FrontEnd, print, printJson, styleOf } from "../command/front-end.ts";
 import type { MeshConnection } from "../command/line.ts";
 import { EXIT } from "../terminal/exit.ts";
 import { ENTER_SCREEN, LEAVE_SCREEN, screenFrame } from "../terminal/screen.ts";
@@ -24,17 +24,17 @@ const OTHER_LINES = 8;
 
 /** Shows `top` until q or Ctrl-C. Prints a single frame with `--json` or without a terminal. */
 export async function showTop(
-  face: FrontEnd,
+  frontEnd: FrontEnd,
   line: MeshConnection,
   args: TopArguments,
 ): Promise<number> {
-  if (face.json || !face.stdout.isTTY || !face.stdin.isTTY) {
+  if (frontEnd.json || !frontEnd.stdout.isTTY || !frontEnd.stdin.isTTY) {
     const frame = (await line.call("top", { ...args })) as TopFrame;
-    if (face.json) printJson(face, frame);
-    else print(face, renderFrame(frame, paintOf(face)));
+    if (frontEnd.json) printJson(frontEnd, frame);
+    else print(frontEnd, renderFrame(frame, styleOf(frontEnd)));
     return EXIT.ok;
   }
-  const screen = new TopScreen(face, line, args);
+  const screen = new TopScreen(frontEnd, line, args);
   return screen.run();
 }
 
@@ -59,7 +59,7 @@ function keyLine(per: TopList): string {
 }
 
 class TopScreen {
-  readonly #face: FrontEnd;
+  readonly #frontEnd: FrontEnd;
   readonly #line: MeshConnection;
   readonly #args: TopArguments;
   #per: TopList;
@@ -70,8 +70,8 @@ class TopScreen {
   #end: (code: number) => void = () => {};
   #failure: unknown;
 
-  constructor(face: FrontEnd, line: MeshConnection, args: TopArguments) {
-    this.#face = face;
+  constructor(frontEnd: FrontEnd, line: MeshConnection, args: TopArguments) {
+    this.#frontEnd = frontEnd;
     this.#line = line;
     this.#args = args;
     this.#per = args.per ?? "agent";
@@ -79,7 +79,7 @@ class TopScreen {
   }
 
   async run(): Promise<number> {
-    const { stdin, stdout, signals } = this.#face;
+    const { stdin, stdout, signals } = this.#frontEnd;
     const ended = new Promise<number>((resolve) => {
       this.#end = resolve;
     });
@@ -119,7 +119,7 @@ class TopScreen {
   #watch(): void {
     this.#unwatch();
     const workers = this.#frame?.status.workers ?? 0;
-    const fitting = Math.max(1, (this.#face.stdout.rows ?? 24) - OTHER_LINES - workers - 1);
+    const fitting = Math.max(1, (this.#frontEnd.stdout.rows ?? 24) - OTHER_LINES - workers - 1);
     const args = {
       per: this.#per,
       sort: this.#sort,
@@ -144,17 +144,17 @@ class TopScreen {
 
   #draw(): void {
     if (this.#frame === undefined) return;
-    const { stdout } = this.#face;
+    const { stdout } = this.#frontEnd;
     // A terminal of unknown size reports 0 (`docker exec -t`).
     const width = stdout.columns || 80;
     const height = stdout.rows || 24;
-    const paint = paintOf(this.#face);
-    const lines = renderFrame(this.#frame, paint)
+    const style = styleOf(this.#frontEnd);
+    const lines = renderFrame(this.#frame, style)
       .split("\n")
       .slice(0, height - 1);
     while (lines.length < height - 1) lines.push("");
     const keys = keyLine(this.#per);
-    lines.push(paint.dim(cutTo(this.#held ? `held · ${keys}` : keys, width)));
+    lines.push(style.dim(cutTo(this.#held ? `held · ${keys}` : keys, width)));
     stdout.write(screenFrame(lines, width));
   }
 

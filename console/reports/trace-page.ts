@@ -1,7 +1,7 @@
 /** Renders an operation trace: its slowest paths, one per line, with times relative to the start. */
 import type { AgentPath, OperationTrace, PathOutcome } from "../../api/mesh/trace-api.ts";
 import { formatCount, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
-import type { Paint } from "../terminal/style.ts";
+import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
 const COLUMNS: readonly Column[] = [
@@ -23,7 +23,7 @@ const LEGEND =
   "READY, ACTED; all of its CLUSTER had answered; its sector REPORTED; MAIN had that";
 
 /** The page of `trace` for an operation. */
-export function renderOperationTrace(trace: OperationTrace, paint: Paint): string {
+export function renderOperationTrace(trace: OperationTrace, style: Style): string {
   const { operationId, verb, strategy, state, createdMs, endedMs } = trace;
   const { selected, ready, sectors, clusters, paths, total } = trace;
   const after = (atMs: number | undefined): string =>
@@ -36,30 +36,30 @@ export function renderOperationTrace(trace: OperationTrace, paint: Paint): strin
   ];
   const shown = paths.length < total ? `, the slowest ${formatNumber(paths.length)}` : "";
   return [
-    `${paint.bold(operationId)} ${verb}, ${strategy}, ${stateOf(state, paint)}`,
+    `${style.bold(operationId)} ${verb}, ${strategy}, ${stateOf(state, style)}`,
     times.join(", "),
     `orchestrator → ${formatCount(sectors, "sector")} → ${formatCount(clusters, "cluster")} → ` +
       `${formatCount(selected, "agent")}, ${formatNumber(ready)} READY`,
     `${formatCount(total, "path")}${shown}`,
     table(
       COLUMNS,
-      paths.map((path) => cellsOf(path, after, paint)),
+      paths.map((path) => cellsOf(path, after, style)),
       "no agent of it is there",
-      paint,
+      style,
     ),
-    ...(trace.agentTimes ? [] : [paint.yellow("times of agents are not known")]),
-    paint.dim(LEGEND),
+    ...(trace.agentTimes ? [] : [style.yellow("times of agents are not known")]),
+    style.dim(LEGEND),
   ].join("\n");
 }
 
 function cellsOf(
   { address, outcome, sector, cluster, ...path }: AgentPath,
   after: (atMs: number | undefined) => string,
-  paint: Paint,
+  style: Style,
 ): string[] {
   return [
     address,
-    paintOutcome(outcome, paint),
+    styleOutcome(outcome, style),
     after(sector.takenMs),
     after(sector.plannedMs),
     after(path.plannedMs),
@@ -77,34 +77,34 @@ function signed(ms: number): string {
   return ms < 0 ? `-${formatMs(-ms)}` : formatMs(ms);
 }
 
-function stateOf(state: OperationTrace["state"], paint: Paint): string {
+function stateOf(state: OperationTrace["state"], style: Style): string {
   switch (state) {
     case "running":
-      return paint.yellow("is out");
+      return style.yellow("is out");
     case "reported":
       return "all sectors have reported";
     case "timeout":
-      return paint.red("not all sectors had reported in time");
+      return style.red("not all sectors had reported in time");
     case "gate-failed":
-      return paint.red("too few sectors confirmed");
+      return style.red("too few sectors confirmed");
     case "aborted":
-      return paint.red("called off");
+      return style.red("called off");
     case "mesh-stopped":
-      return paint.red("the mesh stopped");
+      return style.red("the mesh stopped");
   }
 }
 
-function paintOutcome(outcome: PathOutcome, paint: Paint): string {
+function styleOutcome(outcome: PathOutcome, style: Style): string {
   switch (outcome) {
     case "ready":
     case "acted":
-      return paint.green(outcome);
+      return style.green(outcome);
     case "planned":
     case "transit":
     case "skipped":
-      return paint.yellow(outcome);
+      return style.yellow(outcome);
     case "conflict":
     case "failed":
-      return paint.red(outcome);
+      return style.red(outcome);
   }
 }

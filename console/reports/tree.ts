@@ -4,7 +4,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { type Branch, outline } from "../terminal/outline.ts";
 import { type AgentRow, className } from "../terminal/row.ts";
-import { type Paint, paintState } from "../terminal/style.ts";
+import { type Style, styleState } from "../terminal/style.ts";
 
 /** A node of the tree, with the health of its subtree. */
 export interface TreeNode {
@@ -35,8 +35,8 @@ export function treeOf(mesh: Mesh, address: string | undefined, depth: number): 
 }
 
 /** The tree as an outline. */
-export function renderTree(tree: TreeNode, paint: Paint): string {
-  return outline(branchOf(tree, "", paint));
+export function renderTree(tree: TreeNode, style: Style): string {
+  return outline(branchOf(tree, "", style));
 }
 
 function wholeTree(mesh: Mesh, depth: number): TreeNode {
@@ -89,24 +89,24 @@ function emptyNode(address: string): TreeNode {
   return { address, agents: 0, active: 0, meanImpedance: 0, below: [] };
 }
 
-function branchOf(node: TreeNode, parent: string, paint: Paint): Branch {
+function branchOf(node: TreeNode, parent: string, style: Style): Branch {
   // Below its parent a node needs only the last part of its address.
   const inside = parent !== "" && node.address.startsWith(`${parent}/`);
   const name = inside ? node.address.slice(parent.length + 1) : node.address;
   return {
-    text: `${paint.bold(name)}  ${node.agent === undefined ? health(node, paint) : work(node.agent, paint)}`,
-    below: node.below.map((child) => branchOf(child, node.address, paint)),
+    text: `${style.bold(name)}  ${node.agent === undefined ? health(node, style) : work(node.agent, style)}`,
+    below: node.below.map((child) => branchOf(child, node.address, style)),
   };
 }
 
-function health(node: TreeNode, paint: Paint): string {
+function health(node: TreeNode, style: Style): string {
   const counts = `${formatNumber(node.active)}/${formatNumber(node.agents)} active`;
-  const painted = node.active === node.agents ? counts : paint.yellow(counts);
-  return `${painted}, impedance ${formatNumber(node.meanImpedance)}`;
+  const styled = node.active === node.agents ? counts : style.yellow(counts);
+  return `${styled}, impedance ${formatNumber(node.meanImpedance)}`;
 }
 
-function work(agent: AgentRow, paint: Paint): string {
-  const state = paintState(agent.operationalState, paint);
+function work(agent: AgentRow, style: Style): string {
+  const state = styleState(agent.operationalState, style);
   return [
     `${state} ${className(agent.agentClass)}`,
     `impedance ${formatNumber(agent.impedanceScore)}`,

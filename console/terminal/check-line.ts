@@ -1,5 +1,5 @@
 /** Renders the result lines of `health` and `doctor`. */
-import { type Paint, paintState } from "./style.ts";
+import { type Style, styleState } from "./style.ts";
 import { escapeControls } from "./text-width.ts";
 
 /** The result of one check. Each command has its own set of grades. */
@@ -16,17 +16,17 @@ export interface CheckLine<Grade extends string> {
 /** Renders the results with the grade first, so that problems are easy to scan for. */
 export function renderLines<Grade extends string>(
   lines: readonly CheckLine<Grade>[],
-  paint: Paint,
+  style: Style,
 ): string {
   const gradeWidth = Math.max(0, ...lines.map(({ grade }) => grade.length));
   const nameWidth = Math.max(0, ...lines.map(({ name }) => name.length));
   return lines
-    .map(({ name, grade, found, cure }) => {
+    .map(({ name, grade, found, cure: fix }) => {
       // Compute the padding from the plain text, because colour codes have no width.
       const margin = " ".repeat(gradeWidth - grade.length);
-      const line = `${paintState(grade, paint)}${margin}  ${name.padEnd(nameWidth)}  ${escapeControls(found)}`;
-      if (cure === undefined) return line;
-      return `${line}\n${" ".repeat(gradeWidth + nameWidth + 4)}${paint.cyan("→")} ${escapeControls(cure)}`;
+      const line = `${styleState(grade, style)}${margin}  ${name.padEnd(nameWidth)}  ${escapeControls(found)}`;
+      if (fix === undefined) return line;
+      return `${line}\n${" ".repeat(gradeWidth + nameWidth + 4)}${style.cyan("→")} ${escapeControls(fix)}`;
     })
     .join("\n");
 }

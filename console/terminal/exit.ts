@@ -3,7 +3,7 @@
  * its stack with MESH_DEBUG=1.
  */
 
-import { tameLines } from "./text-width.ts";
+import { escapeLines } from "./text-width.ts";
 
 /** Error codes that count as usage errors, including invalid options that only the mesh can detect. */
 const USAGE_CODES: readonly string[] = [
@@ -39,8 +39,8 @@ export class ConsoleError extends Error {
   readonly code: string;
   readonly exitCode: number;
 
-  constructor(code: string, sentence: string, exitCode: number = EXIT.failure) {
-    super(sentence);
+  constructor(code: string, message: string, exitCode: number = EXIT.failure) {
+    super(message);
     this.name = new.target.name;
     this.code = code;
     this.exitCode = exitCode;
@@ -54,8 +54,8 @@ export class UsageError extends ConsoleError {
   /** The invalid argument, if the error concerns one. */
   readonly field: string | undefined;
 
-  constructor(sentence: string, command?: string, field?: string) {
-    super("CONSOLE_USAGE", sentence, EXIT.usage);
+  constructor(message: string, command?: string, field?: string) {
+    super("CONSOLE_USAGE", message, EXIT.usage);
     this.command = command;
     this.field = field;
   }
@@ -73,15 +73,15 @@ export class ConfigError extends ConsoleError {
 
 /** No mesh is reachable in the data directory. */
 export class NoMeshError extends ConsoleError {
-  constructor(sentence: string) {
-    super("CONSOLE_NO_MESH", sentence, EXIT.unavailable);
+  constructor(message: string) {
+    super("CONSOLE_NO_MESH", message, EXIT.unavailable);
   }
 }
 
 /** An error received over the control socket, with its original code. */
 export class RemoteError extends ConsoleError {
-  constructor(code: string, sentence: string) {
-    super(code, sentence, exitCodeOfCode(code));
+  constructor(code: string, message: string) {
+    super(code, message, exitCodeOfCode(code));
   }
 }
 
@@ -102,12 +102,12 @@ export function codeOf(error: unknown): string {
 
 /** An error in the JSON form that all front ends use. */
 export function problemOf(error: unknown): { readonly code: string; readonly message: string } {
-  return { code: codeOf(error), message: sentenceOf(error) };
+  return { code: codeOf(error), message: errorMessageOf(error) };
 }
 
 /** The error's message with control characters escaped, because agents control the text of their errors. */
-export function sentenceOf(error: unknown): string {
-  return tameLines(error instanceof Error ? error.message || error.name : String(error));
+export function errorMessageOf(error: unknown): string {
+  return escapeLines(error instanceof Error ? error.message || error.name : String(error));
 }
 
 function exitCodeOfCode(code: string): number {

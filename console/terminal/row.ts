@@ -3,7 +3,7 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { totalDelayMs } from "../../coordination/agent-impedance.ts";
 import { formatMs, formatNumber, formatRatio } from "./format.ts";
-import { type Paint, paintState } from "./style.ts";
+import { type Style, styleState } from "./style.ts";
 import { type Column, table } from "./table.ts";
 
 /** A row of the registry. */
@@ -29,11 +29,11 @@ export function delayOf(row: AgentRow): number {
 }
 
 /** An agent as cells of a table. */
-export function agentCells(row: AgentRow, paint: Paint): string[] {
+export function agentCells(row: AgentRow, style: Style): string[] {
   return [
     row.agentId,
     className(row.agentClass),
-    paintState(row.operationalState, paint),
+    styleState(row.operationalState, style),
     formatNumber(row.impedanceScore),
     formatMs(row.currentLatencyMs),
     formatMs(row.currentProcessingMs),
@@ -45,9 +45,9 @@ export function agentCells(row: AgentRow, paint: Paint): string[] {
 }
 
 /** A table of agents. */
-export function agentTable(rows: readonly AgentRow[], paint: Paint): string {
-  const cells = rows.map((row) => agentCells(row, paint));
-  return table(AGENT_COLUMNS, cells, "no agent fits", paint);
+export function agentTable(rows: readonly AgentRow[], style: Style): string {
+  const cells = rows.map((row) => agentCells(row, style));
+  return table(AGENT_COLUMNS, cells, "no agent fits", style);
 }
 
 /** Strips the `CLASS_` prefix: `CLASS_D_GPU` becomes `D_GPU`. */

@@ -3,7 +3,7 @@ import pc from "picocolors";
 import type { Output } from "./streams.ts";
 
 /** Style functions and the output width. */
-export interface Paint {
+export interface Style {
   readonly colour: boolean;
   /** Width in columns; undefined if lines need not be truncated. */
   readonly width: number | undefined;
@@ -16,18 +16,21 @@ export interface Paint {
 }
 
 /** Creates style functions, with or without colours. */
-export function paint(colour: boolean, width?: number): Paint {
+export function createStyle(colour: boolean, width?: number): Style {
   const { bold, dim, red, green, yellow, cyan } = pc.createColors(colour);
   return Object.freeze({ colour, width, bold, dim, red, green, yellow, cyan });
 }
 
 /** The style functions and width for a stream. */
-export function paintFor(stream: Output, env: Readonly<Record<string, string | undefined>>): Paint {
-  return paint(wantsColour(stream, env), stream.isTTY ? stream.columns || undefined : undefined);
+export function styleFor(stream: Output, env: Readonly<Record<string, string | undefined>>): Style {
+  return createStyle(
+    wantsColour(stream, env),
+    stream.isTTY ? stream.columns || undefined : undefined,
+  );
 }
 
 /** Colours a state name by severity. */
-export function paintState(state: string, paint: Paint): string {
+export function styleState(state: string, style: Style): string {
   switch (state) {
     case "active":
     case "running":
@@ -35,7 +38,7 @@ export function paintState(state: string, paint: Paint): string {
     case "CLOSED":
     case "accepted":
     case "ok":
-      return paint.green(state);
+      return style.green(state);
     case "degraded":
     case "frozen":
     case "restarting":
@@ -47,7 +50,7 @@ export function paintState(state: string, paint: Paint): string {
     case "DEGRADED_LIGHT":
     case "DEGRADED_MODERATE":
     case "HALF_OPEN":
-      return paint.yellow(state);
+      return style.yellow(state);
     case "offline":
     case "quarantined":
     case "blocked":
@@ -58,7 +61,7 @@ export function paintState(state: string, paint: Paint): string {
     case "DEGRADED_SEVERE":
     case "EMERGENCY":
     case "OPEN":
-      return paint.red(state);
+      return style.red(state);
     default:
       return state;
   }

@@ -1,6 +1,6 @@
 /** Tables with a header and aligned columns. They have no borders, so that `cut` and `grep` work on them. */
 import Table from "cli-table3";
-import type { Paint } from "./style.ts";
+import type { Style } from "./style.ts";
 import { cutTo } from "./text-width.ts";
 
 /** A column's heading and alignment (right for numbers). */
@@ -32,11 +32,11 @@ export function table(
   columns: readonly Column[],
   rows: readonly (readonly string[])[],
   none: string,
-  paint: Paint,
+  style: Style,
 ): string {
   if (rows.length === 0) return none;
   const drawn = new Table({
-    head: columns.map((column) => paint.bold(column.heading)),
+    head: columns.map((column) => style.bold(column.heading)),
     colAligns: columns.map((column) => column.align ?? "left"),
     chars: { ...NO_FRAME },
     style: { head: [], border: [], "padding-left": 0, "padding-right": 0, compact: true },
@@ -46,17 +46,17 @@ export function table(
     .toString()
     .split("\n")
     .map((line) => line.trimEnd())
-    .map((line) => (paint.width === undefined ? line : cutTo(line, paint.width)))
+    .map((line) => (style.width === undefined ? line : cutTo(line, style.width)))
     .join("\n");
 }
 
 /** Names and values in two columns, one a line; values may have several lines. */
-export function facts(pairs: readonly (readonly [string, string])[], paint: Paint): string {
+export function facts(pairs: readonly (readonly [string, string])[], style: Style): string {
   const width = Math.max(0, ...pairs.map(([name]) => name.length));
   return pairs
     .map(([name, value]) => {
       const [first, ...more] = value.split("\n");
-      const lines = [`${paint.dim(name.padEnd(width))}  ${first}`];
+      const lines = [`${style.dim(name.padEnd(width))}  ${first}`];
       for (const line of more) lines.push(`${" ".repeat(width)}  ${line}`);
       return lines.join("\n");
     })

@@ -37,7 +37,7 @@ export function escapeControls(written: string): string {
  * Like {@link escapeControls}, for multi-line text. Lines after the first are indented by `margin`, so that untrusted text cannot
  * pass for the console's own output.
  */
-export function tameLines(written: string, margin = "  "): string {
+export function escapeLines(written: string, margin = "  "): string {
   const [first, ...more] = written.split("\n").map(escapeControls);
   return [first, ...more.map((line) => (line.startsWith(margin) ? line : margin + line))].join(
     "\n",
@@ -45,7 +45,7 @@ export function tameLines(written: string, margin = "  "): string {
 }
 
 /** Last line of defence for a rendered page: escapes control characters but keeps colour sequences. */
-export function tamePage(page: string): string {
+export function escapePage(page: string): string {
   return page.replaceAll(COLOUR_OR_STEERING, (found) =>
     found.length > 1 ? found : escaped(found),
   );

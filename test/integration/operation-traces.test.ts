@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
-import { paint } from "../../console/terminal/style.ts";
+import { createStyle } from "../../console/terminal/style.ts";
 import type { Mesh, OperationTrace } from "../../index.ts";
 import { until } from "../support/mesh.ts";
 import { AGENTS, onlyFast, start } from "../support/punctual.ts";
@@ -149,7 +149,7 @@ describe("the command", () => {
     const trace = meshCommandNamed(COMMANDS, "trace");
     const data = await command({ target: operationId, limit: 2, within: "sector-2" });
     expect(data).toMatchObject({ operationId, total: 10, paths: [{}, {}] });
-    const lines = trace.render(data, paint(false)).split("\n");
+    const lines = trace.render(data, createStyle(false)).split("\n");
     expect(lines[0]).toBe(`${operationId} sync, wave, all sectors have reported`);
     expect(lines[1]).toMatch(/^began \S+Z, gate \S+ms, T 300ms, ended \S+ms$/);
     expect(lines[2]).toBe("orchestrator → 4 sectors → 8 clusters → 40 agents, 40 READY");

@@ -18,18 +18,18 @@ afterEach(async () => {
 
 describe("an attack", () => {
   test.each(ATTACKS)("$name", async ({ reason, status, says, attack, isTold }) => {
-    const before = world.gate.refused.get(reason) ?? 0;
+    const before = world.authorizer.refused.get(reason) ?? 0;
     const reply = await attack(world);
     assert.match(reply.message, says);
     assert.equal(reply.status, status);
-    assert.isAbove(world.gate.refused.get(reason) ?? 0, before);
+    assert.isAbove(world.authorizer.refused.get(reason) ?? 0, before);
     const entry = (await world.audit()).findLast(({ outcome }) => outcome === "refused");
     assert.equal(entry?.reason, reason);
     assert.match(entry?.why ?? "", says);
     const told = world.signs.filter(({ sign }) => sign === "bad-signature");
     const who = { name: "alice", origin: "http 127.0.0.1", local: false };
     assert.deepEqual(told, isTold ? [{ who, sign: "bad-signature" }] : []);
-    const { auditLog } = world.gate;
+    const { auditLog } = world.authorizer;
     const verdict = await checkAudit(auditLog?.paths ?? assert.fail(), { live: auditLog?.head });
     assert.isNull(verdict.fault);
   });

@@ -41,7 +41,7 @@ test("to invite the first operator sets a mesh up, to invite another one gives r
 });
 
 test("who is removed has no invitation left, nor a page that is open already", async () => {
-  const { logins } = world.gate;
+  const { logins } = world.authorizer;
   await world.enrol("mallory", "admin");
   const spare = logins.invite("mallory", "admin");
   const page = await open(spare);
@@ -52,7 +52,7 @@ test("who is removed has no invitation left, nor a page that is open already", a
 });
 
 test("who is invited and has not come yet can be removed, once", async () => {
-  const { logins } = world.gate;
+  const { logins } = world.authorizer;
   const invitation = logins.invite("bob", "admin");
   assert.deepEqual([logins.remove("bob"), logins.remove("bob")], [true, false]);
   assert.equal(await use(invitation), "CONSOLE_INVITATION");
@@ -68,7 +68,7 @@ test("nobody is invited by a name that the audit log gives to others, in a dry r
 });
 
 test("another invitation corrects the role of the one before", async () => {
-  const { logins } = world.gate;
+  const { logins } = world.authorizer;
   const wrong = logins.invite("bob", "admin");
   const page = await open(wrong);
   const right = logins.invite("bob", "observe");
@@ -81,7 +81,7 @@ test("another invitation corrects the role of the one before", async () => {
 });
 
 test("whoever was invited before a threat is not let in while it holds the mesh, nor after", async () => {
-  const { logins } = world.gate;
+  const { logins } = world.authorizer;
   const accomplice = logins.invite("accomplice", "admin");
   const page = await open(accomplice);
   world.hold();

@@ -52,7 +52,7 @@ test("the root key lifts it; what does not open it is refused, counted and writt
   const wrong = [fileOf("correct horse batter"), fileOf(PASSPHRASE, 0o644), PASSPHRASE];
   for (const rootSecret of wrong)
     assert.match(await liftHere({ rootSecret }), /^CONSOLE_ROOT_KEY: .* expected the pas?/);
-  assert.equal(world.gate.refused.get("root-key"), wrong.length);
+  assert.equal(world.authorizer.refused.get("root-key"), wrong.length);
   assert.equal(await liftHere({ rootSecret: fileOf(`${PASSPHRASE}\n`) }), "holder of the root key");
   const entries = await world.audit();
   assert.isAtLeast(entries.filter(({ reason }) => reason === "root-key").length, 1);

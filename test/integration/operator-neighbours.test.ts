@@ -53,7 +53,7 @@ test("what a session has begun ends with it, unanswered", async () => {
   Object.assign(world.fake.mesh, { freeze });
   const reply = world.run("freeze", {}, { cookie });
   await begun;
-  world.gate.logins.sessions.kill("alice", world.nowMs);
+  world.authorizer.logins.sessions.kill("alice", world.nowMs);
   const { status, message } = await reply;
   assert.equal(status, 401);
   assert.match(message, /was killed/);
@@ -61,7 +61,7 @@ test("what a session has begun ends with it, unanswered", async () => {
 
 test("who is removed while their signature is being checked is let in no more", async () => {
   const { key, cookie } = await world.enrol("alice", "admin");
-  const { logins } = world.gate;
+  const { logins } = world.authorizer;
   const visit = { party: { id: "localhost", origins: [world.origin] }, from: "127.0.0.1" };
   const login = logins.login(key.get((await logins.beginLogin(visit)) as object), visit);
   logins.remove("alice");
@@ -72,7 +72,7 @@ test("who is removed while their signature is being checked is let in no more", 
 
 test("a session that is killed while a signature is being checked does nothing with it", async () => {
   const { key, cookie } = await world.enrol("alice", "admin");
-  const { logins } = world.gate;
+  const { logins } = world.authorizer;
   const args = { target: "worker-1" };
   const assertion = await world.stepUp(key, cookie, "kill", args);
   const at = { from: "127.0.0.1", seesBrowser: true };

@@ -142,13 +142,13 @@ test("where a login is required the token opens nothing, unless it is said what"
 });
 
 test("behind a proxy that speaks TLS the cookie is for TLS alone, and pages of its name are ours", async () => {
-  const gate = new Authorizer({ requireLogin: true });
+  const authorizer = new Authorizer({ requireLogin: true });
   const address = { host: "0.0.0.0", port: 0 };
   const plan = { address, tokenFile: undefined, isNamed: true, name: "mesh.example.com" };
   const fake = new FakeMesh();
   await fake.threats.lift("threat-1", { by: "ada" });
   const mesh = Promise.resolve(fake.mesh);
-  const { server, sentence } = await openHttpFrontEnd(plan, COMMANDS, mesh, gate);
+  const { server, sentence } = await openHttpFrontEnd(plan, COMMANDS, mesh, authorizer);
   try {
     const url = new URL(/dashboard (\S+)/.exec(sentence)?.[1] ?? assert.fail(sentence));
     assert.equal(url.origin, "https://mesh.example.com");
@@ -199,8 +199,8 @@ test("a key that others can read is refused, and a renewed pair is taken when it
 
 test("a mesh whose list of operators was broken starts for nobody", () => {
   const dataDir = join(cwd, "data");
-  const gate = new Authorizer({ dataDir });
-  gate.logins.operators.enrol("alice", "admin", {
+  const authorizer = new Authorizer({ dataDir });
+  authorizer.logins.operators.enrol("alice", "admin", {
     id: "a",
     publicKey: "b",
     counter: 0,

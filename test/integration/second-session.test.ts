@@ -28,7 +28,7 @@ const visit = (from: string): Visit => ({
 });
 
 async function enrol(from: string): Promise<SoftwareAuthenticator> {
-  const { logins } = world.gate;
+  const { logins } = world.authorizer;
   const invitation = logins.invite("alice", "admin");
   const made = new SoftwareAuthenticator(world.origin);
   const asked = (await logins.beginEnrolment(invitation, visit(from))) as Record<string, unknown>;
@@ -37,7 +37,7 @@ async function enrol(from: string): Promise<SoftwareAuthenticator> {
 }
 
 async function login(from: string): Promise<void> {
-  const { logins } = world.gate;
+  const { logins } = world.authorizer;
   const asked = (await logins.beginLogin(visit(from))) as Record<string, unknown>;
   await logins.login(key.get(asked), visit(from));
 }
@@ -56,7 +56,7 @@ test("a credential that is used elsewhere while its session is open is an alarm"
 test("who logs in again where they were, after a logout elsewhere, or with a new phone, is no threat", async () => {
   await login(DESK);
   await login(DESK);
-  world.gate.logins.logout(world.gate.logins.sessions.list(world.nowMs)[0]);
+  world.authorizer.logins.logout(world.authorizer.logins.sessions.list(world.nowMs)[0]);
   await login("10.0.0.8");
   await enrol("10.0.0.9");
   assert.deepEqual(alarms(), []);
@@ -65,7 +65,7 @@ test("who logs in again where they were, after a logout elsewhere, or with a new
 test("break-glass is everybody's: two places are no threat", async () => {
   const { passphrase, code } = await world.breakGlass();
   for (const from of [DESK, ELSEWHERE]) {
-    await world.gate.logins.breakIn(passphrase, code(), visit(from));
+    await world.authorizer.logins.breakIn(passphrase, code(), visit(from));
     world.nowMs += 60_000;
   }
   assert.deepEqual(alarms(), []);

@@ -18,7 +18,7 @@ const LIKE_THOSE = { ...PLACES, clustersPerSector: 4 };
 /** Spec: what a compromised operator does is over within a second. */
 const FROZEN_MS = 1000;
 
-const gate = new Authorizer();
+const authorizer = new Authorizer();
 const OWNER = operatorOf(ownerOf("repl"));
 
 /** As that operator's command comes from a face that has let them in. */
@@ -32,7 +32,7 @@ function run(
   const signal = new AbortController().signal;
   const from = who.local ? {} : { from: who.origin.replace(/^http /, "") };
   const caller: Caller = { who: who.name, role: "admin", face: "http", stepUp, ...from };
-  return runOnMesh(COMMANDS, mesh, command, { ...args }, signal, undefined, { gate, caller });
+  return runOnMesh(COMMANDS, mesh, command, { ...args }, signal, undefined, { authorizer, caller });
 }
 
 describe("a compromised operator", () => {
@@ -123,14 +123,14 @@ describe("a compromised operator", () => {
       await expect(lift(by)).rejects.toMatchObject({ code: "MESH_SUSPENDED" });
     await expect(run(mesh, OWNER, "thaw")).rejects.toMatchObject({ code: "MESH_SUSPENDED" });
     const key = { id: "key", publicKey: "", counter: 0, transports: [], enrolledMs: 0 };
-    gate.logins.operators.enrol("grace", "admin", key as never);
+    authorizer.logins.operators.enrol("grace", "admin", key as never);
     await expect(lift("grace")).rejects.toMatchObject({ code: "CONSOLE_STEP_UP" });
     const grace = { name: "grace", origin: "http 10.0.0.5", local: false };
     const signed = await run(mesh, grace, "threats", { action: "lift", id }, async () => {});
     expect(signed).toMatchObject({ signedBy: "grace", threat: { state: "open" } });
     await lift();
     expect(mesh.threats.show(id)).toMatchObject({ state: "lifted", liftedBy: "grace" });
-    gate.logins.operators.remove("grace");
+    authorizer.logins.operators.remove("grace");
     await run(mesh, OWNER, "thaw");
   });
 });

@@ -163,7 +163,7 @@ export const ATTACKS: readonly Attack[] = [
     status: 403,
     says: /User verification/i,
     attack: async (at) => {
-      const invitation = at.gate.logins.invite("mallory", "admin");
+      const invitation = at.authorizer.logins.invite("mallory", "admin");
       const { json } = await at.ask("/v1/login/enrol-options", { body: { invitation } });
       const credential = new SoftwareAuthenticator(at.origin).create(json, { isVerified: false });
       return at.ask("/v1/login/enrol", { body: { invitation, credential } });
@@ -187,7 +187,7 @@ export const ATTACKS: readonly Attack[] = [
     status: 403,
     says: /expected one that is not used/,
     attack: async (at) => {
-      const invitation = at.gate.logins.invite("alice", "admin");
+      const invitation = at.authorizer.logins.invite("alice", "admin");
       const body = { invitation };
       const { json } = await at.ask("/v1/login/enrol-options", { body });
       const credential = new SoftwareAuthenticator(at.origin).create(json);
@@ -204,10 +204,10 @@ export const ATTACKS: readonly Attack[] = [
     status: 403,
     says: /expected one that is not used/,
     attack: async (at) => {
-      const invitation = at.gate.logins.invite("alice", "admin");
+      const invitation = at.authorizer.logins.invite("alice", "admin");
       const { json } = await at.ask("/v1/login/enrol-options", { body: { invitation } });
       const credential = new SoftwareAuthenticator(at.origin).create(json);
-      const body = { invitation: at.gate.logins.invite("mallory", "observe"), credential };
+      const body = { invitation: at.authorizer.logins.invite("mallory", "observe"), credential };
       return at.ask("/v1/login/enrol", { body });
     },
   },
@@ -271,7 +271,7 @@ export const ATTACKS: readonly Attack[] = [
       const party = { id: "localhost", origins: [at.origin] };
       for (let tries = 0; tries < 5; tries++) {
         const visit = { party, from: `10.0.0.${tries}` };
-        await at.gate.logins.breakIn(passphrase, "guess", visit).catch(() => {});
+        await at.authorizer.logins.breakIn(passphrase, "guess", visit).catch(() => {});
       }
       return at.ask("/v1/login/break-glass", { body: { passphrase, code: code() } });
     },

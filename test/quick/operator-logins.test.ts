@@ -130,10 +130,10 @@ test("those who watch operators are told of every login and of every end of a se
 
 test("sessions end also when that cannot be written down", async () => {
   const { cookie } = await world.enrol("alice", "admin");
-  world.gate.auditLog?.close();
+  world.authorizer.auditLog?.close();
   world.nowMs += 15 * 60_000;
   // As the server's timer does, where nobody could catch what is thrown.
-  world.gate.logins.sessions.sweep(world.nowMs);
+  world.authorizer.logins.sessions.sweep(world.nowMs);
   assert.equal((await world.run("status", {}, { cookie })).status, 401);
   assert.equal(world.signs.at(-1)?.sign, "logout");
 });
@@ -154,6 +154,6 @@ test("a page that was open when its session ended sees nothing more", async () =
   });
   await once(socket, "open");
   const closed = once(socket, "close");
-  world.gate.logins.sessions.kill("alice", world.nowMs);
+  world.authorizer.logins.sessions.kill("alice", world.nowMs);
   await closed;
 });

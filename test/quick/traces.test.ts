@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
-import { paint } from "../../console/terminal/style.ts";
+import { createStyle } from "../../console/terminal/style.ts";
 import type { Mesh } from "../../index.ts";
 import { settled, startMesh } from "../support/mesh.ts";
 
@@ -57,7 +57,7 @@ test("what is not remembered, and what is none, is told as such", async () => {
 test("the command shows it, one hop a line", async () => {
   const command = meshCommandNamed(COMMANDS, "trace");
   const data = await runOnMesh(COMMANDS, mesh, "trace", { target: B }, AbortSignal.timeout(9_000));
-  const lines = command.render(data, paint(false)).split("\n");
+  const lines = command.render(data, createStyle(false)).split("\n");
   expect(lines[1]).toMatch(new RegExp(`^..:..:..\\....Z +0ms +outside +${A} +outside#\\d+$`));
   expect(lines[2]).toMatch(new RegExp(`ms +${A} +${B} +${A}#\\d+$`));
   expect(lines.slice(4).join("\n")).toMatch(new RegExp(`It led to\\n.*\\n.* ${B} +${C} `));

@@ -29,7 +29,7 @@ const DESK = { viewport: { width: 1_280, height: 800 } };
 let browser: Browser;
 let dataDir: string;
 let fake: FakeMesh;
-let gate: Authorizer;
+let authorizer: Authorizer;
 let server: HttpServer;
 let page: Page;
 let wire: CDPSession;
@@ -44,8 +44,8 @@ afterAll(() => browser?.close());
 beforeEach(async () => {
   dataDir = mkdtempSync(join(tmpdir(), "mesh-login-"));
   fake = new FakeMesh();
-  gate = new Authorizer({ dataDir, env: {} });
-  gate.open();
+  authorizer = new Authorizer({ dataDir, env: {} });
+  authorizer.open();
   const still = { late: [], barrierMs: 1, suspended: 0 };
   const did =
     (what: string): (() => Promise<object>) =>
@@ -64,14 +64,14 @@ beforeEach(async () => {
     token: "t".repeat(43),
     commands: COMMANDS,
     mesh: Promise.resolve(mesh),
-    gate,
+    authorizer,
   });
 });
 
 afterEach(async () => {
   await page?.context().close();
   await server.close();
-  gate.close();
+  authorizer.close();
   rmSync(dataDir, { recursive: true });
 });
 
@@ -153,7 +153,7 @@ test("the first operator enrols from the dashboard, signs for what destroys, sig
   await reads(".entrance", /Sign in/);
   await page.click(".entrance button.primary");
   await reads("#account", /^alice$/);
-  const entries = await readAudit(gate.auditLog?.paths ?? assert.fail(), { limit: 100 });
+  const entries = await readAudit(authorizer.auditLog?.paths ?? assert.fail(), { limit: 100 });
   const seen = entries.map(({ what, who, outcome }) => `${who} ${what} ${outcome}`);
   for (const wanted of [
     "alice enrol done",
@@ -173,23 +173,23 @@ test("an authenticator that does not verify its user gets nobody in, and enrols 
   await wire.send("WebAuthn.setUserVerified", { authenticatorId, isUserVerified: false });
   await page.click(".entrance button.primary");
   await reads(".entrance [role=alert]", /did not verify you/);
-  assert.deepEqual(gate.logins.sessions.list(gate.nowMs()), []);
+  assert.deepEqual(authorizer.logins.sessions.list(authorizer.nowMs()), []);
   await shoot("not-verified");
 
   await wire.send("WebAuthn.removeVirtualAuthenticator", { authenticatorId });
   await plugIn(false);
-  const invitation = gate.logins.invite("mallory", "admin");
+  const invitation = authorizer.logins.invite("mallory", "admin");
   await page.goto("about:blank");
   await page.goto(`${server.loginOrigin}/#invitation=${invitation}`);
   await page.click(".entrance button.primary");
   await reads(".entrance [role=alert]", /did not verify you|authenticator/);
-  assert.isUndefined(gate.logins.operators.named("mallory"));
+  assert.isUndefined(authorizer.logins.operators.named("mallory"));
 });
 
 test("the URL that was printed only looks from then on, and a killed session sees nothing more", async () => {
   await enrol();
   await page.waitForSelector('#link[data-state="live"]');
-  gate.logins.sessions.kill("alice", gate.nowMs());
+  authorizer.logins.sessions.kill("alice", authorizer.nowMs());
   await reads(".entrance", /Sign in/);
   await page.context().close();
   await open(server.url);
@@ -199,7 +199,7 @@ test("the URL that was printed only looks from then on, and a killed session see
 });
 
 test("break-glass looks and freezes, in the dark, on a phone", async () => {
-  const { passphrase } = await gate.logins.breakGlass.set("break-glass");
+  const { passphrase } = await authorizer.logins.breakGlass.set("break-glass");
   await enrol();
   await page.context().close();
   await open(`${server.origin}/`, { ...PHONE, colorScheme: "dark" });

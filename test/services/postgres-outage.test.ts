@@ -107,9 +107,9 @@ test("two meshes share it: each resolves its own conflicts, both tell of all, ea
     [a, "alice"],
     [b, "bob"],
   ] as const) {
-    const gate = new Authorizer();
-    gate.access("login", who, {});
-    gate.shareWith(mesh.audits);
+    const authorizer = new Authorizer();
+    authorizer.access("login", who, {});
+    authorizer.shareWith(mesh.audits);
     await until("its entry", async () => (await mesh.audits?.list(9, true))?.length === 1);
   }
   const done = (await a.audits?.list(9)) ?? [];

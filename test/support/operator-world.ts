@@ -12,7 +12,7 @@ import { type Control, openControl } from "../../console/control/control.ts";
 import { HttpServer } from "../../console/http-server.ts";
 import { readAudit } from "../../console/operator/audit-check.ts";
 import type { NumberedEntry } from "../../console/operator/audit-entry.ts";
-import { Authorizer, type GateOptions } from "../../console/operator/authorizer.ts";
+import { Authorizer, type AuthorizerOptions } from "../../console/operator/authorizer.ts";
 import type { Role } from "../../console/operator/role.ts";
 import { SoftwareAuthenticator } from "./authenticator.ts";
 import { FakeMesh } from "./fake-mesh.ts";
@@ -57,7 +57,7 @@ export interface Asking {
 export class OperatorWorld {
   readonly fake: FakeMesh = new FakeMesh();
   readonly dataDir: string = mkdtempSync(join(tmpdir(), "mesh-operator-"));
-  readonly gate: Authorizer;
+  readonly authorizer: Authorizer;
   readonly token: string = TOKEN;
   /** What those who watch operators were told. */
   readonly signs: OperatorSign[] = [];
@@ -68,13 +68,13 @@ export class OperatorWorld {
   server!: HttpServer;
   control!: Control;
 
-  private constructor(options: GateOptions) {
+  private constructor(options: AuthorizerOptions) {
     const clocks = { nowMs: () => this.nowMs, wallMs: () => this.nowMs };
-    this.gate = new Authorizer({ dataDir: this.dataDir, env: {}, ...clocks, ...options });
-    this.gate.open();
+    this.authorizer = new Authorizer({ dataDir: this.dataDir, env: {}, ...clocks, ...options });
+    this.authorizer.open();
   }
 
-  static async open(options: GateOptions = {}): Promise<OperatorWorld> {
+  static async open(options: AuthorizerOptions = {}): Promise<OperatorWorld> {
     const world = new OperatorWorld(options);
     const still = { late: [], barrierMs: 1, suspended: 0 };
     const freeze = async (scope = "all"): Promise<object> => ({ scope, agents: 24, ...still });
@@ -85,16 +85,22 @@ export class OperatorWorld {
     const { dataDir } = world;
     const watched = { dataDir, freeze, threats: { ...threats, status, sign, act } };
     const mesh = Promise.resolve(Object.assign(world.fake.mesh, watched) as unknown as Mesh);
-    const { gate } = world;
+    const { authorizer } = world;
     const address = { host: "127.0.0.1", port: 0 };
-    world.server = await HttpServer.open({ address, token: TOKEN, commands: ALL, mesh, gate });
+    world.server = await HttpServer.open({
+      address,
+      token: TOKEN,
+      commands: ALL,
+      mesh,
+      authorizer,
+    });
     world.control = await openControl({
       data: dataDir,
       env: {},
       commands: ALL,
       size: SIZE,
       mesh,
-      gate,
+      authorizer,
     });
     return world;
   }
@@ -108,7 +114,7 @@ export class OperatorWorld {
   async close(): Promise<void> {
     await this.server.close();
     await this.control.close();
-    this.gate.close();
+    this.authorizer.close();
   }
 
   /** Where people log in. */
@@ -147,7 +153,7 @@ export class OperatorWorld {
 
   /** Enrols somebody, and gives what they log in with, and the cookie of their first session. */
   async enrol(name: string, role: Role): Promise<{ key: SoftwareAuthenticator; cookie: string }> {
-    const invitation = this.gate.logins.invite(name, role);
+    const invitation = this.authorizer.logins.invite(name, role);
     const key = new SoftwareAuthenticator(this.origin);
     const { json } = await this.ask("/v1/login/enrol-options", { body: { invitation } });
     const credential = key.create(json);
@@ -178,7 +184,7 @@ export class OperatorWorld {
 
   /** Sets break-glass up; gives the passphrase, and the code of the moment. */
   async breakGlass(): Promise<{ passphrase: string; code: () => string }> {
-    const { passphrase, uri } = await this.gate.logins.setBreakGlass();
+    const { passphrase, uri } = await this.authorizer.logins.setBreakGlass();
     return { passphrase, code: () => codeOf(uri, this.nowMs) };
   }
 
@@ -241,7 +247,7 @@ export class OperatorWorld {
 
   /** The newest entries of the audit log. */
   async audit(limit = 200): Promise<NumberedEntry[]> {
-    const { auditLog } = this.gate;
+    const { auditLog } = this.authorizer;
     if (auditLog === undefined) throw new Error("no log");
     return readAudit(auditLog.paths, { limit });
   }
