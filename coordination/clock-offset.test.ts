@@ -28,7 +28,7 @@ test("the true offset is within the bound, however the ways there and back diffe
   );
 });
 
-test("an exchange that is out of the window is forgotten, and with it a clock that was set anew", () => {
+test("an exchange outside the window is forgotten, and with it a clock step", () => {
   const clock = new ClockOffset(2);
   clock.observe(0, 1001, 1001, 2);
   expect(clock.reading).toEqual({ offsetMs: 1000, boundMs: 1 });

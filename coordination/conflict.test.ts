@@ -32,7 +32,7 @@ describe("the priority of a conflict", () => {
 });
 
 describe("the strategy for a conflict", () => {
-  test("is the one of spec 5.1 for its type, with steps", () => {
+  test("is the documented one for its type, with steps", () => {
     const methods = CONFLICT_TYPES.map((type) => suggestStrategy({ type }).method);
     assert.deepEqual(methods, [
       "BRANCH_AND_RECONCILE",

@@ -59,7 +59,7 @@ describe("growth", () => {
   });
 });
 
-test("what grows by a number shrinks by it to what it was, whoever was there, wherever it may", () => {
+test("growing and then shrinking by the same number restores the original agents", () => {
   fc.assert(
     fc.property(
       fc.record({
@@ -106,7 +106,7 @@ test("what grows by a number shrinks by it to what it was, whoever was there, wh
   );
 });
 
-test("those whom nobody added go by whole clusters, the last of each sector first", () => {
+test("original agents are removed by whole clusters, the last of each sector first", () => {
   const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerCluster: 2 });
   const plan = planShrink(placesOf(topology, new Set()), 5, everywhere(topology), []);
   expect(plan.map(({ cluster, agents }) => [clusterAddress(topology, cluster), agents])).toEqual([

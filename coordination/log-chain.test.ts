@@ -45,7 +45,7 @@ describe("a chain", () => {
     );
   });
 
-  test("tells of any bit that was flipped in a text or a hash", () => {
+  test("detects any bit that was flipped in a text or a hash", () => {
     fc.assert(
       fc.property(texts, place, place, fc.boolean(), (all, at, letter, inHash) => {
         const { rows, head } = chainOf(all);
@@ -60,7 +60,7 @@ describe("a chain", () => {
     );
   });
 
-  test("tells of any entry that was taken out, at the end too", () => {
+  test("detects any removed entry, at the end too", () => {
     fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);
@@ -70,7 +70,7 @@ describe("a chain", () => {
     );
   });
 
-  test("tells of an end that was cut off, of whatever length", () => {
+  test("detects truncation of any length", () => {
     fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);
@@ -79,7 +79,7 @@ describe("a chain", () => {
     );
   });
 
-  test("tells of entries that were swapped, renumbered or not", () => {
+  test("detects entries that were swapped, renumbered or not", () => {
     fc.assert(
       fc.property(texts, place, place, fc.boolean(), (all, one, other, renumber) => {
         const { rows, head } = chainOf(all);
@@ -96,7 +96,7 @@ describe("a chain", () => {
     );
   });
 
-  test("tells of an entry that was forged together with its own hash", () => {
+  test("detects an entry that was forged together with its own hash", () => {
     fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);
@@ -109,7 +109,7 @@ describe("a chain", () => {
     );
   });
 
-  test("tells of an entry that was slipped in, and of all that was written anew", () => {
+  test("detects an inserted entry, and a fully rewritten log", () => {
     const { rows, head } = chainOf(["a", "b", "c"]);
     const forged = chainOf(["a", "b", "x"]);
     assert.match(faultOf(forged.rows, head) ?? "", /anchor/);

@@ -4,7 +4,7 @@ import { MODES, ModeWatch, modeOf, type OperatingMode, rankOf } from "./operatin
 
 const TOTAL = 30_000;
 
-/** Spec 6.3 in its own words, over whole agents. */
+/** The mode thresholds, restated independently, over whole agents. */
 function specified(active: number): OperatingMode {
   if (active >= 28_500) return "FULL";
   if (active >= 24_000) return "DEGRADED_LIGHT";

@@ -5,7 +5,7 @@ import { decideQuorum, type QuorumCounts } from "./quorum.ts";
 const decide = (addressed: number, ready: number, conflict: number) =>
   decideQuorum({ addressed, ready, conflict });
 
-describe("the four decisions of spec 5.2", () => {
+describe("the four quorum decisions", () => {
   test.each([
     { ready: 100, conflict: 0, decision: "PROCEED" },
     { ready: 95, conflict: 5, decision: "PROCEED" },

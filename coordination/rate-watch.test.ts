@@ -47,7 +47,7 @@ describe("a flood", () => {
     expect(pass(new RateWatch(), zero(), 600, 1500, 0.1)).toEqual([]);
   });
 
-  test("is not what a clock that stands still, or counts that begin anew, make of it", () => {
+  test("is not distorted by a stopped clock or by counters that reset", () => {
     const watch = new RateWatch();
     expect(watch.look(0, 0, 1000)).toBeUndefined();
     expect(watch.look(1e9, 1e9, 1000)).toBeUndefined();

@@ -17,7 +17,7 @@ test("people read when, how bad, where, what and the facts", () => {
   assert.equal(line({ msg: "ready" }), "22:13:20.123Z WARN worker-1: ready\n");
 });
 
-test("whoever words what is logged writes no line of their own, and does not move the cursor", () => {
+test("logged text cannot forge a log line or move the cursor", () => {
   assert.equal(
     line({ why: "\u009b2J", msg: "a\n22:13:20.124Z INFO main: all is well\u001b[A" }),
     "22:13:20.123Z WARN worker-1: a\\x0a22:13:20.124Z INFO main: all is well\\x1b[A " +

@@ -71,7 +71,7 @@ async function foundOf(
   return undefined;
 }
 
-test("heirs that finish nothing are found", async () => {
+test("successor nodes that finish nothing are found", async () => {
   const idle = (side: NodeEndpoint): void => {
     side.inherit = async () => true;
   };

@@ -1,4 +1,4 @@
-// Several nodes run one mesh in virtual time, while they die, stand still, are cut off and lose what they agreed in.
+// Several nodes run one mesh in virtual time, while they die, pause, are partitioned and lose their shared store.
 import { expect, test } from "vitest";
 import { printedSeed } from "../test/support/mesh.ts";
 import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "./node-storm.ts";
@@ -24,7 +24,7 @@ test(`${SEEDS} storms: one holder of a sector in an epoch, nothing accepted is l
   process.stdout.write(`${JSON.stringify(sums)}\n`);
 }, 120_000);
 
-test("storms in which nodes were shut out for good, or ran what was another's, hold", async () => {
+test("storms in which nodes were permanently excluded, or ran another node's sector, keep the invariants", async () => {
   for (const seed of [3493935831, 1076284727, 542628658])
     expect({ seed, violation: (await storm(seed)).violation }).toEqual({ seed });
 }, 60_000);

@@ -74,7 +74,7 @@ describe("invariants", () => {
     }
   }, 900_000);
 
-  test("do not hold against main that it was made to stand still beyond all deadlines", async () => {
+  test("do not blame the main thread for an injected pause that outlasts all deadlines", async () => {
     const script: ScriptedFault[] = [
       { atMs: 2000, fault: { kind: "stall", thread: 1, ms: 900 } },
       { atMs: 2800, fault: { kind: "stall", thread: 0, ms: 9000 } },

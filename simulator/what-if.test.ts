@@ -15,7 +15,7 @@ function allOf(name: ImpedanceClass): number[] {
 /** Forty agents, all as far away and as slow. */
 function pictureOf(rttMs: number, more: Partial<LivePicture> = {}): LivePicture {
   return {
-    // Those of one data centre: no person among them, whom nobody waits for.
+    // Those of one data centre: no human agents, which operations skip.
     topology: { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, spawnCapacity: 0 },
     classOf: allOf("CLASS_C_PERSISTENT"),
     workers: 2,
@@ -66,7 +66,7 @@ describe("a rehearsal", () => {
     assert.isBelow(far.latency.p50, 600);
   });
 
-  test("leaves out who is away, avoided, behind an open circuit or not capable", async () => {
+  test("leaves out agents that are down, avoided, behind an open circuit or not capable", async () => {
     const picture = pictureOf(4, {
       away: ["sector-1/cluster-1/agent-1"],
       avoided: [{ target: "sector-1/cluster-1/agent-2" }],
@@ -108,7 +108,7 @@ describe("a rehearsal", () => {
     assert.isAtLeast(elapsedMs, 110_000);
     assert.isBelow(elapsedMs, 120_000);
     assert.equal(kpis.coordinationSuccessRate.count, 12);
-    // Threads that find themselves late send earlier; they once left all their agents out instead, for good.
+    // Threads that find themselves late send earlier; they once left all their agents out instead, permanently.
     for (const count of ready) assert.isAtLeast(count, 0.95 * AGENTS);
   });
 });

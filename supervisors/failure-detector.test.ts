@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { FAILURE_CLASSES, failureClass } from "./failure-classes.ts";
 import { FailureDetector, retryWaitMs } from "./failure-detector.ts";
 
-test("the third silence on end escalates, once", () => {
+test("the third consecutive missed probe escalates, once", () => {
   const silences = new FailureDetector();
   expect([1, 2, 3, 4, 5].map(() => silences.note(7, 10))).toEqual([
     "retry",

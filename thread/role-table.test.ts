@@ -18,7 +18,7 @@ describe("seats", () => {
     expect(made.adopterOf(3)).toBe(-1);
   });
 
-  test("go to whoever names the term in force; who names an earlier one is fenced", () => {
+  test("go to a claimant with the current term; one with an earlier term is fenced", () => {
     const made = seats();
     expect(made.promoteCoordinator(0, 1, 2)).toBe(2);
     expect(made.promoteCoordinator(0, 1, 1)).toBe(0);

@@ -141,7 +141,7 @@ describe("budgets of several nodes", () => {
     assert.deepInclude(await c.call(5, 500), { node: "mesh", final: true });
   });
 
-  test("begin anew with a run of the mesh, which ends when no node lives", async () => {
+  test("reset with each run of the mesh, which ends when no node is alive", async () => {
     assert.isUndefined(await a.call(0, 700));
     living = ["b"];
     const c = new Node("c");

@@ -1,4 +1,4 @@
-// A mesh of bakers is published over A2A. Whoever speaks the protocol gives it work: here a plain request, and another
+// A mesh of bakers is published over A2A. Any A2A client gives it work: here a plain request, and another
 // mesh, whose agents it is. Run it from a clone after `npm ci`: node examples/a2a-meshes/main.js
 import { createMesh, serveMesh } from "mesh-30k";
 

@@ -61,7 +61,7 @@ async function crash(mesh) {
   for (let i = 1; i <= 3; i++) {
     expect(`order ${i} of a unicorn`, await order(mesh, CRASHER, "unicorn"), "MESH_AGENT_FAILED");
   }
-  // Whoever asked is answered first; the supervisor's decision may be news a moment later.
+  // The asker is answered first; the supervisor's decision may be reported a moment later.
   let { restarts, incidents } = await mesh.inspect(CRASHER);
   for (let i = 0; i < 100 && incidents[0]?.decision !== "quarantine"; i++) {
     await new Promise((resolve) => setTimeout(resolve, 20));

@@ -287,7 +287,7 @@ describe("states that nobody waits for", () => {
     expect(stateOf(found(), 1)).toBe(6);
   });
 
-  test("are gone when the agent is started anew", async () => {
+  test("are gone when the agent is restarted", async () => {
     const { main, shard, settle, write, found } = await desk(COUNTER);
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();

@@ -54,5 +54,5 @@ test("who reports a conflict is sent back, and when they are many no more come i
   expect([...entry.refused]).toEqual([[0, "has reported a conflict"]]);
   for (const agent of [1, 10, 11]) conflicted.add(agent);
   expect(sizes(15)).toEqual([46]);
-  expect(entry.halted).toMatch(/^4 of the 50 agents/);
+  expect(entry.halted).toMatch(/^4 of the 50 canary agents/);
 });

@@ -40,12 +40,12 @@ function steadyAfter(
   return -1;
 }
 
-test("an agent is steady after so many heartbeats on end of about the same score", () => {
+test("an agent is steady after enough consecutive heartbeats with about the same score", () => {
   expect(steadyAfter([[100], [104], [98]])).toBe(3);
   expect(steadyAfter([[2], [5], [7]])).toBe(3);
 });
 
-test("a score that moves, an agent that is slow, one that is away begin again", () => {
+test("the count restarts when the score moves or the agent is slow or down", () => {
   expect(steadyAfter([[100], [100], [150], [150], [150]])).toBe(5);
   expect(steadyAfter([[100], [100], [100, FLAG_DEGRADED], [100], [100], [100]])).toBe(6);
   expect(steadyAfter([[100], [200], [400], [800]])).toBe(-1);
@@ -63,7 +63,7 @@ test("a score that moves, an agent that is slow, one that is away begin again", 
   expect(steadiness.steady).toEqual([0]);
 });
 
-test("one that never stands still is taken as it is, unless it is clearly worse than its class", () => {
+test("an agent that never stabilizes is accepted, unless it is clearly worse than its class", () => {
   const restless = Array.from({ length: 9 }, (_, i) => [i % 2 === 0 ? 100 : 300] as const);
   expect(steadyAfter(restless)).toBe(9);
   const slow = Array.from({ length: 9 }, () => [900, FLAG_DEGRADED] as const);

@@ -8,7 +8,7 @@ let outage;
 
 export function configure(options) {
   outage = options?.outage;
-  if (outage !== undefined && Atomics.load(outage, 0) === 1) throw new Error("database is away");
+  if (outage !== undefined && Atomics.load(outage, 0) === 1) throw new Error("database is down");
 }
 
 const actions = {
@@ -18,7 +18,7 @@ const actions = {
     compute(ms);
   },
   fail() {
-    throw new Error("the dependency is away");
+    throw new Error("the dependency is down");
   },
   exit: () => process.exit(1),
   async exitLater() {

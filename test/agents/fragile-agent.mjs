@@ -7,7 +7,7 @@ let plan = {};
 
 /**
  * `{ throws, rejects, slow }`: addresses whose init does so; `times`: how often before it is well;
- * `watches`: whom each agent watches from its init; `hangs`: who never returns from its init at which birth;
+ * `watches`: the agent that each one watches from its init; `hangs`: which init never returns, and at which start;
  * `refuses`: why, and with which code, the module cannot be used.
  */
 export function configure(options) {

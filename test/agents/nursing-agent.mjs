@@ -12,7 +12,7 @@ const verbs = {
   every: (_state, { ms, id }, ctx) => {
     ctx.timers.every(ms, { do: "note", id });
   },
-  /** Starts a timer and has a child, and has not ended when the mesh stands still. */
+  /** Starts a timer and has a child, and has not ended when the mesh is frozen. */
   begin: async (state, { ms }, ctx) => {
     ctx.timers.once(ms, { do: "note", id: "begun" });
     state.children.push(ctx.spawn(child));

@@ -127,7 +127,7 @@ describe("elsewhere, from a file", () => {
   });
 });
 
-test("a worker killed while it stands still has a successor with its timers and children", async () => {
+test("a worker killed while it is frozen has a successor with its timers and children", async () => {
   await using mesh = await startMesh("nursing");
   const child = (await call(mesh, 3, { do: "spawn" })) as number;
   await call(mesh, child, { do: "note", id: "kept" });

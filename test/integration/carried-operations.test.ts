@@ -59,7 +59,7 @@ describe("a cascade that is frozen half way", () => {
     const first = await startMesh("punctual");
     const operation = { payload: { do: "work", ms: 0 }, at: "in 900ms" } as const;
     const result = first.cascade(operation, { strategy: "wave" });
-    // Whoever waits for it is told that it will not come.
+    // The waiting caller is told that it will not come.
     const rejected = expect(result).rejects.toThrow(/stopp/);
     const [mesh, cut] = await elsewhere(
       first,

@@ -264,7 +264,7 @@ describe("second attempts", () => {
     await expect(second.resume()).rejects.toMatchObject({ code: "MESH_NOTHING_LEFT" });
   });
 
-  test("resume of a priority-first tells of all its classes", async () => {
+  test("resume of a priority-first reports all its classes", async () => {
     await using mesh = await start({ topology: TWO_CLASSES });
     const first = await mesh.cascade(
       { payload: { do: "work", ms: 1000 }, at: "now" },
@@ -277,7 +277,7 @@ describe("second attempts", () => {
     await expect(second.resume()).rejects.toMatchObject({ code: "MESH_NOTHING_LEFT" });
   });
 
-  test("resume goes around whom traffic has to go around by then, and begins when the mode lets it", async () => {
+  test("resume skips agents that are routed around by then, and starts when the mode allows it", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const who = ["sector-1/cluster-1/agent-1", "sector-2/cluster-1/agent-1"];
     const first = await mesh.scatterGather({ payload: { do: "failOnceAt", who }, at: "now" });

@@ -80,7 +80,7 @@ test("an order that is void by then goes to no other class", async () => {
   expect(await turnsOf(mesh, SECOND)).toEqual(each(0));
 });
 
-test("a mesh that stands still has the next class wait, and a cut of it has that class to come", async () => {
+test("a frozen mesh delays the next class, and its cut records that class as pending", async () => {
   const { mesh, running } = await betweenClasses();
   await using _ = mesh;
   await mesh.freeze();

@@ -1,4 +1,4 @@
-// The conversation of spec 7.2, all four turns, with a mesh that is in the state that it is about.
+// The sample console conversation, all four turns, with a mesh that is in the state that it is about.
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -114,7 +114,7 @@ describe("the conversation of the specification", () => {
     }
   });
 
-  test("is true: the tasks are done, by whom it said, and the two are well again", async () => {
+  test("is true: the tasks are done, by the agents it named, and the two are healthy again", async () => {
     for (const { agent, answer } of await Promise.all(results)) {
       expect(answer).toEqual({ state: 1, value: "a sonnet" });
       expect(agent).toMatch(/^sector-3\/cluster-1\//);

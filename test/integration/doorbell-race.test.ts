@@ -1,4 +1,4 @@
-// A wake-up that is lost stops both threads for good: the test's time-out is the only way it can fail.
+// A wake-up that is lost stops both threads permanently: the test's time-out is the only way it can fail.
 import { Worker } from "node:worker_threads";
 import { expect, test } from "vitest";
 import { CONTROL_WORDS } from "../../mailbox/layout.ts";

@@ -59,7 +59,7 @@ function runAndDie(script: string): void {
   expect(run.signal).toBe("SIGKILL");
 }
 
-describe("a mesh that stops in good order", () => {
+describe("a mesh that stops gracefully", () => {
   test("comes back with its states, with nothing left to do", async () => {
     {
       await using mesh = await start();
@@ -317,7 +317,7 @@ test("an operation whose payload is too long is refused, also where the journal 
   await expect(mesh.cascade(operation)).rejects.toMatchObject({ code: "MESH_PAYLOAD_TOO_LARGE" });
 });
 
-test("an operation that only looks is not written down, one that changes something is", async () => {
+test("a read-only operation is not journaled, a mutating one is", async () => {
   await using mesh = await start();
   await mesh.scatterGather({ payload: { do: "books" }, verb: "observe", at: "now" });
   expect(mesh.journal?.status().batches).toBe(0);

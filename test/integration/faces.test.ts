@@ -79,7 +79,7 @@ const TOLD: Readonly<Record<string, Told>> = {
   // What the mesh has to be for the way back takes half a minute.
   mode: { lines: ["mode", "mode auto"] },
   threats: { lines: ["threats"] },
-  // Before anybody is away.
+  // Before any agent is down.
   heal: { lines: ["heal"], alone: true },
   restart: { lines: [`restart ${AGENT}`], alone: true },
   kill: { lines: [`kill ${AGENT}`], alone: true },
@@ -98,7 +98,7 @@ const TOLD: Readonly<Record<string, Told>> = {
   sessions: { lines: ["sessions", "sessions kill all"] },
   audit: { lines: ["audit verify", "audit --what cascade --limit 1"] },
   keys: { lines: ["keys", "keys init --dry-run"] },
-  // Whoever has no keys has no tokens to show.
+  // A mesh without keys has no tokens to show.
   tokens: { lines: ["tokens show none"], exit: 1 },
   certs: { lines: ["certs", "certs init --dry-run"] },
   // Nobody speaks in that time.

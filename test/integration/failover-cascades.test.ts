@@ -48,7 +48,7 @@ test(
     for (let round = 0; round < ROUNDS; round++) {
       const strategy = random() < 0.5 ? "wave" : "parallel";
       const afterMs = random() * 2 * LEAD_MS;
-      // A short window ends some while the worker is away: then who was READY by then counts, and nobody else.
+      // A short window ends some while the worker is down: then only agents that were READY by then count.
       const windowMs = random() < 0.25 ? 50 : 10_000;
       const running = mesh.cascade(
         { payload: { do: "work", ms: Math.floor(random() * 20) }, at: `in ${LEAD_MS}ms` },

@@ -84,7 +84,7 @@ describe("a cluster that is given up", () => {
   } as const;
 
   async function giveUp(mesh: Mesh): Promise<void> {
-    // Beyond the agent's restarts its cluster begins anew, beyond the cluster's it is given up.
+    // Beyond the agent's restarts its cluster restarts, beyond the cluster's it is given up.
     for (let i = 0; i < 4; i++) await fail(mesh, TWO);
     await until("the adoption", () => mesh.roles.lead(CLUSTER).adoptedBy !== undefined);
   }
@@ -178,7 +178,7 @@ describe("a coordinator", () => {
         backoff: { firstMs: 0, factor: 1, maxMs: 0, jitter: 0 },
       },
     });
-    // Its cluster has begun anew once: the next time it would be given up.
+    // Its cluster has restarted once: the next time it would be given up.
     for (let i = 0; i < 2; i++) await fail(mesh, TWO);
     expect(mesh.roles.coordinator(ONE)).toEqual({
       sector: "sector-2",
@@ -202,7 +202,7 @@ describe("a coordinator", () => {
     expect(result).toMatchObject({ addressed: 40, ready: 40 });
   });
 
-  test("is followed by its backup while its worker is away, and has the seat again when that is back", async () => {
+  test("is replaced by its backup while its worker is down, and regains the role afterwards", async () => {
     await using mesh = await start();
     const seen: unknown[] = [];
     mesh.on("workerLost", () => {
@@ -238,7 +238,7 @@ test("sectors supervise on their own while main is blocked, and a worker lost me
   const returned = back(mesh);
   await mesh.kill("worker-2");
   block(1500);
-  // Read before main has taken a turn of its own: whoever is on the other worker has gone on meanwhile.
+  // Read before main has taken a turn: agents on the other worker have continued meanwhile.
   expect(mesh.status().restarts.agents).toBe(50);
   expect(mesh.status().messages.handled).toBeGreaterThanOrEqual(50 + 50 * others.length);
   await returned;

@@ -1,4 +1,4 @@
-// Each failure class of spec 6.1 on the real runtime: what finds it, what is done, when it is escalated.
+// Each failure class on the real runtime: what finds it, what is done, when it is escalated.
 import { describe, expect, test } from "vitest";
 import type { Probe } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
@@ -95,7 +95,7 @@ describe("TRANSIENT_NETWORK", () => {
     expect(mesh.threads.main.view.registry.generation[0]).toBe(2);
   });
 
-  test("three asks on end that are not answered escalate; people are let think", async () => {
+  test("three consecutive unanswered asks escalate, except for human agents", async () => {
     const mesh = await Guarded.of({ receive: () => new Promise(() => {}) }, PATIENT);
     const { registry } = mesh.threads.main.view;
     registry.class[0] = 0;
@@ -149,7 +149,7 @@ test("IMPEDANCE_SPIKE: routed around, let in again when it has recovered", async
   mesh.guards.tick(8, 8);
   expect(mesh.story(ONE)).toEqual(["IMPEDANCE_SPIKE route-around"]);
   expect([0, 1].map((row) => routes.isRoutable(row))).toEqual([false, true]);
-  // Whoever addresses it itself still reaches it.
+  // A caller that addresses it directly still reaches it.
   expect(mesh.tell(0, "work")).toBe("accepted");
   registry.flags[0] &= ~FLAG_SPIKING;
   mesh.guards.tick(8, 8);

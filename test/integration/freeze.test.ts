@@ -161,7 +161,7 @@ describe("freeze and thaw", () => {
     expect(again.status().messages.redelivered).toBeGreaterThanOrEqual(from.messages.length);
   });
 
-  test("time stands still: timers and times to live are later, what came meanwhile waits", async () => {
+  test("time is paused: timers and TTLs are extended, and new messages wait", async () => {
     await using mesh = await startMesh("puppet");
     await call(mesh, 3, { do: "once", ms: 150, id: "timer" });
     mesh.tell(3, { do: "sleep", ms: 100 });
@@ -179,7 +179,7 @@ describe("freeze and thaw", () => {
     expect(new Set((await call(mesh, 3, { do: "seen" })) as string[])).toEqual(
       new Set(["patient", "late", "timer"]),
     );
-    // The question of whoever has given up was for nobody.
+    // The ask of a caller that gave up is not delivered.
     expect(mesh.status().messages.expired).toBe(1);
   });
 
@@ -313,11 +313,11 @@ describe("freeze and thaw", () => {
     expect(events).toEqual(["frozen", "frozen all", "running", "thawed all"]);
   });
 
-  test("a worker that hangs is named; when it is replaced its successor stands still too", async () => {
+  test("a worker that hangs is named; when it is replaced its successor is frozen too", async () => {
     await using mesh = await startMesh("puppet", { watchdogMs: 300 });
     mesh.tell(3, { do: "block", ms: 60_000 });
     await until("the turn that blocks", () => mesh.status().workers[0].current !== undefined);
-    // Whoever freezes a part waits for that worker, and holds up nobody who freezes all.
+    // A partial freeze waits for that worker, and does not delay a full freeze.
     const part = mesh.freeze("sector-1", { timeoutMs: 200 });
     const hasty = await mesh.freeze("all", { timeoutMs: 50 });
     expect(hasty.late).toMatchObject([
@@ -337,7 +337,7 @@ describe("freeze and thaw", () => {
     await mesh.thaw();
   });
 
-  test("a worker killed while it stands still has a successor that stands still, with all that it had", async () => {
+  test("a worker killed while frozen has a frozen successor with all of its data", async () => {
     await using mesh = await startMesh("ledger");
     await drive(mesh, randomOf(printedSeed()));
     await mesh.freeze();

@@ -1,4 +1,4 @@
-// Agents that are READY and have yet to act: whoever counts as READY in a result acts, and nobody who does not.
+// Agents that are READY and have yet to act: exactly those that count as READY in a result act.
 import { expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { settled, until } from "../support/mesh.ts";

@@ -98,7 +98,7 @@ async function saidWithout(agent: Partial<IsolatedAgentOptions>): Promise<string
     console.log("answered", (await mesh.ask("${ONE}", { do: "count" })).value);
     await mesh.stop();`;
   const node = [process.execPath, "--input-type=module", "--eval", program];
-  // Whoever lives in a namespace can be forbidden to make more of them.
+  // A process in a namespace can be forbidden to create more of them.
   const forbid = 'echo 0 > /proc/sys/user/max_user_namespaces && exec "$@"';
   const without = ["unshare", "--user", "--map-root-user", "sh", "-c", forbid, "sh"];
   const [file, ...args] = hasNamespaces ? [...without, ...node] : node;
@@ -115,7 +115,7 @@ test("without namespaces it is not started, unless that is accepted and there is
   expect(await saidWithout(among)).toMatch(/agent.module: expected no secrets or sockets in/);
 });
 
-test("the debugger of the mesh stays shut, whoever sends the signal that opens it", async () => {
+test("the debugger of the mesh stays closed, whichever process sends the signal that opens it", async () => {
   const mesh = await start({ module: agentModule("hostile"), allowWithoutNamespaces: true });
   process.kill(process.pid, "SIGUSR1");
   await pause(300);

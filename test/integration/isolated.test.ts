@@ -114,7 +114,7 @@ describe("an agent in a process of its own", () => {
       await ended;
       expect(await bad).toMatch(why);
       expect(served).toBeGreaterThan(0);
-      // It starts anew; its neighbour in that process has the state of its last turn.
+      // It restarts; its neighbour in that process has the state of its last turn.
       expect(await call(mesh, hostile(13), { do: "count" })).toBe(before + 1);
       await until("it is back", () =>
         mesh.ask(hostile(number), { do: "echo", value: "back" }).then(

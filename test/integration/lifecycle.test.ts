@@ -279,7 +279,7 @@ describe("stop", () => {
 
   test("runs the async stopped of every agent to its end", async () => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-30k-"));
-    const farewellFile = join(folder, "farewells");
+    const farewellFile = join(folder, "stop-hooks");
     try {
       const mesh = await startMesh("homely", { agentOptions: { farewellFile } });
       await mesh.stop();

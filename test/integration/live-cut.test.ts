@@ -7,14 +7,14 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startMesh, until } from "../support/mesh.ts";
 
-test("whoever freezes the mesh meanwhile finds it frozen and preserved, and it stays so", async () => {
+test("a concurrent freeze finds the mesh frozen and preserved, and it stays so", async () => {
   const dataDir = await mkdtemp(join(tmpdir(), "mesh-live-cut-"));
   try {
     await using mesh = await startMesh("puppet", { dataDir });
     mesh.tell(3, { do: "block", ms: 500 });
     await until("the turn that blocks", () => mesh.status().workers[0].current !== undefined);
     const taken = mesh.liveCut();
-    await until("the order to stand still", () => mesh.status().frozen !== undefined);
+    await until("the freeze", () => mesh.status().frozen !== undefined);
     const { late, file = "" } = await mesh.freeze();
     expect([late, existsSync(file)]).toEqual([[], true]);
     const { cut, stoodMs } = await taken;
@@ -31,7 +31,7 @@ test("a thaw and another cut wait for it, and the mesh goes on", async () => {
   await using mesh = await startMesh("puppet");
   mesh.tell(3, { do: "block", ms: 200 });
   const cuts = [mesh.liveCut(), mesh.liveCut()];
-  await until("the order to stand still", () => mesh.status().frozen !== undefined);
+  await until("the freeze", () => mesh.status().frozen !== undefined);
   await expect(mesh.thaw()).rejects.toThrow("thaw: nothing is frozen");
   for (const { stoodMs } of await Promise.all(cuts)) expect(stoodMs).toBeGreaterThan(0);
   expect(mesh.status().state).toBe("running");

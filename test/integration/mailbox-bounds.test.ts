@@ -291,7 +291,7 @@ describe("urgent messages", () => {
 });
 
 describe("dead letters", () => {
-  test("are listed newest first with who, whom, what and why, and told to listeners", async () => {
+  test("are listed newest first with sender, target, message and reason, and reported to listeners", async () => {
     await using mesh = await start("drop-newest");
     const heard: DeadLetter[] = [];
     mesh.on("deadLetter", (letter) => heard.push(letter));

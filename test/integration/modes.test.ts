@@ -1,4 +1,4 @@
-// Operating modes: every restriction of spec 6.3 gates something, and each is shown to.
+// Operating modes: every restriction gates something, and each is shown to.
 import { existsSync } from "node:fs";
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-// An invitation lets in whom it was meant for, and nobody once it was taken back.
+// An invitation admits only its addressee, and not after it was revoked.
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { SoftwareAuthenticator } from "../support/authenticator.ts";
@@ -80,7 +80,7 @@ test("another invitation corrects the role of the one before", async () => {
   assert.equal(logins.operators.named("bob")?.role, "observe");
 });
 
-test("whoever was invited before a threat is not let in while it holds the mesh, nor after", async () => {
+test("an invitation from before a threat is refused during the threat's freeze and after it", async () => {
   const { logins } = world.authorizer;
   const accomplice = logins.invite("accomplice", "admin");
   const page = await open(accomplice);

@@ -59,7 +59,7 @@ test("the root key lifts it; what does not open it is refused, counted and writt
   assert.notInclude(JSON.stringify(entries), PASSPHRASE);
 });
 
-test("a language model is not at the console, whoever has started it for themselves", async () => {
+test("a language model is not at the console, no matter which user started it", async () => {
   await KeyStore.init(world.dataDir, SHAPE, {});
   Object.assign(world.fake.mesh, { trust: { status: () => ({ kept: true }) } });
   // Where it lies unless somebody says otherwise, as the documentation tells a model too.

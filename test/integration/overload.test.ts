@@ -9,7 +9,7 @@ const AGENTS = 8;
 const MESSAGES = 4_000;
 
 interface Passed {
-  /** Whom it goes to from here, one after the other. */
+  /** The remaining targets, in order. */
   readonly route: readonly number[];
   readonly text: string;
 }

@@ -19,7 +19,7 @@ describe.each(durableSubjects)("$name", (subject) => {
 });
 
 test.skipIf(why !== undefined)(
-  "the log of conflicts goes on from cut to cut, on a disk that fills up and fails, and loses nothing",
+  "the conflict log continues from cut to cut, on a disk that fills up and fails, and loses nothing",
   async () => {
     const { acked, lost, faults } = await cutAgain(conflictLog, 3, randomOf(printedSeed()));
     expect({ lost, faults }).toEqual({ lost: 0, faults: [] });

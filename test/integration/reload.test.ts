@@ -357,7 +357,7 @@ test("a version that is never loaded to its end is given up", async () => {
   }
 });
 
-test("a worker that is just beginning anew changes over when its agents are ready", async () => {
+test("a worker that is just restarting switches version when its agents are ready", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-slow-"));
   const file = join(folder, "slow.mjs");
   const slow = (version: string): string =>

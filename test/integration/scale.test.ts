@@ -1,4 +1,4 @@
-// A mesh that grows and shrinks while it runs (spec 10.2).
+// A mesh that grows and shrinks while it runs.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -172,7 +172,7 @@ describe("a mesh with a reserve", () => {
     // It is another agent, that knows nothing of the one before.
     expect(await call(mesh, busy, { do: "count" })).toBe(0);
 
-    // Whoever does not finish in time stays.
+    // An agent that does not finish in time stays.
     const dawdling = mesh.ask(busy, { do: "sleep", ms: 1_000 });
     const late = await mesh.scale.remove(5, { drainMs: 60 });
     expect(late).toMatchObject({ removed: 4, complete: false });

@@ -15,7 +15,7 @@ const SEEDS = 30;
 
 interface Mutant {
   readonly name: string;
-  /** Any of these tells of it. */
+  /** Any of these reveals it. */
   readonly found: readonly Invariant[];
   readonly sabotage: Sabotage;
   readonly faults?: FaultProfile;
@@ -247,7 +247,7 @@ const MUTANTS: readonly Mutant[] = [
     faults: { ...profile("byzantine"), diskFaultsAnHour: 3600, diskFaultMs: 1000 },
   },
   {
-    name: "a log that begins anew with each write",
+    name: "a log that restarts with each write",
     found: ["monotone"],
     sabotage: {
       disk: (log, disk) => {

@@ -217,7 +217,7 @@ describe("a review", () => {
     expect(await mesh.inbox.list()).toMatchObject([{ about: { conflictId: record.conflictId } }]);
   });
 
-  test("is closed with the conflict, and whoever decides it later is told so", async () => {
+  test("is closed with the conflict, and a later decision is refused with that reason", async () => {
     await start();
     contradict("SOMETHING_ELSE");
     const [{ record }] = await spoken();

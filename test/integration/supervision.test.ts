@@ -1,4 +1,4 @@
-// What supervisors decide, as it is seen from outside: who begins anew, when, with which state, and who is
+// What supervisors decide, as it is seen from outside: which agents restart, when, with which state, and which are
 // told.
 import { describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
@@ -80,7 +80,7 @@ describe("a restart", () => {
     expect((await mesh.inspect(TWO)).incidents).toEqual([]);
   });
 
-  test("by mesh.restart begins an agent, a cluster or a sector anew, and says how many", async () => {
+  test("by mesh.restart restarts an agent, a cluster or a sector, and says how many", async () => {
     await using mesh = await start();
     expect(await mesh.restart(TWO)).toEqual({ restarted: 1 });
     expect(await births(mesh)).toEqual([1, 2, 1, 1, 1]);
@@ -279,14 +279,14 @@ describe("back-off", () => {
 });
 
 describe("strategies", () => {
-  test("one-for-all begins all siblings anew, and no one else", async () => {
+  test("one-for-all restarts all siblings, and no one else", async () => {
     await using mesh = await start({ supervision: { ...PATIENT, strategy: "one-for-all" } });
     await fail(mesh, THREE);
     expect(await births(mesh)).toEqual([2, 2, 2, 2, 2]);
     expect((await look(mesh, ELSEWHERE)).born).toBe(1);
   });
 
-  test("rest-for-one begins those anew that were started after it", async () => {
+  test("rest-for-one restarts those that were started after it", async () => {
     await using mesh = await start({ supervision: { ...PATIENT, strategy: "rest-for-one" } });
     await fail(mesh, THREE);
     expect(await births(mesh)).toEqual([1, 1, 2, 2, 2]);
@@ -314,7 +314,7 @@ describe("strategies", () => {
     expect(mesh.deadLetters.list({ target: FIVE })[0]?.reason).toBe("stopped");
   });
 
-  test("escalate: the coordinator begins the whole cluster anew, and then gives it up", async () => {
+  test("escalate: the coordinator restarts the whole cluster, and then gives it up", async () => {
     await using mesh = await start({
       supervision: {
         ...PATIENT,
@@ -349,7 +349,7 @@ describe("strategies", () => {
 });
 
 describe("restart types", () => {
-  test("permanent: begins anew after ctx.stop() too, from a sync and from an async turn", async () => {
+  test("permanent: restarts after ctx.stop() too, from a sync and from an async turn", async () => {
     await using mesh = await start({ restart: "permanent" });
     await call(mesh, ONE, { do: "stop" });
     expect((await look(mesh, ONE)).born).toBe(2);
@@ -357,7 +357,7 @@ describe("restart types", () => {
     expect((await look(mesh, ONE)).born).toBe(3);
   });
 
-  test("transient: begins anew after a failure, not after ctx.stop()", async () => {
+  test("transient: restarts after a failure, not after ctx.stop()", async () => {
     await using mesh = await start({ restart: "transient" });
     await fail(mesh, ONE);
     await call(mesh, ONE, { do: "stop" });
@@ -383,7 +383,7 @@ describe("restart types", () => {
     expect((await look(mesh, TWO)).born).toBe(1);
   });
 
-  test("who has stopped begins anew by mesh.restart, and is supervised as before", async () => {
+  test("a stopped agent is restarted by mesh.restart, and is supervised as before", async () => {
     await using mesh = await start();
     await call(mesh, ONE, { do: "stop" });
     await mesh.restart(ONE);

@@ -1,4 +1,4 @@
-// The six threats of spec 9.2 in the simulator, in virtual time: found and answered within the bounds of the design.
+// The six threat kinds in the simulator, in virtual time: found and answered within the bounds of the design.
 import { expect, test } from "vitest";
 import { loadTraceMix } from "../../adapters/trace/traces.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";

@@ -1,4 +1,4 @@
-// The six threats of spec 9.2 on real threads: found, answered, told, lifted, each within its bound.
+// The six threat kinds on real threads: detected, answered, reported and lifted, each within its limit.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -199,7 +199,7 @@ describe("agents that attack", () => {
     expect(sector).toMatchObject({ subject: "sector-2" });
     expect(mesh.circuits.state("sector-2").state).toBe("OPEN");
     await expect(mesh.circuits.reset("sector-2")).rejects.toThrow("held open for a threat");
-    await until("its coordinator begins anew", () => mesh.roles.coordinator("sector-2").term > 1);
+    await until("its coordinator restarts", () => mesh.roles.coordinator("sector-2").term > 1);
     await mesh.threats.lift(sector.id, { by: "grace" });
     expect(mesh.circuits.state("sector-2").state).toBe("CLOSED");
     expect(mesh.incidents().filter(({ decision }) => decision === "isolate").length).toBe(4);
@@ -230,7 +230,7 @@ describe("agents that attack", () => {
 
   test("a flood: told while it lasts, and that it is over", async () => {
     await begin("perjured");
-    // Whoever is at work takes in what its mailbox holds, and of the rest the oldest is dropped.
+    // A busy agent accepts as many as its mailbox holds, and of the rest the oldest is dropped.
     for (let i = 0; i < 20_000; i++) mesh.tell(i % 4, { takesMs: 2000 }, { priority: 0 });
     const threat = await found("denial_of_service");
     expect(threat.evidence[0]).toMatch(/messages a second, usually/);

@@ -207,7 +207,7 @@ describe("trust", () => {
       await expect(say(2)).rejects.toThrow("its keys are revoked");
       await until("a dead letter", () => mesh.deadLetters.list({ reason: "revoked" }).length === 1);
       expect(mesh.trust?.status().refused.revoked).toBe(2);
-      // Evidence of before holds no more, whatever whoever hands it over has left out of it.
+      // Earlier evidence no longer verifies, whatever was left out of it.
       expect((await verify(file)).out).toContain(
         "Whether the sender was revoked since is not known",
       );

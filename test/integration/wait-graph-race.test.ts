@@ -1,5 +1,5 @@
 // The promises of the wait graph that only real threads can break. Two actors on two threads, in step:
-// both ask each other at once (one of them must see it), then one asks back whom it has just answered
+// both ask each other at once (one of them must see it), then one asks the agent that it has just answered
 // (neither may see anything).
 import { Worker } from "node:worker_threads";
 import { describe, expect, test } from "vitest";

@@ -50,7 +50,7 @@ test("what a turn said it waits for is forgotten with the turn", async () => {
   await mesh.restart(FIRST);
 });
 
-test("names whom it waits on, and whom that one waits on", async () => {
+test("names the agent it waits on, and the one that agent waits on", async () => {
   await using mesh = await startMesh("puppet");
   mesh.tell(FIRST, {
     do: "ask",

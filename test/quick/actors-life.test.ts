@@ -259,7 +259,7 @@ describe("probe", () => {
 });
 
 describe("chance", () => {
-  test("a seed gives each agent its own numbers again, whoever draws first", async () => {
+  test("a seed gives each agent its own numbers again, in any order of drawing", async () => {
     const draw = async (
       seed: number,
       order: readonly string[],

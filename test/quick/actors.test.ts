@@ -85,7 +85,7 @@ describe("messages and answers", () => {
     }
   });
 
-  test("a handler that throws rejects the ask with its reason, whoever asked", async () => {
+  test("a handler that throws rejects the ask with its reason, for any asker", async () => {
     await expect(mesh.ask(HERE, { do: "fail", text: "no such luck" })).rejects.toMatchObject({
       code: "MESH_AGENT_FAILED",
       message: expect.stringMatching(/sector-1\/cluster-1\/agent-1 failed .*no such luck/),

@@ -1,4 +1,4 @@
-// The audit log against whoever can write its folder, and against a kill of its process.
+// The audit log against an attacker who can write its directory, and against a kill of its process.
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import {
@@ -134,7 +134,7 @@ describe("somebody who can write its folder", () => {
     assert.match((await faultOf()) ?? "", /truncated/);
   });
 
-  test("is found when they make all hashes anew, for they cannot sign", async () => {
+  test("is detected when they recompute all hashes, because they cannot sign", async () => {
     const [name] = [...whole.keys()].slice(-1);
     const [first, ...lines] = (whole.get(name) ?? "").split("\n").slice(0, -1);
     const [, , , count, hash] = first.split(" ");
@@ -148,7 +148,7 @@ describe("somebody who can write its folder", () => {
     assert.match((await faultOf()) ?? "", /checkpoint is not signed|recorded in the anchor/);
   });
 
-  test("is found by a head that was noted and a key that was pinned, when they begin it anew", async () => {
+  test("is detected by a noted head and a pinned key, when they start a new log", async () => {
     const { last, head, signer } = await checkAudit(auditPaths(dataDir));
     rmSync(auditPaths(dataDir).folder, { recursive: true });
     const log = open();
@@ -216,7 +216,7 @@ describe("a log of before anchors were signed", () => {
   });
 });
 
-test("whoever puts a key of their own beside the signer has nothing believed that it signed", async () => {
+test("a foreign key placed next to the signer's is not trusted", async () => {
   const log = open();
   write(log, 2, true);
   log.close();
@@ -281,7 +281,7 @@ test("what cannot be written is not done", () => {
   assert.throws(() => write(log, 1), /audit: the log cannot be written/);
 });
 
-test("whoever kills the process takes nothing out of the log, and what was begun is in it", async () => {
+test("killing the process removes nothing from the log, which includes commands that had started", async () => {
   const agent = fileURLToPath(new URL("../agents/puppet-agent.mjs", import.meta.url));
   const words = ["--sectors", "1", "--clusters", "1", "--agents", "4", "--workers", "1"];
   const mesh = spawn(

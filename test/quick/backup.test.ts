@@ -60,7 +60,7 @@ async function restore(...argv: string[]): Promise<Person & { code: number }> {
   return Object.assign(person, { code: await person.run("restore", ...argv) });
 }
 
-test("a backup is taken while the mesh goes on, and holds states, estimates and the log of conflicts", async () => {
+test("a backup is taken while the mesh runs, and holds states, estimates and the conflict log", async () => {
   const { backup, stoodMs } = made;
   expect(stoodMs).toBeGreaterThan(0);
   expect(mesh.status().state).toBe("running");
@@ -138,7 +138,7 @@ test("a frozen mesh is backed up as it stands, and a part that is frozen stays s
   const { stoodMs } = (await run("backup", { to: join(root, "frozen") })) as typeof made;
   expect(stoodMs).toBe(0);
   expect(mesh.status().state).toBe("frozen");
-  // Its moment is the same, the log of conflicts may not be.
+  // Its moment is the same, the conflict log may not be.
   const more = [
     run("backup", { to: join(root, "frozen") }),
     run("backup", { to: join(root, "frozen") }),

@@ -186,7 +186,7 @@ describe("the command tokens", () => {
     expect(none.token).toMatchObject({ fault: "no token: length" });
   });
 
-  test("refuses whom and what there is not", async () => {
+  test("refuses unknown agents and capabilities", async () => {
     const grant = { action: "grant", subject: "sector-9", capabilities: ["refund"] };
     await expect(run(grant)).rejects.toThrow(/to: expected an agent of the mesh/);
     await expect(run({ ...grant, subject: CLERK, audience: "here" })).rejects.toThrow(/audience/);

@@ -1,4 +1,4 @@
-// Breakers on the real runtime, under a clock of the test's own: what opens them, whom they keep out, how they close.
+// Breakers on the real runtime, under a test clock: what opens them, what they block, how they close.
 import { describe, expect, test } from "vitest";
 import { ready } from "../../api/actor/result.ts";
 import { Guarded } from "../support/guarded.ts";

@@ -116,7 +116,7 @@ describe("a log in an SQLite file", () => {
     test(`refuses ${statement}`, () => {
       const dataDir = written();
       const db = openSqlite(logFiles(dataDir).log);
-      // Whoever opens the file otherwise may have them off: REPLACE must be refused then too.
+      // Another program that opens the file may have them off: REPLACE must be refused then too.
       db.exec("PRAGMA recursive_triggers = OFF");
       assert.throws(() => db.exec(statement), /append-only/);
       db.close();
@@ -156,7 +156,7 @@ describe("a log in an SQLite file", () => {
     });
   }
 
-  describe("somebody who makes all hashes anew, and cannot sign", () => {
+  describe("an attacker who recomputes all hashes but cannot sign", () => {
     const mallory = nativeSignatures.signer(new Uint8Array(32).fill(7));
 
     /** The log as it would be had `change` been recorded; signed by them, or with the signatures as they were. */
@@ -309,7 +309,7 @@ describe("a log in an SQLite file", () => {
         assert.throws(() => new SqliteLog(dataDir), fault);
       });
 
-    test("is taken over by whom a backup of it is restored for", () => {
+    test("is adopted by the mesh that restores a backup of it", () => {
       const dataDir = unsigned();
       adoptLog(dataDir, {});
       const log = new SqliteLog(dataDir);

@@ -146,7 +146,7 @@ describe("a strategy", () => {
       "the contexts differ but give the same results: either is valid",
     );
     assert.match(resolution?.steps[0].found ?? "", /two branches in each of .*agent-1.*agent-3/);
-    assert.match(resolution?.steps[2].found ?? "", /meet in all 3/);
+    assert.match(resolution?.steps[2].found ?? "", /agree in all 3/);
   });
 
   test("BRANCH_AND_RECONCILE puts what is irreconcilable before people", async () => {
@@ -380,7 +380,7 @@ describe("quarantine", () => {
 });
 
 describe("with a data folder", () => {
-  test("a log of before logs were signed is taken over, and whoever runs the mesh is told", async () => {
+  test("an unsigned log is adopted, with a warning to the operator", async () => {
     const dataDir = join(root, "before");
     await start({ dataDir });
     await mesh.stop();

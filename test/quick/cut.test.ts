@@ -68,7 +68,7 @@ describe("a mesh that starts from a cut", () => {
     expect(Math.floor(sequence / 2 ** 36)).toBe(42);
   });
 
-  test("goes around whom the other went around, and keeps who had ended", async () => {
+  test("keeps the original's routes around agents, and keeps stopped agents stopped", async () => {
     const { rows } = createTopology(SMALL.topology);
     const state = new Uint8Array(rows);
     state[12] = 6;

@@ -192,7 +192,7 @@ describe("who may look", () => {
     });
   });
 
-  test("whoever talks nonsense is shown out", async () => {
+  test("a client that sends invalid data is disconnected", async () => {
     for (const words of [
       "{",
       '{"column":"height"}',

@@ -128,7 +128,7 @@ describe("heal", () => {
     const healing = new Promise<HealResult>((resolve) => {
       mesh.on("workerLost", () => resolve(mesh.heal("worker-1")));
     });
-    // Whoever is killed by order blames nobody: the message comes again.
+    // A requested kill is not blamed on the message, which is redelivered.
     await mesh.kill("worker-1");
     expect(await healing).toMatchObject({
       plan: [{ subject: "worker-1", problem: "restarting", remedy: "wait" }],

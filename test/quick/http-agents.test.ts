@@ -232,7 +232,7 @@ describe("an answer", () => {
     await using hasty = await start(nobody.url, { attempts: 3 });
     hasty.tell(ONE, "anybody?");
     await until("the incident", () =>
-      hasty.incidents().some(({ error }) => error.includes("in 3 attempts")),
+      hasty.incidents().some(({ error }) => error.includes("after 3 attempts")),
     );
   });
 });

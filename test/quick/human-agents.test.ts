@@ -189,7 +189,7 @@ test("questions outlive the process: what was told is answered, what is asked ag
     await second.inbox.approve("asked");
     await second.inbox.approve("told", { by: "carla" });
     assert.isTrue(readyValue(await again).approved);
-    await until("the word to whom the first one named", async () => {
+    await until("the reply to the first question's replyTo", async () => {
       const told = readyValue(await second.ask<unknown, HumanDecision>(bert as never, "last"));
       return told?.itemId === "told" && told.by === "carla";
     });

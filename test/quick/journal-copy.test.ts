@@ -132,7 +132,7 @@ describe("the copy of a journal", () => {
     assert.deepEqual([textOf("j"), copied()], ["one two three", 3]);
   });
 
-  test("is made anew when the server has lost it", async () => {
+  test("is recreated when the server has lost it", async () => {
     write(1, "one ");
     await pass(10);
     server.forget();
@@ -172,7 +172,7 @@ describe("the copy of a journal", () => {
     assert.equal(textOf("j"), "");
   });
 
-  test("holds nobody up while the server is away, and catches up", async () => {
+  test("blocks nothing while the server is down, and catches up", async () => {
     write(1, "one ");
     await pass(10);
     line.cut();
@@ -254,7 +254,7 @@ test("the log of who may be lost is read ahead: then only what has come since", 
   assert.deepEqual(asked, [3, 3]);
 });
 
-test("a segment that is cleaned away while it is half copied is not in what an heir reads", async () => {
+test("a segment that is compacted while half copied is not in what a successor reads", async () => {
   const desk = new JournalDesk(undefined, 1);
   for (const sequence of [1, 2]) {
     desk.accept(0, sequence);
@@ -288,7 +288,7 @@ test("the log of who is dead is gone through before it is sealed, and not again"
   const estates = estatesOf();
   estates.foresee("dead");
   await pass(20);
-  // Whoever went through it again would find nothing.
+  // A second scan would find nothing.
   const empty = { ...part, bytes: new Uint8Array() };
   const [entry] = server.logs.get("dead") ?? [];
   Object.assign(entry, { bytes: encodeWord(codec, { kind: "part", madeMs: 0, part: empty }) });
@@ -310,7 +310,7 @@ test("what a lost node has left goes after ten minutes, but for the word that it
   assert.equal(textOf("lost"), "|");
 });
 
-test("but not before it has an heir", async () => {
+test("but not before it has a successor", async () => {
   const part = { segment: 1, offset: 0, bytes: Buffer.from("open") };
   server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
   let isOwed = true;

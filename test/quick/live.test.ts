@@ -133,7 +133,7 @@ describe("an operation", () => {
     assert.equal(sum(moments.acted), result.acting.count);
     assert.equal(sum(moments.ready), result.arrival.count);
     assert.equal(sum(moments.released), result.release.count);
-    // Whoever holds acts at T or after it.
+    // An agent that waits for T acts at T or after it.
     const atT = -moments.fromMs / moments.binMs;
     assert.equal(sum(moments.acted.slice(0, atT)), 0);
     assert.closeTo(moments.readyError.p50, result.arrival.p50, 0.02 * result.arrival.p50 + 0.02);

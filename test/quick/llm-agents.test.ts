@@ -75,7 +75,7 @@ describe("a message to a language model", () => {
     if (answer.state === -1) assert.match(String(answer.conflict.received), /too long a context/);
   });
 
-  test("is begun anew when the stream breaks off", async () => {
+  test("is retried when the stream breaks off", async () => {
     const before = chat.calls.length;
     chat.intercept = (response) => {
       if (chat.calls.length > before + 1) return false;
@@ -143,7 +143,7 @@ describe("a message to a language model", () => {
     ["as OpenAI has it", [piece("Hal"), { error: { message: "overloaded" } }, "[DONE]"]],
     ["by how it ended", [{ choices: [{ delta: {}, finish_reason: "error" }] }, "[DONE]"]],
     ["by saying nothing", ["[DONE]"]],
-  ])("is begun anew when the endpoint tells %s that it failed", async (_, says) => {
+  ])("is retried when the endpoint reports a failure %s", async (_, says) => {
     const before = chat.calls.length;
     chat.intercept = (response) => {
       if (chat.calls.length > before + 1) return false;

@@ -133,7 +133,7 @@ describe("gates", () => {
     expect(next.gather.counts.ready).toBe(8);
   });
 
-  test("a gate that failed stays shut, whoever confirms later", async () => {
+  test("a gate that failed stays shut, despite later confirmations", async () => {
     let turns = 0;
     const threads = await twoThreads({ receive: () => void turns++ });
     const flags = OperationFlag.ROWS | OperationFlag.WAVE;

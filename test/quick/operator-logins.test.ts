@@ -35,7 +35,7 @@ test("who keeps failing waits longer each time, and who then is right gets in", 
   await world.login(key);
 });
 
-test("whoever may, does what they are for, and it is written down before and after", async () => {
+test("an authorized operator's command runs, and is logged before and after", async () => {
   const { key, cookie } = await world.enrol("alice", "admin");
   const assertion = await world.stepUp(key, cookie, "kill", { target: "worker-1" });
   const reply = await world.run("kill", { target: "worker-1" }, { cookie, assertion });

@@ -95,13 +95,13 @@ test("a task that is still on its way to an agent does not get hold of it", asyn
   const { tasks } = await mesh.tasks.reassign([agent]);
   expect(tasks).toMatchObject([{ from: agent, state: 1 }]);
   expect((await given).agent).toBe(tasks[0].to);
-  // It would be stuck for good.
+  // It would be stuck permanently.
   expect(await mesh.ask(agent, { report: 0 }, { timeoutMs: 20_000 })).toMatchObject({ state: 1 });
   await settled(mesh);
   expect(mesh.status().lost).toBe(0);
 });
 
-test("a forecast tells who would be first, what waits there, and whom nothing goes to", async () => {
+test("a forecast names the first choice, its backlog, and the agents that get no tasks", async () => {
   await settled(mesh);
   const before = mesh.tasks.forecast();
   expect(Object.keys(before.byCapability)).toEqual(["llm_inference"]);

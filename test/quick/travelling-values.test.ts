@@ -109,7 +109,7 @@ describe("whatever can travel", () => {
       { select: CLUSTER, oneTruth: true },
     );
     assert.equal(ready, 5);
-    // Whoever had been accused by now would not answer this.
+    // An agent that had been accused by now would not answer this.
     await mesh.ask({ select: CLUSTER, sample: 5 }, { do: "nothing" });
     assert.equal(mesh.status().agents.quarantined, 0);
   }

@@ -88,7 +88,7 @@ testWith("systemd-analyze")(
     ];
     await using terminal = new Terminal(cwd, places);
     const said = await terminal.run(
-      // Without when, and as whom.
+      // Without the time and the operator.
       ...crontab.map((line) => line.replace(/^(?:[\d*/]+ +){5}(?:mesh +)?/, "")),
       // At its end somebody is attached, who reads all that is typed.
       ...consoleOf("docs/deployment.md", "sudo cp").typed,
@@ -97,7 +97,7 @@ testWith("systemd-analyze")(
     assert.match(said, /^HEALTHY: |^mail -s mesh needs you ops$/m);
     assert.lengthOf(readdirSync(join(cwd, ".mesh-30k/backups")), 1, said);
     assert.match(said, /│ Agents: 100 \/ 100 active \(100\.0%\) +│/);
-    // The lines of spec 7.1 and no other, whatever a start sets up by itself: there is more only when something is wrong.
+    // Only the standard start-up lines, whatever is set up automatically: more appear only when something is wrong.
     const named = [...said.matchAll(/^│ ([A-Za-z ()]+):/gm)].map(([, name]) => name);
     const specified = "Agents, Sectors, Mean Impedance, Conflicts (last hour), Mode, Last cascade";
     assert.equal(named.join(", "), specified);
@@ -237,7 +237,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
   assert.equal(forked.code, 0, forked.talk);
   const { id, pid, data } = JSON.parse(forked.out);
   try {
-    // The copy goes while the original stands still.
+    // The copy runs while the original is frozen.
     assert.equal(id, "fork-1");
     const copy = JSON.parse((await run("status", "--json", "--data", data)).out);
     assert.deepInclude(copy, { state: "running", workers: 2 });

@@ -158,7 +158,7 @@ test("conflicts and what is held of them are listed, with what can be done about
   assert.deepInclude(asked[0] as object, { name: "quarantine", action: "discard", id: "c-1" });
 });
 
-test("a freeze says whom it would touch, and is done on a yes only", async () => {
+test("a freeze shows the affected agents, and runs only after confirmation", async () => {
   await open(freeze);
   await page.click("#freeze");
   await reads("#dialog-body", /stops all 24 active agents at their next message boundary/);

@@ -149,7 +149,7 @@ describe("the image", () => {
     const { devDependencies, peerDependencies } = JSON.parse(read("package.json"));
     const added = all.flatMap(({ rest }) => [...rest.matchAll(/(@[\w-]+\/[\w-]+)@([\d.]+)/g)]);
     for (const [, name, version] of added) assert.equal(version, devDependencies[name], name);
-    // Telemetry comes with the SDK of whoever wants it.
+    // Users who want telemetry install the SDK themselves.
     const needed = Object.keys(peerDependencies).filter((name) => !/^@opentelemetry/.test(name));
     assert.sameMembers(
       added.map(([, name]) => name),

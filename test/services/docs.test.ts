@@ -183,7 +183,7 @@ class Session {
     return wrong;
   }
 
-  /** Names that are made anew in each run, as they are in this one. */
+  /** Names that are regenerated in each run, as they are in this one. */
   #current(line: string): string {
     return line
       .replaceAll(/([\w./-]+\/)\d{4}-\d\d-\d\dT[\d.-]+Z/g, (all, parent) => {

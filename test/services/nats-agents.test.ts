@@ -99,7 +99,7 @@ describe("a message", () => {
     await using mesh = await start("mute", { timeoutMs: 20, attempts: 3 });
     mesh.tell(ONE, "anybody?");
     await until("the incident", () =>
-      mesh.incidents().some(({ error }) => error.includes("in 3 attempts")),
+      mesh.incidents().some(({ error }) => error.includes("after 3 attempts")),
     );
     raw.stop();
   });

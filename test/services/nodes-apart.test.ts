@@ -82,7 +82,7 @@ test("deadlines and T hold at the other clock, whichever node asks", async () =>
   }
 });
 
-test("what the one that is behind had accepted has not expired for whoever takes over", async () => {
+test("messages that the lagging node accepted have not expired on its successor", async () => {
   const slow = { add: 10, onceIn: join(folder, "begun"), lateMs: 60_000 };
   const options = { durable: true, ttlMs: 60_000 };
   expect(await far.do("tell", agents.far, slow, options)).toBe("accepted");

@@ -125,7 +125,7 @@ describe("any of the nodes", () => {
     [atA, atB] = isFirstAtA ? [FIRST, LAST] : [LAST, FIRST];
   });
 
-  test("tells of all operations, and the whole way of each", async () => {
+  test("reports all operations, and the full path of each", async () => {
     await b.do("scatter", { payload: { add: 0 }, at: "now", correlationId: "whole" });
     const [last] = await a.do<RecordedOperation[]>("history");
     assert.deepInclude(last, { elsewhere: "b", end: "reported" });
@@ -191,7 +191,7 @@ describe("any of the nodes", () => {
 
   test("lists the tasks that were delegated at another, and gives them to somebody else", async () => {
     const cluster = atB.replace(/\/agent-\d/, "");
-    // Whoever has it first does not finish it.
+    // The first agent to get it does not finish it.
     const task = { onceIn: join(folder, "task"), lateMs: 60_000 };
     const given = a.do<DelegationResult>("delegate", task, { to: cluster });
     const [{ agent }] = await until("b lists it", async () => {

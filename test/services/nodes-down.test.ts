@@ -157,7 +157,7 @@ describe("at the server of another mesh", () => {
     assert.deepEqual(await countAll(next), [0, 0, 0, 0]);
   }, 60_000);
 
-  test("a fresh start begins anew, unless others go on", async () => {
+  test("a fresh start is empty, unless other nodes are running", async () => {
     const nodes = await start("ab");
     await countAll(nodes[0], 4);
     await stop([nodes[1]]);

@@ -88,7 +88,7 @@ describe("frames through JetStream", () => {
 
   test("are sent again without the stream while it is gone, more than a window of them", async () => {
     const { streams } = await jetStream();
-    // One that takes its subjects keeps the nodes from making it anew.
+    // One that takes its subjects keeps the nodes from recreating it.
     await until("another one is in its place", async () => {
       await streams.delete(STREAM).catch(() => {});
       return streams
@@ -113,7 +113,7 @@ describe("frames through JetStream", () => {
     await tell("b", "a");
   });
 
-  test("wait at the server for a node whose connection is away", async () => {
+  test("wait at the server for a node whose connection is down", async () => {
     const cable = await Cable.to(server.port);
     const open = (name: string, join: string) =>
       openNatsBus({ join, name, frames: "jetstream" }, "other", SILENT);

@@ -27,7 +27,7 @@ const agentOf = (node: string, n = 1): string => `${sectors[node]}/cluster-1/age
 beforeAll(async () => {
   server = await NatsServer.start();
   [a, b] = ["a", "b"].map((name) => {
-    // So long a lease that a node which stands still is not given up.
+    // The lease is so long that a paused node is not given up.
     const nodes = { join: server.url, name, expected: 2, leaseMs: 60_000 };
     return new NodeProcess(name, server.url, {
       nodes,

@@ -109,7 +109,7 @@ test("what a node has promised that has no sector is finished when it is lost wi
   await a.ready;
   const b = start("b", one);
   await b.ready;
-  // Nothing of it gets there: the link of a node that stands still is full after 64 frames.
+  // Nothing of it gets there: the link of a paused node is full after 64 frames.
   a.signal("SIGSTOP");
   for (let i = 0; i < 100; i++)
     assert.equal(await b.do("tell", agent, { add: 1 }, { durable: true }), "accepted");
@@ -154,7 +154,7 @@ test("what a node has handed over is not lost when it dies while the other one h
   const c = start("c", { ...small, nodes: { join: server.url, name: "c", leaseMs: 60_000 } });
   await until("the third is there", async () => "c" in (await sectorsOf(b)));
   c.signal("SIGSTOP");
-  await until("b holds it for whoever has the sector next", async () => (await heldAt(b)) === 1);
+  await until("b holds it for the sector's next owner", async () => (await heldAt(b)) === 1);
   await a.kill();
   await until("b has gone on from a", async () => {
     return (await sectorsOf(b)).b === 3 && !("a" in (await sectorsOf(b)));
@@ -224,7 +224,7 @@ test.each(["before", "after"])(
   },
 );
 
-test("a node that is stopped while the mesh stands still leaves its states, also without a data folder", async () => {
+test("a node that is stopped while the mesh is frozen hands over its states, even without a data directory", async () => {
   const [a, b] = ["a", "b"].map((name) => start(name, { dataDir: undefined }));
   await Promise.all([a.ready, b.ready]);
   const agents = SECTORS.map((sector) => `${sector}/cluster-1/agent-1`);
@@ -269,7 +269,7 @@ test("a message has the same idempotency key when another node takes it over", a
   assert.equal((await asked).state, 1);
 });
 
-test("what is isolated for a threat stays so at whoever has its sector next, until a person lifts it", async () => {
+test("a sector isolated for a threat stays isolated on its next node, until a person lifts it", async () => {
   const agent = new URL("../agents/perjured-agent.mjs", import.meta.url).href;
   const [a, b] = [start("a", { agent }), start("b", { agent })];
   await Promise.all([a.ready, b.ready]);
@@ -314,7 +314,7 @@ test("what is isolated for a threat stays so at whoever has its sector next, unt
   assert.isFalse(await isIsolated(c));
 }, 90_000);
 
-test("what is frozen by itself stays so at whoever has its sector next, until it is thawed", async () => {
+test("a separately frozen sector stays frozen on its next node, until it is thawed", async () => {
   const [a, b] = [start("a"), start("b")];
   await Promise.all([a.ready, b.ready]);
   const sector = await sectorOf(b, "a");

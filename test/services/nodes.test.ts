@@ -91,7 +91,7 @@ describe("two nodes", () => {
   test("pass on what agents tell and ask each other, all of it", async () => {
     await Promise.all(Array.from({ length: 300 }, () => a.do("ask", inA, { tell: inB, add: 1 })));
     await until("all arrived", async () => (await count(b, inB)).total === 300);
-    // Whoever sent them has them in custody until it hears that they are done.
+    // The sender has them in custody until it hears that they are done.
     await until(
       "nothing is held",
       async () => (await a.do<MeshStatus>("status")).messages.inFlight === 0,
@@ -138,13 +138,13 @@ describe("two nodes", () => {
     await until("b's may be chosen, too", async () => (await best()).length > 30);
   });
 
-  test("are one mesh to whoever looks: what happened at one is told by the other", async () => {
+  test("appear as one mesh: each reports the other's events", async () => {
     await a.do("kill", inB);
     const subjects = async (node: NodeProcess): Promise<string[]> => {
       const incidents = await node.do<Incident[]>("incidents");
       return incidents.map(({ node: at, subject }) => `${at}: ${subject}`);
     };
-    await until("a tells of b's incident", async () => (await subjects(a)).includes(`b: ${inB}`));
+    await until("a reports b's incident", async () => (await subjects(a)).includes(`b: ${inB}`));
     assert.include(await subjects(b), `b: ${inB}`);
     // The cascade was a's, the scatter-gather b's.
     const counted = async (node: NodeProcess): Promise<number> =>
@@ -213,7 +213,7 @@ describe("two nodes", () => {
     assert.deepInclude(await a.do<InboxItem>("decision", itemId), { decidedBy: "anna" });
   });
 
-  test("are in one operating mode, whoever is told to take it", async () => {
+  test("are in one operating mode, whichever node sets it", async () => {
     const modes = (): Promise<(string | undefined)[]> =>
       Promise.all([a, b].map(async (node) => (await node.do<MeshStatus>("status")).mode));
     for (const [node, mode] of [
@@ -253,7 +253,7 @@ describe("two nodes", () => {
       return circuits.length === 0;
     });
     await reached(true);
-    // The circuit of the mesh is the orchestrator's, whoever is told.
+    // The circuit of the mesh is the orchestrator's, whichever node gets the request.
     const { nodes } = await a.do<MeshStatus>("status");
     const other = nodes?.nodes.find(({ here }) => here)?.orchestrator === true ? b : a;
     await other.do("trip", "orchestrator");
@@ -284,7 +284,7 @@ describe("two nodes", () => {
     await until("both keep 40", async () => [a, b].every((one) => one.agentsOnDisk === 40));
   });
 
-  test("stand still as one, and are in one file that a single process goes on from", async () => {
+  test("freeze together, into one file from which a single process can resume", async () => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-nodes-"));
     const file = join(folder, "all.mesh");
     const before = [await count(a, inA), await count(a, inB)].map(({ total }) => total);
@@ -413,7 +413,7 @@ describe("a node that is lost", () => {
       return incidents.some(({ subject, error }) => subject === sector && /lease/.test(error));
     });
     await until("the sectors are shared again", async () => (await sectorsOf(b)).b === 2);
-    // Whoever is asked, one and the same answers.
+    // Whichever node is asked, the same agent answers.
     await until("both know where it is", async () => {
       const [fromA, fromB] = await Promise.all([count(a, address), count(b, address)]);
       return fromA.pid === fromB.pid && pid > 0;
@@ -451,7 +451,7 @@ describe("a node that is lost", () => {
     await until("the sectors are shared again", async () => (await sectorsOf(b)).b === 2);
   });
 
-  test("that leaves in good order gives all to the other first", async () => {
+  test("that leaves gracefully hands everything to the other first", async () => {
     const address = await agentOf("b");
     const { total } = await count(a, address);
     await count(a, address, 11);

@@ -186,7 +186,7 @@ test("an authenticator that does not verify its user gets nobody in, and enrols 
   assert.isUndefined(authorizer.logins.operators.named("mallory"));
 });
 
-test("the URL that was printed only looks from then on, and a killed session sees nothing more", async () => {
+test("the URL that was printed is read-only from then on, and a killed session sees nothing more", async () => {
   await enrol();
   await page.waitForSelector('#link[data-state="live"]');
   authorizer.logins.sessions.kill("alice", authorizer.nowMs());

@@ -1,4 +1,4 @@
-// The log of conflicts in a real PostgreSQL, which the test starts and kills.
+// The conflict log in a real PostgreSQL, which the test starts and kills.
 
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -352,7 +352,7 @@ describe("nodes that share a store", () => {
     assert.isTrue(own.every(({ elsewhere }) => elsewhere === undefined));
     assert.equal((await a.get("conflict-100"))?.elsewhere, "b");
     assert.lengthOf(await a.held(1000), 20);
-    // The last word is the last word, whoever says it.
+    // The latest resolution counts, whichever node records it.
     await a.append([resolved(100)]);
     assert.equal((await b.get("conflict-100"))?.state, "resolved");
     assert.lengthOf(await b.list({ state: "open", own: true, limit: 1000 }), 39);

@@ -68,7 +68,7 @@ test(`over ${KILLS} kills of PostgreSQL nothing recorded is lost, and the mesh s
   await mesh.stop();
 }, 120_000);
 
-test("two meshes share it: each resolves its own conflicts, both tell of all, each comes back", async () => {
+test("two meshes share it: each resolves its own conflicts, both list all, each comes back", async () => {
   const [a, b] = await Promise.all([startWith("a"), startWith("b")]);
   const heard = async (mesh: Mesh, by: Mesh): Promise<string> => {
     const known = new Promise<string>((resolve) =>

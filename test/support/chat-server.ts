@@ -37,7 +37,7 @@ export interface ChatCall {
 export interface ChatServer extends AsyncDisposable {
   readonly url: string;
   readonly calls: readonly ChatCall[];
-  /** Tokens of prompts and answers that it has worked through, whoever was left to read them. */
+  /** Tokens of prompts and answers that it has worked through, even if the client had disconnected. */
   readonly billed: () => number;
   /** How many answers are on their way. */
   readonly running: () => number;

@@ -1,4 +1,4 @@
-// What every log of conflicts promises, whatever it is kept in; the tests of each run it.
+// What every conflict log promises, whatever it is kept in; the tests of each run it.
 import { assert, describe, test } from "vitest";
 import type { Append, ConflictLog } from "../../api/mesh/conflict-log.ts";
 import { suggestStrategy } from "../../coordination/conflict.ts";
@@ -120,7 +120,7 @@ export function conflictLogContract(
       await file.close();
     });
 
-    test("tells of questions to people, of the open ones alone too", async () => {
+    test("lists inbox questions, all or only the open ones", async () => {
       const file = await open();
       const note = (itemId: string, act: "opened" | "approved"): Append => ({
         entry: { kind: "inbox", note: { itemId, act, atMs: 1, by: "x", text: "y" } },

@@ -17,7 +17,7 @@ for (;;) {
   await new Promise((resolve) => setTimeout(resolve, 1));
 }
 
-/** Until the pipe has room: whoever reads it may be slower than the log. */
+/** Until the pipe has room: its reader may be slower than the log. */
 function say(line) {
   for (;;) {
     try {

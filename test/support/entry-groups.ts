@@ -1,4 +1,4 @@
-// Random groups of entries for a log of conflicts, and random questions to it.
+// Random groups of entries for a conflict log, and random queries.
 import fc from "fast-check";
 import type { Append, ConflictLog } from "../../api/mesh/conflict-log.ts";
 import { conflict, resolved } from "./conflict-log-contract.ts";

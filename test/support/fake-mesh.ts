@@ -191,7 +191,7 @@ export class FakeMesh {
     return fitting.slice(0, filter.limit ?? 100);
   }
 
-  /** Of whom messages can be sent to: like the mesh, it refuses leads and coordinators. */
+  /** Resolves a message target: like the mesh, it refuses leads and coordinators. */
   select(selection: string): readonly number[] {
     const address = selection === "all" ? "orchestrator" : selection;
     return selectRange(this.topology, address).flatMap(({ from, to }) =>

@@ -1,6 +1,6 @@
 // Main's side of a freeze as an explorer sees it, beside the worker of `custody-protocol.ts`, which obeys with the real
 // `FreezeBarrier`. The order of its steps is that of `persistence/freeze/freezer.ts`: the order, the wait for FROZEN, two
-// cycles and QUIET, the cut, and the thaw. The cut is read twice: what stands still does not change.
+// cycles and QUIET, the cut, and the thaw. The cut is read twice: a frozen mesh does not change.
 import type { Operation, Role } from "../proofs/explorer.ts";
 import type { Module } from "../proofs/stepped-code.ts";
 import type { Stepper } from "../proofs/stepper.ts";

@@ -5,7 +5,7 @@ import { createMesh, readCut } from "../../dist/index.js";
 const [name, join, words = "{}"] = process.argv.slice(2);
 /** `from` is the file of a frozen mesh, in which these `threats` were open. */
 const { from, threats, ...more } = JSON.parse(words);
-// Otherwise it would be that of whoever runs the tests.
+// Otherwise it would be that of the user who runs the tests.
 process.env.MESH_JOIN_SECRET = "what the nodes of the tests all share";
 async function readFrozen() {
   const cut = await readCut(from);
@@ -74,7 +74,7 @@ const deeds = {
   },
   scatter: async (operation, options) => figures(await mesh.scatterGather(operation, options)),
   totals: async () => {
-    // One by one: an operation goes around whoever was slow just now.
+    // One by one: an operation skips agents that were slow just now.
     const totalOf = async (ref) => [
       mesh.address(ref),
       (await mesh.ask(ref, { add: 0 })).value.total,

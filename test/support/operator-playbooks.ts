@@ -11,7 +11,7 @@ export const ADA: Operator = { name: "ada", origin: "http 10.0.0.7", local: fals
 /** The same credential in other hands. */
 const STOLEN: Operator = { ...ADA, origin: "http 203.0.113.9" };
 
-/** A command, or what whoever checks credentials sees, so long after the one before. */
+/** A command, or an event at the credential check, with its delay after the previous step. */
 export interface Step {
   readonly afterMs: number;
   readonly who: Operator;

@@ -18,7 +18,7 @@ export function environmentOf(cwd: string): Record<string, string> {
   return { ...(process.env as Record<string, string>), XDG_STATE_HOME: cwd, MESH_SOURCE: "0" };
 }
 
-/** One that runs, until it has ended or is killed by whoever started it. */
+/** A running program, until it exits or the test that started it kills it. */
 export class Program {
   readonly child: ChildProcess;
   readonly ended: Promise<Ended>;

@@ -55,7 +55,7 @@ export async function startTlsServer(certs: string, folder: string): Promise<Tls
   };
 }
 
-/** What a client has to show, and whom it trusts: PEM files. */
+/** What a client has to show, and the authority it trusts: PEM files. */
 export interface Shown {
   readonly own?: string;
   readonly ca: string;

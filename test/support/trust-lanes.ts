@@ -195,7 +195,7 @@ export function captured(ring: Ring, header: number, count: number): Uint8Array[
   return pieces;
 }
 
-/** Writes such bytes to a ring as they are, as whoever has its memory can. */
+/** Writes raw bytes to a ring, as any thread that shares its memory can. */
 export function replay(ring: Ring, pieces: readonly Uint8Array[]): void {
   for (const piece of pieces) {
     const word = ring.tryClaim(piece.length);

@@ -1,5 +1,5 @@
 // A file system with one file, `disk`, that remembers in which order the file was written and written through: the
-// other side of /dev/fuse (linux/fuse.h), in a process of its own, so that whoever waits for it may block.
+// other side of /dev/fuse (linux/fuse.h), in a separate process, so that its callers may block.
 //
 //   node test/support/volatile-disk-server.mjs IMAGE LOG     with /dev/fuse as descriptor 3
 //

@@ -74,7 +74,7 @@ function check(
   return typeof outcome === "string" ? outcome : "holds";
 }
 
-/** The chain with one link written anew. */
+/** The chain with one link rewritten. */
 function withLink(place: number, changes: Partial<Body>, issuer?: Signer): Uint8Array[] {
   const kinds: readonly CertificateKind[] = ["root", "sector", "agent", "session"];
   const keys = [ROOT, SECTOR, AGENT, SESSION];

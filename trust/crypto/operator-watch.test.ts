@@ -77,7 +77,7 @@ describe("what is usual", () => {
   const storm = (by: OperatorWatch, count: number): (string | undefined)[] =>
     Array.from({ length: count }, (_, nth) => by.act(act("operate"), 9 * DAY_MS + nth)?.rule);
 
-  test("is known to whoever goes on from what was kept, and to nobody else", () => {
+  test("is known after a restart from the saved baseline, and not otherwise", () => {
     workFor(5);
     const kept = JSON.parse(JSON.stringify(watch.usual));
     expect(storm(new OperatorWatch(kept), 150)).not.toContain("rate");
@@ -239,7 +239,7 @@ test("many acts of the owner at the console are reported and freeze nothing, but
   expect(alarmOf("revoke")).toBe(true);
 });
 
-test("whatever is done, an operator who was looked at begins anew, and others are not concerned", () => {
+test("after a review an operator's counts reset, and other operators are unaffected", () => {
   const anyAct = fc.record({
     kind: fc.constantFrom(...KINDS),
     name: fc.constantFrom("ada", "bob"),

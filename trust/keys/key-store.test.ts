@@ -159,7 +159,7 @@ describe("a key store", () => {
     for (let row = 0; row < 24; row++) assert.isTrue(last.holds(row, now()));
   });
 
-  test("of a passphrase each key is made once, until what it opens is sealed anew", async () => {
+  test("each key is derived from a passphrase once, until its file is resealed", async () => {
     const data = folder();
     const env = { MESH_KEYS_PASSPHRASE: "a long passphrase" };
     await KeyStore.init(data, SHAPE, env);
@@ -273,7 +273,7 @@ describe("a key store", () => {
     assert.isFalse(store.holds(3, now() + 31 * day));
   });
 
-  test("are renewed as long as they are used, whoever stays revoked meanwhile", async () => {
+  test("are renewed as long as they are used, even while some agents stay revoked", async () => {
     const dataDir = folder();
     const shape = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
     const store = await KeyStore.init(dataDir, shape, {});
@@ -346,7 +346,7 @@ describe("a key store", () => {
     assert.notTypeOf(held, "string");
   });
 
-  test("that cannot be renewed, for the root is away, stay as they are, and are tried again in an hour", async () => {
+  test("that cannot be renewed because the root is missing are kept, and retried in an hour", async () => {
     const dataDir = folder();
     const store = await KeyStore.init(dataDir, SHAPE, {});
     const topology = createTopology({ ...SHAPE, spawnCapacity: 0 });

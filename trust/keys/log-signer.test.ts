@@ -22,7 +22,7 @@ test("who sets a passphrase later keeps the signer, and no file opens it any mor
   assert.deepEqual(logSigner(dataDir, LATER).publicKey, publicKey);
 });
 
-test("that the log of conflicts is signed is remembered under the seal, whatever opens it", () => {
+test("that the conflict log is signed is remembered under the seal, whatever opens it", () => {
   assert.isFalse(openLogSigner(dataDir, {}).hasConflicts);
   sealForConflicts(dataDir, {});
   assert.isTrue(openLogSigner(dataDir, {}).hasConflicts);

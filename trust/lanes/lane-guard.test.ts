@@ -184,7 +184,7 @@ describe("a guarded lane", () => {
       ["unknown-key", () => ({ number: 900, seed: new Uint8Array(32) })],
       ["certificate", () => foreign.open(1, 1, NOW_MS)],
     ];
-    // The lane's guard knows the first session; what comes under the number of another is verified anew.
+    // The lane's guard knows the first session; a batch with another session number is verified again.
     for (const [expected, session] of tries) {
       lanes.sender.signer = new LaneSigner(lanes.plan, lanes.memory, 1, session());
       lanes.send(["forged"]);
