@@ -11,6 +11,8 @@ import {
 import { PlainCheck } from "./plain-values.ts";
 import { DescribedReader, WrittenKinds } from "./self-describing-codec.ts";
 import { fitsTable, MAX_SHAPES, type Shape, type ShapeTable } from "./shapes.ts";
+import { SmallReader, UNREAD } from "./small-reader.ts";
+import { NOT_SMALL, SmallWriter } from "./small-writer.ts";
 import { forgetShared } from "./tagged-values.ts";
 import { type ValuePolicy, ValueRewriter } from "./value-rewriter.ts";
 
@@ -35,6 +37,9 @@ interface PackedTarget extends Buffer {
 /**
  * Encodes and decodes values with msgpack, using a shape table that all threads of the mesh share.
  *
+ * Small values, which most messages are, bypass msgpackr: see `small-writer.ts` and `small-reader.ts`. The bytes are
+ * the same either way.
+ *
  * It encodes into a private scratch buffer, because msgpackr abandons a supplied buffer when less than 2 KiB is free
  * and keeps one write position per thread. It decodes from a second scratch buffer, because msgpackr's native string
  * reader scans a large source to its end (8 µs per message in place, 0.3 µs from the scratch).
@@ -46,13 +51,15 @@ export class PayloadCodec {
   readonly #packr: Packr;
   /** Writes every message with inline keys. */
   readonly #keyed: Packr;
+  readonly #smallWriter: SmallWriter;
+  readonly #smallReader = new SmallReader();
   readonly #plain: PlainCheck;
   readonly #rewriter: ValueRewriter;
   readonly #forwarder = new ValueRewriter({ mode: "forward" });
   readonly #written = new WrittenKinds();
   readonly #described = new DescribedReader();
   #viewing: Packr | undefined;
-  /** The buffer and offset that {@link bytes} views; undefined after {@link adopt}. */
+  /** The buffer and offset that {@link bytes} views; undefined unless that is msgpackr's. */
   #target: PackedTarget | undefined;
   #targetStart = 0;
   /** Bytes encoded since the key cache was last pruned. */
@@ -75,9 +82,19 @@ export class PayloadCodec {
     values: ValuePolicy = { mode: "convert" },
   ) {
     this.#plain = new PlainCheck(values.mode !== "convert");
+    this.#smallWriter = new SmallWriter(values.mode !== "convert");
     this.#rewriter = new ValueRewriter(values);
     this.#keyed = createPackr(NO_SHAPES);
-    this.#packr = shapes === undefined ? this.#keyed : createPackr(sharedShapes(shapes));
+    this.#packr =
+      shapes === undefined
+        ? this.#keyed
+        : createPackr(sharedShapes(shapes, (known) => this.#learn(known)));
+  }
+
+  /** Passes on the table's shapes, whenever msgpackr has read or extended it. */
+  #learn(shapes: readonly Shape[]): void {
+    this.#smallWriter.learn(shapes);
+    this.#smallReader.learn(shapes);
   }
 
   /** A codec without shapes that re-encodes decoded values unchanged, for other nodes and for files. */
@@ -90,11 +107,28 @@ export class PayloadCodec {
    * an unsupported value; the path in the error begins with `root`.
    */
   encode(value: unknown, root: string = "value"): number {
-    return this.#encode(this.#packr, this.#packable(value, root));
+    const length = this.#encodeSmall(value);
+    return length === NOT_SMALL ? this.#encode(this.#packr, this.#packable(value, root)) : length;
+  }
+
+  #encodeSmall(value: unknown): number {
+    const small = this.#smallWriter;
+    const length = small.write(value);
+    if (length !== NOT_SMALL && this.bytes !== small.bytes) this.#show(small);
+    return length;
+  }
+
+  /** Makes other memory than msgpackr's the output. */
+  #show({ bytes, words }: WordMemory): void {
+    this.#target = undefined;
+    this.bytes = bytes;
+    this.words = words;
   }
 
   /** Like {@link encode}, for the runtime's own records and the decoded values in them, which no mode may convert. */
   encodeForwarded(value: unknown): number {
+    const length = this.#encodeSmall(value);
+    if (length !== NOT_SMALL) return length;
     const isPlain = this.#plain.accepts(value);
     return this.#encode(this.#packr, isPlain ? value : this.#forwarder.rewrite(value, "value"));
   }
@@ -163,6 +197,11 @@ export class PayloadCodec {
 
   /** Decodes `length` bytes that begin at `word` of `words`; `bytes` is a view of the same memory. */
   decode(words: Int32Array, bytes: Uint8Array, word: number, length: number): unknown {
+    const value = this.#smallReader.read(words, word, length);
+    return value === UNREAD ? this.#decode(words, bytes, word, length) : value;
+  }
+
+  #decode(words: Int32Array, bytes: Uint8Array, word: number, length: number): unknown {
     if (length > this.#incoming.length) this.#growIncoming(length);
     if (length <= 1024) copyWords(words, word, this.#incomingWords, 0, (length + 3) >>> 2);
     else this.#incoming.set(bytes.subarray(word * 4, word * 4 + length));
@@ -210,11 +249,8 @@ export class PayloadCodec {
     if (length === 0) return;
     // Do not reuse the last encode's buffer: another packer on this thread may have claimed that space.
     if (length > this.#adopted.length) this.#adopted = new Uint8Array(roomFor(length));
-    if (this.bytes !== this.#adopted) {
-      this.#target = undefined;
-      this.bytes = this.#adopted;
-      this.words = new Int32Array(this.#adopted.buffer);
-    }
+    if (this.bytes !== this.#adopted)
+      this.#show({ bytes: this.#adopted, words: new Int32Array(this.#adopted.buffer) });
     this.bytes.set(length === encoded.length ? encoded : encoded.subarray(0, length));
   }
 
@@ -261,15 +297,25 @@ function roomFor(length: number): number {
 }
 
 /** msgpackr's shared structures, kept in the table. */
-function sharedShapes(table: Pick<ShapeTable, "read" | "replace">): Options {
+function sharedShapes(
+  table: Pick<ShapeTable, "read" | "replace">,
+  onShapes: (shapes: readonly Shape[]) => void,
+): Options {
   return {
     structures: [],
     maxSharedStructures: MAX_SHAPES,
     // No private shapes: the successor of the encoding thread must be able to decode the message.
     maxOwnStructures: 0,
     shouldShareStructure: (keys: string[]) => fitsTable(keys),
-    getStructures: () => table.read() as string[][],
-    saveStructures: (shapes: readonly Shape[], extendsTable: (standing: Shape[]) => boolean) =>
-      table.replace(shapes, extendsTable),
+    getStructures: () => {
+      const shapes = table.read();
+      onShapes(shapes);
+      return shapes;
+    },
+    saveStructures: (shapes: readonly Shape[], extendsTable: (standing: Shape[]) => boolean) => {
+      const isSaved = table.replace(shapes, extendsTable);
+      if (isSaved) onShapes(shapes);
+      return isSaved;
+    },
   } as unknown as Options;
 }

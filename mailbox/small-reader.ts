@@ -1,0 +1,171 @@
+/** The decoder on the per-message path: reads what `small-writer.ts` writes, and leaves anything else to msgpackr. */
+import type { Shape } from "./shapes.ts";
+import { FIRST_SHAPE, SMALL_BYTES, SMALL_TEXT } from "./small-writer.ts";
+
+/** Returned for bytes that are malformed, have an unknown shape, or hold more than a small value. */
+export const UNREAD: unique symbol = Symbol("unread");
+
+/** Builds the object of one shape from the values that follow. */
+type RecordReader = () => object;
+
+// Module variables, as in the writer. A read calls no code of a user, so no other read can begin during it.
+const memory = new ArrayBuffer(SMALL_BYTES + 2 * SMALL_TEXT);
+const words = new Int32Array(memory);
+const bytes = new Uint8Array(memory);
+const view = new DataView(memory);
+const buffer = Buffer.from(memory);
+let at = 0;
+let end = 0;
+let records: readonly (RecordReader | undefined)[] = [];
+
+/** A position beyond every value, so that a read that has given up does not end where its bytes do. */
+const GIVEN_UP = 2 * SMALL_BYTES;
+
+/** Reads small values with a function compiled for each shape. */
+export class SmallReader {
+  readonly #records: (RecordReader | undefined)[] = [];
+  /** The keys that each reader was built for, as JSON. */
+  readonly #keys: string[] = [];
+
+  /** Sets the shapes of the mesh's table, by number. */
+  learn(shapes: readonly Shape[]): void {
+    for (const [number, keys] of shapes.entries()) {
+      const text = JSON.stringify(keys);
+      if (this.#keys[number] === text) continue;
+      this.#keys[number] = text;
+      this.#records[number] = recordReader([...keys]);
+    }
+  }
+
+  /** Decodes the `length` bytes at `word` of `source`, or returns {@link UNREAD}. */
+  read(source: Int32Array, word: number, length: number): unknown {
+    if (length > SMALL_BYTES) return UNREAD;
+    const count = (length + 3) >> 2;
+    for (let i = 0; i < count; i++) words[i] = source[word + i];
+    at = 0;
+    end = length;
+    if (records !== this.#records) records = this.#records;
+    const value = readValue();
+    return at === length ? value : UNREAD;
+  }
+}
+
+/**
+ * An object literal is several times faster than assigning the keys in a loop, which remains for processes that
+ * disallow code generation. Keys enter the source only as JSON strings. In a literal, `__proto__` would set the
+ * prototype, so a shape with that key gets no reader.
+ */
+function recordReader(keys: Shape): RecordReader | undefined {
+  if (keys.includes("__proto__")) return undefined;
+  const fields = keys.map((key) => `${JSON.stringify(key)}: read()`);
+  try {
+    return new Function("read", `return function readRecord() { return {${fields}}; }`)(readValue);
+  } catch {
+    return () => Object.fromEntries(keys.map((key) => [key, readValue()]));
+  }
+}
+
+function readValue(): unknown {
+  if (at >= end) return giveUp();
+  const marker = bytes[at++];
+  if (marker < FIRST_SHAPE) return marker;
+  if (marker < 0x80) {
+    const record = records[marker - FIRST_SHAPE];
+    return record === undefined ? giveUp() : record();
+  }
+  if (marker >= 0xa0 && marker < 0xc0) return readShortText(marker - 0xa0);
+  switch (marker) {
+    case 0xcc:
+      return bytes[at++];
+    case 0xcd:
+      return view.getUint16(skip(2));
+    case 0xce:
+      return view.getUint32(skip(4));
+    default:
+      return readOther(marker);
+  }
+}
+
+function readOther(marker: number): unknown {
+  if (marker >= 0xe0) return marker - 0x100;
+  if (marker >= 0x90 && marker < 0xa0) return readArray(marker - 0x90);
+  switch (marker) {
+    case 0xc0:
+      return null;
+    case 0xc2:
+      return false;
+    case 0xc3:
+      return true;
+    case 0xcb:
+      return view.getFloat64(skip(8));
+    case 0xd0:
+      return view.getInt8(skip(1));
+    case 0xd1:
+      return view.getInt16(skip(2));
+    case 0xd2:
+      return view.getInt32(skip(4));
+    case 0xd4:
+      return view.getUint16(skip(2)) === 0 ? undefined : giveUp();
+    case 0xd9: {
+      const length = bytes[at++];
+      return textAt(skip(length), length);
+    }
+    case 0xdc:
+      return readArray(view.getUint16(skip(2)));
+    default:
+      return giveUp();
+  }
+}
+
+function readArray(length: number): unknown {
+  if (at + length > end) return giveUp();
+  const items = new Array(length);
+  for (let i = 0; i < length && at <= end; i++) items[i] = readValue();
+  return items;
+}
+
+/** Recently read short strings, by a hash of their bytes. Messages repeat their tags, and finding one beats building it. */
+const CACHED_TEXTS = 512;
+const CACHED_LENGTH = 32;
+const cachedTexts: string[] = new Array(CACHED_TEXTS).fill("");
+const cachedBytes = new Uint8Array(CACHED_TEXTS * CACHED_LENGTH);
+
+/** Reads a string of fewer than {@link CACHED_LENGTH} bytes. */
+function readShortText(length: number): string | undefined {
+  const start = skip(length);
+  let hash = length;
+  for (let i = 0; i < length; i++) hash = (Math.imul(hash, 31) + bytes[start + i]) | 0;
+  const entry = hash & (CACHED_TEXTS - 1);
+  const cached = entry * CACHED_LENGTH;
+  let same = 0;
+  while (same < length && cachedBytes[cached + same] === bytes[start + same]) same++;
+  const text = cachedTexts[entry];
+  return same === length && text.length === length ? text : cacheText(entry, start, length);
+}
+
+function cacheText(entry: number, start: number, length: number): string | undefined {
+  const text = textAt(start, length);
+  if (text === undefined) return undefined;
+  for (let i = 0; i < length; i++) cachedBytes[entry * CACHED_LENGTH + i] = bytes[start + i];
+  cachedTexts[entry] = text;
+  return text;
+}
+
+/** Gives up unless the bytes are short and ASCII. */
+function textAt(start: number, length: number): string | undefined {
+  if (length > SMALL_TEXT) return giveUp();
+  let bits = 0;
+  for (let i = 0; i < length; i++) bits |= bytes[start + i];
+  return bits < 0x80 ? buffer.toString("latin1", start, start + length) : giveUp();
+}
+
+/** Moves past `count` bytes and returns their position. */
+function skip(count: number): number {
+  at += count;
+  return at - count;
+}
+
+function giveUp(): undefined {
+  at = GIVEN_UP;
+  return undefined;
+}

@@ -1,0 +1,159 @@
+import { execFileSync } from "node:child_process";
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { createPackr } from "./msgpack.ts";
+import { PayloadCodec } from "./payload.ts";
+import { isPlainKey } from "./plain-values.ts";
+import { type Shape, ShapeTable, shapesBytes } from "./shapes.ts";
+import { SmallReader, UNREAD } from "./small-reader.ts";
+import { NOT_SMALL, SmallWriter } from "./small-writer.ts";
+
+const SHAPES: Shape[] = [["t"], ["t", "n"], ["n", "t"], [], ["0", "7", "a b"], ["t", "n", "more"]];
+
+function parts(shapes: readonly Shape[], isExact = false) {
+  const writer = new SmallWriter(isExact);
+  const reader = new SmallReader();
+  writer.learn(shapes);
+  reader.learn(shapes);
+  const structures = shapes.map((keys) => [...keys]);
+  const packr = createPackr({ structures, maxSharedStructures: 32, maxOwnStructures: 0 });
+  const read = (bytes: Uint8Array): unknown => {
+    const padded = new Uint8Array(bytes.length + 8 - (bytes.length % 4)).fill(0xa5);
+    padded.set(bytes);
+    return reader.read(new Int32Array(padded.buffer), 0, bytes.length);
+  };
+  return { writer, packr, read };
+}
+
+function codecs(mode: "convert" | "exact" = "convert"): PayloadCodec[] {
+  const memory = new SharedArrayBuffer(shapesBytes(2));
+  return [0, 1].map((thread) => new PayloadCodec(new ShapeTable(memory, thread), { mode }));
+}
+
+/** Sends it three times: msgpackr handles the first value of a shape, on each side. */
+function copied([sender, receiver]: PayloadCodec[], value: unknown): unknown {
+  let copy: unknown;
+  for (let i = 0; i < 3; i++) {
+    const length = sender.encode(value);
+    copy = receiver.decode(sender.words, sender.bytes, 0, length);
+  }
+  return copy;
+}
+
+const EDGES = [0x1f, 0x20, 0x3f, 0x40, 0x7f, 0x80, 0xff, 0x7fff, 0xffff, 2 ** 31, 2 ** 32 - 1];
+const { small } = fc.letrec((tie) => ({
+  small: fc.oneof(
+    { maxDepth: 2 },
+    fc.constantFrom(null, true, false),
+    fc.constantFrom(0, ...EDGES.flatMap((edge) => [edge, edge + 1, -edge, -edge - 1])),
+    fc.integer(),
+    fc.double({ noNaN: true }).map((number) => number + 0),
+    fc.string({ unit: "binary-ascii", maxLength: 40, size: "max" }),
+    fc.array(tie("small"), { maxLength: 3 }),
+    fc.array(fc.nat(9), { minLength: 14, maxLength: 18 }),
+    fc
+      .tuple(fc.constantFrom(...SHAPES), fc.array(fc.option(tie("small"), { nil: undefined })))
+      .map(([keys, values]) => Object.fromEntries(keys.map((key, i) => [key, values[i]]))),
+  ),
+}));
+
+describe("small values", () => {
+  test("are written as msgpackr writes them, and read back equal", () => {
+    const { writer, packr, read } = parts(SHAPES);
+    fc.assert(
+      fc.property(small, (value) => {
+        const length = writer.write(value);
+        const bytes = writer.bytes.slice(0, length);
+        expect(length).not.toBe(NOT_SMALL);
+        expect(bytes).toEqual(new Uint8Array(packr.pack(value)));
+        expect(read(bytes)).toStrictEqual(value);
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+
+  test("leave everything else to msgpackr", () => {
+    class Point {
+      t = 1;
+    }
+    const circular: { t: unknown } = { t: 1 };
+    circular.t = circular;
+    const { writer } = parts(SHAPES);
+    const inherits = Object.assign(Object.create({ n: 1 }), { t: 1 });
+    const others = [-0, 1n, "é", "x".repeat(65), () => 1, Symbol(), new Date(), new Map()];
+    const objects = [
+      new Point(),
+      inherits,
+      circular,
+      { other: 1 },
+      { n: 1 },
+      new Array(2),
+      [].values(),
+    ];
+    for (const other of [...others, ...objects, new Array(20).fill("x".repeat(30))]) {
+      expect(writer.write(other)).toBe(NOT_SMALL);
+      expect(writer.write({ t: other })).toBe(NOT_SMALL);
+    }
+  });
+
+  test("keep an object that occurs twice one object in exact mode", () => {
+    const twice = { t: 1 };
+    const pair = codecs("exact");
+    copied(pair, { t: { t: 1 }, n: { t: 2 } });
+    const copy = copied(pair, { t: twice, n: twice }) as { t: object; n: object };
+    expect(copy.t).toBe(copy.n);
+  });
+
+  test("are read from any bytes as msgpackr reads them, or not at all", () => {
+    const { packr, read } = parts(SHAPES);
+    const markers = [0x40, 0x41, 0x43, 0x5f, 0x92, 0xa1, 0xcb, 0xcd, 0xd4, 0xd9, 0xdc, 0, 1, 2];
+    const byte = fc.oneof(fc.nat(255), fc.constantFrom(...markers));
+    let readable = 0;
+    fc.assert(
+      fc.property(fc.array(byte, { maxLength: 6 }), (list) => {
+        const value = read(Uint8Array.from(list));
+        if (value === UNREAD) return;
+        readable++;
+        expect(value).toStrictEqual(packr.unpack(Buffer.from(list)));
+      }),
+      { numRuns: 5_000 },
+    );
+    expect(readable).toBeGreaterThan(100);
+  });
+
+  test("may have any text as a key", () => {
+    const code = ['"}; throw 1; ({"', "\\", "\u2028", "`", "*/", "constructor", "__proto__"];
+    const key = fc.oneof(fc.constantFrom(...code), fc.string({ unit: "binary", maxLength: 8 }));
+    fc.assert(
+      fc.property(fc.uniqueArray(key, { maxLength: 4 }), (keys) => {
+        const value = Object.fromEntries(keys.map((name, i) => [name, i]));
+        const copy = copied(codecs(), value) as object;
+        expect(Object.entries(copy)).toEqual(Object.entries(value));
+        expect(Object.getPrototypeOf(copy)).toBe(Object.prototype);
+        const { writer, read } = parts([Object.keys(value)]);
+        const length = writer.write(value);
+        if (keys.includes("constructor") || !keys.every(isPlainKey)) expect(length).toBe(NOT_SMALL);
+        else expect(read(writer.bytes.slice(0, length))).toStrictEqual(value);
+      }),
+      { numRuns: 100 },
+    );
+  });
+
+  test("never get their prototype from a stored shape", () => {
+    const { read } = parts([["__proto__"], []]);
+    expect(read(Uint8Array.of(0x40, 0x41))).toBe(UNREAD);
+  });
+
+  test("are read where code generation is disallowed", () => {
+    const built = new URL("../dist/mailbox/small-reader.js", import.meta.url);
+    const script = `
+      const { SmallReader } = await import(${JSON.stringify(built)});
+      const reader = new SmallReader();
+      reader.learn([["t", "n"]]);
+      const words = new Int32Array(Uint8Array.of(0x40, 0xa1, 0x61, 7).buffer);
+      console.log(JSON.stringify(reader.read(words, 0, 4)));`;
+    const flags = ["--disallow-code-generation-from-strings", "--input-type=module"];
+    const output = execFileSync(process.execPath, [...flags, "-e", script], { encoding: "utf8" });
+    expect(JSON.parse(output)).toEqual({ t: "a", n: 7 });
+  });
+});

@@ -1,0 +1,190 @@
+/**
+ * The encoder on the per-message path. Most messages are a few numbers and short strings in a known shape. For those,
+ * one pass checks the value and writes the same bytes as msgpackr would. Anything else is left to msgpackr.
+ */
+import { isPlainKey } from "./plain-values.ts";
+import type { Shape } from "./shapes.ts";
+
+/** Longest encoding of a small value, bytes. A larger one wastes the work done up to here. */
+export const SMALL_BYTES = 512;
+/** Longest string in a small value, characters. Beyond it, Node's native encoder is faster. */
+export const SMALL_TEXT = 64;
+/** msgpackr's byte for the first shape of the table. */
+export const FIRST_SHAPE = 0x40;
+/** Returned in place of a length or position for a value that is not small. */
+export const NOT_SMALL = -1;
+
+/** Deepest nesting in a small value. It also ends the walk of a circular one. */
+const SMALL_DEPTH = 8;
+
+// Module constants, because V8 compiles their addresses and lengths into the code. The space beyond SMALL_BYTES lets
+// the last string or number be written without a check.
+const memory = new ArrayBuffer(SMALL_BYTES + 2 * SMALL_TEXT);
+const bytes = new Uint8Array(memory);
+const view = new DataView(memory);
+
+const { hasOwnProperty: hasOwn } = Object.prototype;
+
+/** A node in the trie of shapes, reached by the keys of an object in their order. */
+class KeyNode {
+  readonly key: string;
+  /** The byte of the shape that ends here; 0 if none does. */
+  shape = 0;
+  child: KeyNode | undefined = undefined;
+  readonly sibling: KeyNode | undefined;
+
+  constructor(key: string, sibling: KeyNode | undefined) {
+    this.key = key;
+    this.sibling = sibling;
+  }
+
+  find(key: string): KeyNode | undefined {
+    let node = this.child;
+    while (node !== undefined && node.key !== key) node = node.sibling;
+    return node;
+  }
+
+  add(key: string): KeyNode {
+    this.child = new KeyNode(interned(key), this.child);
+    return this.child;
+  }
+}
+
+/** Writes small values: numbers, short ASCII strings, booleans, null and undefined, and arrays and objects of them. */
+export class SmallWriter {
+  /** The output, until the next call of any writer on this thread. */
+  readonly bytes: Uint8Array = bytes;
+  readonly words: Int32Array = new Int32Array(memory);
+  readonly #isExact: boolean;
+  #shapes = new KeyNode("", undefined);
+
+  /** `isExact`: write only flat objects, since nested ones may be shared and arrays may have further properties. */
+  constructor(isExact: boolean) {
+    this.#isExact = isExact;
+  }
+
+  /** Sets the shapes of the mesh's table, by number. */
+  learn(shapes: readonly Shape[]): void {
+    this.#shapes = new KeyNode("", undefined);
+    for (const [number, keys] of shapes.entries()) {
+      if (!keys.every(isPlainKey)) continue;
+      const last = keys.reduce((node, key) => node.find(key) ?? node.add(key), this.#shapes);
+      last.shape = FIRST_SHAPE + number;
+    }
+  }
+
+  /** Encodes `value` and returns its length, bytes, or {@link NOT_SMALL}. */
+  write(value: unknown): number {
+    let end: number;
+    if (typeof value !== "object" || value === null) end = writePrimitive(value, 0);
+    else if (Array.isArray(value))
+      end = this.#isExact ? NOT_SMALL : writeArray(value, 0, SMALL_DEPTH, this.#shapes);
+    else end = writeRecord(value, 0, this.#isExact ? 0 : SMALL_DEPTH, this.#shapes);
+    return end <= SMALL_BYTES ? end : NOT_SMALL;
+  }
+}
+
+// Each function below writes at `at` and returns the position after its value, or NOT_SMALL. `depth` is the number of
+// levels that may still follow.
+
+function writeMember(value: unknown, at: number, depth: number, shapes: KeyNode): number {
+  if (at >= SMALL_BYTES) return NOT_SMALL;
+  if (typeof value !== "object" || value === null) return writePrimitive(value, at);
+  if (depth === 0) return NOT_SMALL;
+  return Array.isArray(value)
+    ? writeArray(value, at, depth - 1, shapes)
+    : writeRecord(value, at, depth - 1, shapes);
+}
+
+function writeRecord(record: object, at: number, depth: number, shapes: KeyNode): number {
+  // `Object.getPrototypeOf` is a call into C++, which would cost as much as all the rest.
+  if (record.constructor !== Object) return NOT_SMALL;
+  let node: KeyNode | undefined = shapes;
+  let end = at + 1;
+  // In `for…in`, V8 reads fields by index and drops the test of ownership, however many shapes pass here.
+  for (const key in record) {
+    node = node.find(key);
+    if (node === undefined || !hasOwn.call(record, key)) return NOT_SMALL;
+    end = writeMember(record[key as keyof object], end, depth, shapes);
+    if (end === NOT_SMALL) return NOT_SMALL;
+  }
+  // An iterator also has no keys, and inherits that constructor.
+  if (node === shapes && Object.getPrototypeOf(record) !== Object.prototype) return NOT_SMALL;
+  bytes[at] = node.shape;
+  return node.shape === 0 ? NOT_SMALL : end;
+}
+
+function writeArray(array: readonly unknown[], at: number, depth: number, shapes: KeyNode): number {
+  const { length } = array;
+  if (at + length > SMALL_BYTES || array.constructor !== Array) return NOT_SMALL;
+  let end = length < 16 ? write8(0x90 | length, at) : write16(0xdc, length, at);
+  for (let i = 0; i < length && end !== NOT_SMALL; i++) {
+    const item = array[i];
+    // It may be a hole.
+    end = item === undefined ? NOT_SMALL : writeMember(item, end, depth, shapes);
+  }
+  return end;
+}
+
+function writePrimitive(value: unknown, at: number): number {
+  if (typeof value === "number") return writeNumber(value, at);
+  if (typeof value === "string") return writeText(value, at);
+  if (typeof value === "boolean") return write8(value ? 0xc3 : 0xc2, at);
+  if (value === null) return write8(0xc0, at);
+  return value === undefined ? write16(0xd4, 0, at) : NOT_SMALL;
+}
+
+function writeNumber(value: number, at: number): number {
+  if (value >>> 0 !== value) return writeOtherNumber(value, at);
+  if (value < FIRST_SHAPE) return Object.is(value, -0) ? NOT_SMALL : write8(value, at);
+  if (value < 0x100) return write8(value, write8(0xcc, at));
+  return value < 0x10000 ? write16(0xcd, value, at) : write32(0xce, value, at);
+}
+
+/** A negative number, a fraction, or an integer beyond 32 bits. */
+function writeOtherNumber(value: number, at: number): number {
+  if (value >> 0 !== value) {
+    view.setFloat64(write8(0xcb, at), value);
+    return at + 9;
+  }
+  if (value >= -0x20) return write8(value, at);
+  if (value >= -0x80) return write8(value, write8(0xd0, at));
+  return value >= -0x8000 ? write16(0xd1, value, at) : write32(0xd2, value, at);
+}
+
+function writeText(text: string, at: number): number {
+  const { length } = text;
+  if (length > SMALL_TEXT) return NOT_SMALL;
+  const start = length < 32 ? write8(0xa0 | length, at) : write8(length, write8(0xd9, at));
+  let bits = 0;
+  for (let i = 0; i < length; i++) {
+    const code = text.charCodeAt(i);
+    bits |= code;
+    bytes[start + i] = code;
+  }
+  return bits < 0x80 ? start + length : NOT_SMALL;
+}
+
+function write8(byte: number, at: number): number {
+  bytes[at] = byte;
+  return at + 1;
+}
+
+function write16(marker: number, value: number, at: number): number {
+  bytes[at] = marker;
+  view.setUint16(at + 1, value);
+  return at + 3;
+}
+
+function write32(marker: number, value: number, at: number): number {
+  bytes[at] = marker;
+  view.setUint32(at + 1, value);
+  return at + 5;
+}
+
+/** V8's unique copy of a string, which it compares by address. Property keys are such copies. */
+function interned(text: string): string {
+  const holder: Record<string, number> = Object.create(null);
+  holder[text] = 0;
+  return Object.keys(holder)[0];
+}
