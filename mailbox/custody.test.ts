@@ -78,7 +78,7 @@ describe("slots of custody", () => {
   test("of each size class fill a custody to the last chunk that is not reserved", () => {
     for (let sizeClass = 0; sizeClass < CLASSES; sizeClass++) {
       const custody = new Custody(newMemory());
-      const bytes = (128 << sizeClass) - SLOT_HEADER_BYTES;
+      const bytes = frameBytesOf(sizeClass);
       const slots = CUSTODY_CHUNK_BYTES / (128 << sizeClass);
       let count = 0;
       while (custody.allocate(bytes, false) !== FULL) count++;
@@ -105,7 +105,7 @@ describe("slots of custody", () => {
       for (let sizeClass = 0; sizeClass < CLASSES; sizeClass++) {
         const slots: number[] = [];
         for (;;) {
-          const slot = custody.allocate((128 << sizeClass) - SLOT_HEADER_BYTES, false);
+          const slot = custody.allocate(frameBytesOf(sizeClass), false);
           if (slot === FULL) break;
           slots.push(slot);
         }
@@ -174,3 +174,8 @@ describe("slots of custody", () => {
     expect(custody.words[slot + SLOT_POSITION]).toBe(-7);
   });
 });
+
+/** The longest frame of a size class. */
+function frameBytesOf(sizeClass: number): number {
+  return Math.min(MAX_CUSTODY_FRAME_BYTES, (128 << sizeClass) - SLOT_HEADER_BYTES);
+}

@@ -1,5 +1,6 @@
 import {
   CUSTODY_CHUNK_BYTES,
+  inCells,
   SLOT_AUX,
   SLOT_DEATHS,
   SLOT_HEADER_BYTES,
@@ -12,8 +13,8 @@ import {
 } from "./layout.ts";
 import { CHUNK_WORDS, Slabs, tableBytes } from "./slabs.ts";
 
-/** Longest frame that a slot can hold, bytes. */
-export const MAX_CUSTODY_FRAME_BYTES: number = CUSTODY_CHUNK_BYTES - SLOT_HEADER_BYTES;
+/** Longest frame that a slot can hold, in bytes of whole cells. */
+export const MAX_CUSTODY_FRAME_BYTES: number = CUSTODY_CHUNK_BYTES - inCells(SLOT_HEADER_BYTES);
 
 /** Bytes of shared memory for a custody that holds `capacityBytes` of slots, rounded up to whole chunks. */
 export function custodyBytes(capacityBytes: number): number {
@@ -51,11 +52,7 @@ export class Custody {
    * longer than {@link MAX_CUSTODY_FRAME_BYTES}.
    */
   allocate(frameBytes: number, urgent: boolean): number {
-    if (frameBytes > MAX_CUSTODY_FRAME_BYTES) {
-      throw new RangeError(
-        `no slot is as long as this frame: frameBytes=${frameBytes}, at most ${MAX_CUSTODY_FRAME_BYTES}`,
-      );
-    }
+    if (frameBytes > MAX_CUSTODY_FRAME_BYTES) throw tooLong(frameBytes);
     return this.#slabs.take(frameBytes + SLOT_HEADER_BYTES, urgent);
   }
 
@@ -246,6 +243,12 @@ interface FoundSlots extends RecoveredSlots {
   readonly checkpoints: Map<number, number>;
   readonly belongings: number[];
   readonly outgoing: number[];
+}
+
+function tooLong(frameBytes: number): RangeError {
+  return new RangeError(
+    `no slot is as long as this frame: frameBytes=${frameBytes}, at most ${MAX_CUSTODY_FRAME_BYTES}`,
+  );
 }
 
 function nothingFound(): FoundSlots {

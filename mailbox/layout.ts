@@ -160,13 +160,13 @@ export const COUNT_COUNT = 15;
  * A chunk holds slots of one size class (128 B · 2^class). Its table word is class + 1, plus 12 if the chunk belongs to
  * the urgent reserve, or 0 if the chunk is unused. A slot:
  *
- *   word 0      2      3        4      5          6       7     8       10          16
- *        ├ STAMP┼ spare┼ DEATHS ┼ LANE ┼ POSITION ┼ OWNER ┼ AUX ┼ ORDER ┼ spare ────┼ frame: header, payload
+ *   word 0      2      3        4      5          6       7     8       10
+ *        ├ STAMP┼ spare┼ DEATHS ┼ LANE ┼ POSITION ┼ OWNER ┼ AUX ┼ ORDER ┼ frame: header, payload
  *          f64                                                    f64
  */
 export const CUSTODY_CHUNK_BYTES: number = 256 * 1024;
 export const CUSTODY_CHUNKS_AT = 32;
-/** Smallest slot: its own header and a frame header. */
+/** Smallest slot, two cache lines: its own header, a frame header and 24 bytes of payload. */
 export const CUSTODY_MIN_SLOT_BYTES = 128;
 
 /**
@@ -186,8 +186,8 @@ export const SLOT_OWNER = 6;
 export const SLOT_AUX = 7;
 /** Float64 index in the slot: rank in the order of acceptance. */
 export const SLOT_ORDER_F64 = 4;
-export const SLOT_FRAME = 16;
-export const SLOT_HEADER_BYTES = 64;
+export const SLOT_FRAME = 10;
+export const SLOT_HEADER_BYTES = 40;
 
 export const SlotState = {
   FREE: 0,

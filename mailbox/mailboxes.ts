@@ -3,6 +3,18 @@ export const EMPTY = 0;
 
 const PRIORITIES = 4;
 
+/** A queue is two words, its first and last node, and a mailbox is four queues: half a cache line. */
+const FIRST = 0;
+const LAST = 1;
+const QUEUE_WORDS = 2;
+const MAILBOX_WORDS = PRIORITIES * QUEUE_WORDS;
+
+/** A node is three words, and is known by the offset of the first. Offset 0 stands for none. */
+const SLOT = 0;
+const NEXT = 1;
+const BYTES = 2;
+const NODE_WORDS = 3;
+
 /**
  * The mailboxes of all agents on a thread: four priority queues of custody slots per agent. Each queue is a linked list
  * of pooled nodes. An empty mailbox therefore costs 32 bytes and a message 12, and one slot (an operation for many
@@ -12,133 +24,133 @@ export class Mailboxes {
   /** Waiting messages and bytes per agent. These are registry columns, so senders can read them. */
   readonly depth: Int32Array;
   readonly heldBytes: Int32Array;
-  readonly #heads: Int32Array;
-  readonly #tails: Int32Array;
-  #slots: Int32Array;
-  #nexts: Int32Array;
-  #sizes: Int32Array;
+  readonly #queues: Int32Array;
+  #nodes = new Int32Array(NODE_WORDS);
   #freeNode = 0;
-  #nodes = 1;
 
   constructor(rows: number, depth: Int32Array, heldBytes: Int32Array) {
     this.depth = depth;
     this.heldBytes = heldBytes;
-    this.#heads = new Int32Array(rows * PRIORITIES);
-    this.#tails = new Int32Array(rows * PRIORITIES);
-    this.#slots = new Int32Array(1024);
-    this.#nexts = new Int32Array(1024);
-    this.#sizes = new Int32Array(1024);
+    this.#queues = new Int32Array(rows * MAILBOX_WORDS);
+    this.#growTo(1024);
   }
 
   /** Appends `slot` to the agent's queue for `priority`. `bytes` counts against the mailbox limit. */
   push(agent: number, priority: number, slot: number, bytes: number): void {
-    const node = this.#takeNode(slot, bytes);
-    const queue = agent * PRIORITIES + priority;
-    const tail = this.#tails[queue];
-    if (tail === 0) this.#heads[queue] = node;
-    else this.#nexts[tail] = node;
-    this.#tails[queue] = node;
-    this.depth[agent]++;
-    this.heldBytes[agent] += bytes;
+    const node = this.#add(agent, slot, bytes);
+    const queues = this.#queues;
+    const queue = queueOf(agent, priority);
+    const last = queues[queue + LAST];
+    // The link of node 0 is never read, so an empty queue needs no branch here.
+    this.#nodes[last + NEXT] = node;
+    if (last === 0) queues[queue + FIRST] = node;
+    queues[queue + LAST] = node;
   }
 
   /** Prepends `slot` to the agent's queue for `priority`. Used to unstash messages. */
   pushFront(agent: number, priority: number, slot: number, bytes: number): void {
-    const node = this.#takeNode(slot, bytes);
-    const queue = agent * PRIORITIES + priority;
-    const head = this.#heads[queue];
-    this.#nexts[node] = head;
-    this.#heads[queue] = node;
-    if (head === 0) this.#tails[queue] = node;
-    this.depth[agent]++;
-    this.heldBytes[agent] += bytes;
+    const node = this.#add(agent, slot, bytes);
+    const queues = this.#queues;
+    const queue = queueOf(agent, priority);
+    const first = queues[queue + FIRST];
+    this.#nodes[node + NEXT] = first;
+    queues[queue + FIRST] = node;
+    if (first === 0) queues[queue + LAST] = node;
   }
 
   /** The slot of the oldest message of the highest priority, or EMPTY. */
   pop(agent: number): number {
-    const first = agent * PRIORITIES;
-    for (let queue = first + 3; queue >= first; queue--) {
-      if (this.#heads[queue] !== 0) return this.#popQueue(agent, queue);
-    }
-    return EMPTY;
+    const queue = this.#nextQueue(agent);
+    return queue < 0 ? EMPTY : this.#popQueue(agent, queue);
   }
 
   /** The slot that {@link pop} would return, without removing it. */
   peek(agent: number): number {
-    const first = agent * PRIORITIES;
-    for (let queue = first + 3; queue >= first; queue--) {
-      const node = this.#heads[queue];
-      if (node !== 0) return this.#slots[node];
-    }
-    return EMPTY;
+    const queue = this.#nextQueue(agent);
+    return queue < 0 ? EMPTY : this.#nodes[this.#queues[queue + FIRST] + SLOT];
   }
 
   /** Whether a message of priority 3 waits for the agent. */
   isUrgent(agent: number): boolean {
-    return this.#heads[agent * PRIORITIES + 3] !== 0;
+    return this.#queues[queueOf(agent, 3) + FIRST] !== 0;
   }
 
   /** Removes the oldest message of exactly this priority and returns its slot, or EMPTY. */
   popOldest(agent: number, priority: number): number {
-    const queue = agent * PRIORITIES + priority;
-    return this.#heads[queue] === 0 ? EMPTY : this.#popQueue(agent, queue);
+    const queue = queueOf(agent, priority);
+    return this.#queues[queue + FIRST] === 0 ? EMPTY : this.#popQueue(agent, queue);
   }
 
   /** Removes the agent's first message that `matches` and returns its slot, or EMPTY. */
   remove(agent: number, matches: (slot: number) => boolean): number {
-    for (let queue = agent * PRIORITIES; queue < (agent + 1) * PRIORITIES; queue++) {
+    const queues = this.#queues;
+    const nodes = this.#nodes;
+    for (let priority = 0; priority < PRIORITIES; priority++) {
+      const queue = queueOf(agent, priority);
       let before = 0;
-      let node = this.#heads[queue];
-      for (; node !== 0 && !matches(this.#slots[node]); node = this.#nexts[node]) before = node;
+      let node = queues[queue + FIRST];
+      for (; node !== 0 && !matches(nodes[node + SLOT]); node = nodes[node + NEXT]) before = node;
       if (node === 0) continue;
       if (before !== 0) {
         // Move the node to the front so that it can be popped.
-        this.#nexts[before] = this.#nexts[node];
-        if (this.#tails[queue] === node) this.#tails[queue] = before;
-        this.#nexts[node] = this.#heads[queue];
-        this.#heads[queue] = node;
+        nodes[before + NEXT] = nodes[node + NEXT];
+        if (queues[queue + LAST] === node) queues[queue + LAST] = before;
+        nodes[node + NEXT] = queues[queue + FIRST];
+        queues[queue + FIRST] = node;
       }
       return this.#popQueue(agent, queue);
     }
     return EMPTY;
   }
 
-  #popQueue(agent: number, queue: number): number {
-    const node = this.#heads[queue];
-    const next = this.#nexts[node];
-    this.#heads[queue] = next;
-    if (next === 0) this.#tails[queue] = 0;
-    this.depth[agent]--;
-    this.heldBytes[agent] -= this.#sizes[node];
-    this.#nexts[node] = this.#freeNode;
-    this.#freeNode = node;
-    return this.#slots[node];
+  /** The agent's queue of the highest priority that has a message; −1 if none has. */
+  #nextQueue(agent: number): number {
+    const queues = this.#queues;
+    const lowest = queueOf(agent, 0);
+    for (let queue = queueOf(agent, 3); queue >= lowest; queue -= QUEUE_WORDS)
+      if (queues[queue + FIRST] !== 0) return queue;
+    return -1;
   }
 
-  #takeNode(slot: number, bytes: number): number {
-    let node = this.#freeNode;
-    if (node !== 0) {
-      this.#freeNode = this.#nexts[node];
-    } else {
-      if (this.#nodes === this.#slots.length) this.#grow();
-      node = this.#nodes++;
-    }
-    this.#slots[node] = slot;
-    this.#sizes[node] = bytes;
-    this.#nexts[node] = 0;
+  #popQueue(agent: number, queue: number): number {
+    const queues = this.#queues;
+    const nodes = this.#nodes;
+    const node = queues[queue + FIRST];
+    const next = nodes[node + NEXT];
+    queues[queue + FIRST] = next;
+    if (next === 0) queues[queue + LAST] = 0;
+    this.depth[agent]--;
+    this.heldBytes[agent] -= nodes[node + BYTES];
+    nodes[node + NEXT] = this.#freeNode;
+    this.#freeNode = node;
+    return nodes[node + SLOT];
+  }
+
+  /** Counts a message and returns its node, which is in no queue yet. */
+  #add(agent: number, slot: number, bytes: number): number {
+    if (this.#freeNode === 0) this.#growTo((2 * this.#nodes.length) / NODE_WORDS);
+    const nodes = this.#nodes;
+    const node = this.#freeNode;
+    this.#freeNode = nodes[node + NEXT];
+    nodes[node + SLOT] = slot;
+    nodes[node + NEXT] = 0;
+    nodes[node + BYTES] = bytes;
+    this.depth[agent]++;
+    this.heldBytes[agent] += bytes;
     return node;
   }
 
   /** Growth is limited by custody: one node per stored message, and one per agent for each operation. */
-  #grow(): void {
-    this.#slots = doubled(this.#slots);
-    this.#nexts = doubled(this.#nexts);
-    this.#sizes = doubled(this.#sizes);
+  #growTo(count: number): void {
+    const nodes = new Int32Array(count * NODE_WORDS);
+    nodes.set(this.#nodes);
+    this.#freeNode = this.#nodes.length;
+    for (let node = this.#freeNode; node < nodes.length - NODE_WORDS; node += NODE_WORDS)
+      nodes[node + NEXT] = node + NODE_WORDS;
+    this.#nodes = nodes;
   }
 }
 
-function doubled(column: Int32Array): Int32Array {
-  const larger = new Int32Array(column.length * 2);
-  larger.set(column);
-  return larger;
+function queueOf(agent: number, priority: number): number {
+  return agent * MAILBOX_WORDS + priority * QUEUE_WORDS;
 }

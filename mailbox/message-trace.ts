@@ -147,7 +147,7 @@ export class MessageTrace {
   }
 }
 
-/** `sequence` modulo TRACED. Exact for all sequences, and several times faster than `%` on large numbers. */
+/** `sequence` modulo TRACED. `&` takes the low 32 bits of any integer exactly, and is much faster than `%`. */
 function entryOf(sequence: number): number {
-  return sequence - Math.floor(sequence / TRACED) * TRACED;
+  return sequence & (TRACED - 1);
 }

@@ -1,20 +1,23 @@
 import type { Mailboxes } from "./mailboxes.ts";
 
+/** Nodes of an {@link AgentQueue}: the one before the first agent and after the last, and that of agent 0. */
+const HEAD = 1;
+const FIRST_AGENT = 2;
+
 /**
  * The FIFO queue of a thread's runnable agents. Agents with a priority-3 message have a separate queue, so that they do
- * not wait behind a flood; the two queues are served alternately. Its capacity is the number of agents, so it is never
- * full.
+ * not wait behind a flood; the two queues are served alternately. It is never full.
  */
 export class RunQueue {
   readonly #mailboxes: Mailboxes;
-  readonly #urgent: Claims;
-  readonly #others: Claims;
+  readonly #urgent: AgentQueue;
+  readonly #others: AgentQueue;
   #wasUrgent = false;
 
   constructor(rows: number, mailboxes: Mailboxes) {
     this.#mailboxes = mailboxes;
-    this.#urgent = new Claims(rows);
-    this.#others = new Claims(rows);
+    this.#urgent = new AgentQueue(rows);
+    this.#others = new AgentQueue(rows);
   }
 
   get length(): number {
@@ -23,8 +26,7 @@ export class RunQueue {
 
   /** Call after the message is in the mailbox. Harmless if the agent is already queued. */
   push(agent: number): void {
-    if (this.#mailboxes.isUrgent(agent)) this.#urgent.push(agent);
-    else this.#others.push(agent);
+    (this.#mailboxes.isUrgent(agent) ? this.#urgent : this.#others).push(agent);
   }
 
   /** The next agent to serve, which may have nothing left to do. The queue must not be empty. */
@@ -35,36 +37,36 @@ export class RunQueue {
   }
 }
 
-/** A FIFO queue in which each agent appears at most once. */
-class Claims {
-  readonly #ring: Int32Array;
-  readonly #mask: number;
-  readonly #queued: Uint8Array;
-  #head = 0;
-  #tail = 0;
+/**
+ * A FIFO queue in which each agent appears at most once: a circular list, linked through one word per agent. It never
+ * grows, and touches only the memory of agents that run.
+ */
+class AgentQueue {
+  length = 0;
+  /** By node, the next node; 0 for an agent that is not queued. An agent's node is its index + {@link FIRST_AGENT}. */
+  readonly #next: Int32Array;
+  #last = HEAD;
 
   constructor(rows: number) {
-    const capacity = 1 << (32 - Math.clz32(rows));
-    this.#ring = new Int32Array(capacity);
-    this.#mask = capacity - 1;
-    this.#queued = new Uint8Array(rows);
-  }
-
-  get length(): number {
-    return (this.#tail - this.#head) | 0;
+    this.#next = new Int32Array(FIRST_AGENT + rows);
   }
 
   push(agent: number): void {
-    if (this.#queued[agent] !== 0) return;
-    this.#queued[agent] = 1;
-    this.#ring[this.#tail & this.#mask] = agent;
-    this.#tail = (this.#tail + 1) | 0;
+    const next = this.#next;
+    const node = FIRST_AGENT + agent;
+    if (next[node] !== 0) return;
+    next[node] = HEAD;
+    next[this.#last] = node;
+    this.#last = node;
+    this.length++;
   }
 
   shift(): number {
-    const agent = this.#ring[this.#head & this.#mask];
-    this.#head = (this.#head + 1) | 0;
-    this.#queued[agent] = 0;
-    return agent;
+    const next = this.#next;
+    const node = next[HEAD];
+    next[HEAD] = next[node];
+    next[node] = 0;
+    this.#last = --this.length === 0 ? HEAD : this.#last;
+    return node - FIRST_AGENT;
   }
 }
