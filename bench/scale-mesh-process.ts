@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { errand, LoadAgents } from "../simulator/load-agents.ts";
+import { LoadAgents, loadTask } from "../simulator/load-agents.ts";
 import { shapeOf } from "../simulator/shape.ts";
 import { meshWorld, passUntil, SimulatedMesh } from "../simulator/simulated-mesh.ts";
 import { MainShare } from "./main-share.ts";
@@ -68,7 +68,7 @@ async function measure({ agents, idleMs, messages, turns }: MeshScaleQuestion): 
     const handled = errands.handled + ERRANDS * hands;
     mesh.inside(() => {
       for (let i = 0; i < ERRANDS; i++)
-        mainServices.tell(Math.floor((i * agents) / ERRANDS), errand(hands - 1));
+        mainServices.tell(Math.floor((i * agents) / ERRANDS), loadTask(hands - 1));
     });
     await pass(LONGEST_MS, () => errands.handled >= handled);
     assert.equal(errands.handled, handled);
@@ -78,7 +78,7 @@ async function measure({ agents, idleMs, messages, turns }: MeshScaleQuestion): 
   const told = await usedBy(() => run(hands));
 
   const cascade = async (takesMs?: number, meanwhile = async () => {}): Promise<void> => {
-    const payload = takesMs === undefined ? errand(0) : { ...errand(0), takesMs };
+    const payload = takesMs === undefined ? loadTask(0) : { ...loadTask(0), takesMs };
     let ready: number | undefined;
     mesh.inside(() => {
       mainServices.orchestrator

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type Carried, type Traffic, WORDS } from "../simulator/line-traffic.ts";
-import { errand, LoadAgents } from "../simulator/load-agents.ts";
+import { LoadAgents, loadTask } from "../simulator/load-agents.ts";
 import { NodeFleet } from "../simulator/node-fleet.ts";
 import { shapeOf } from "../simulator/shape.ts";
 import { MainShare } from "./main-share.ts";
@@ -85,7 +85,7 @@ async function measure(options: NodesScaleQuestion): Promise<DistributedScale> {
     for (let beat = 0; beat < beats; beat++) {
       for (const { mesh } of fleet.nodes)
         mesh.inside(() => {
-          for (let i = 0; i < each; i++) mesh.mainServices.tell(errands.next(), errand(0));
+          for (let i = 0; i < each; i++) mesh.mainServices.tell(errands.next(), loadTask(0));
         });
       await fleet.pass(BEAT_MS);
     }
@@ -99,7 +99,7 @@ async function measure(options: NodesScaleQuestion): Promise<DistributedScale> {
     let ready: number | undefined;
     mesh.inside(() => {
       mesh.mainServices.orchestrator
-        .cascade({ payload: errand(0), at: "now" }, { strategy: "wave" })
+        .cascade({ payload: loadTask(0), at: "now" }, { strategy: "wave" })
         .then((result) => (ready = result.ready));
     });
     await fleet.pass(LONGEST_MS, () => ready !== undefined);

@@ -37,10 +37,10 @@ export interface ConflictNewsItem {
   readonly unnamed?: number;
 }
 
-/** The agent that a report from `teller` is about. Only a capability mismatch may name another agent. */
-export function agentInConflict(news: unknown, teller: number): number {
-  const { agent, detail } = news as Partial<ConflictNewsItem>;
-  return agent !== undefined && detail?.type === "CAPABILITY_MISMATCH" ? agent : teller;
+/** The agent that a report from `reporter` is about. Only a capability mismatch may name another agent. */
+export function agentInConflict(report: unknown, reporter: number): number {
+  const { agent, detail } = report as Partial<ConflictNewsItem>;
+  return agent !== undefined && detail?.type === "CAPABILITY_MISMATCH" ? agent : reporter;
 }
 
 /** Maximum length of the error text for a message that cannot be decoded. */
@@ -92,7 +92,7 @@ export class ConflictReporter {
   ): void {
     const { type } = facts.detail;
     // Try the full report first, then drop the parts that are too long or cannot be encoded.
-    const told =
+    const reported =
       this.#tell(agent, { ...facts, ...message }) ??
       this.#tell(agent, {
         ...facts,
@@ -103,7 +103,7 @@ export class ConflictReporter {
         detail: { type },
         missing: "its details could not be encoded",
       });
-    if (told === true) this.#unnamed = 0;
+    if (reported === true) this.#unnamed = 0;
     else this.#unnamed++;
   }
 

@@ -20,7 +20,7 @@ const DONE: Finding = { state: "resolved", outcome: "done by an agent", steps: [
 const FOR_PEOPLE: Finding = { state: "review", outcome: "a person decides", steps: [] };
 
 /** A desk over a log in memory. Strategies are a function of the test, and are begun when it says so. */
-async function deskOver(memory: MemoryLog, strategy: () => Promise<Finding> = async () => DONE) {
+async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> = async () => DONE) {
   const lines: Log = { debug() {}, info() {}, warn() {}, error() {} };
   const state = { mayBegin: false, isReadable: true, strategies: 0, held: new Set<string>() };
   const log: ConflictLog = {
@@ -79,7 +79,7 @@ function logWith(...entries: Parameters<MemoryLog["append"]>[0]): MemoryLog {
 describe("a conflict that waits for its strategy", () => {
   test("is left alone once somebody has resolved it, here or at another node", async () => {
     const memory = logWith(conflict(1), conflict(2), conflict(3));
-    const { desk, begin, state, wordsOn } = await deskOver(memory);
+    const { desk, begin, state, wordsOn } = await serviceOver(memory);
     await desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
     assert.equal(desk.counts().queued, 2);
     memory.append([resolved(2)]);
@@ -92,7 +92,7 @@ describe("a conflict that waits for its strategy", () => {
 
   test("is told of when its time is over, all of one moment in one incident", async () => {
     const late = [conflict(1, { dueMs: 0 }), conflict(2, { dueMs: 0, priority: 3 }), conflict(3)];
-    const { desk, incidents } = await deskOver(logWith(...late));
+    const { desk, incidents } = await serviceOver(logWith(...late));
     desk.tick();
     desk.tick();
     assert.lengthOf(incidents.list(), 1);
@@ -102,7 +102,7 @@ describe("a conflict that waits for its strategy", () => {
   test("and has found no room in the queue gets its turn when that is empty", async () => {
     const memory = new MemoryLog();
     memory.append(Array.from({ length: MAX_QUEUED + 5 }, (_, n) => conflict(n)));
-    const { desk, begin, state } = await deskOver(memory);
+    const { desk, begin, state } = await serviceOver(memory);
     assert.equal(desk.counts().queued, MAX_QUEUED);
     // People have been quicker with those: their strategies would take the test's time.
     memory.append(Array.from({ length: MAX_QUEUED }, (_, n) => resolved(n + 5)));
@@ -114,7 +114,7 @@ describe("a conflict that waits for its strategy", () => {
   });
 
   test("goes on waiting while the log cannot be read", async () => {
-    const { desk, begin, state, wordsOn } = await deskOver(logWith(conflict(1)));
+    const { desk, begin, state, wordsOn } = await serviceOver(logWith(conflict(1)));
     state.isReadable = false;
     begin();
     await until("it is back in the queue", () => desk.counts().queued === 1);
@@ -140,7 +140,10 @@ describe("a conflict of high priority", () => {
 
   test("has its strategy run while those of others take their time", async () => {
     const others = [11, 12, 13, 14, 15].map((n) => conflict(n));
-    const { desk, begin, state } = await deskOver(logWith(...others), () => new Promise(() => {}));
+    const { desk, begin, state } = await serviceOver(
+      logWith(...others),
+      () => new Promise(() => {}),
+    );
     begin();
     await until("the others are at work", () => state.strategies === 4);
     desk.receive(agent, damaged);
@@ -150,17 +153,17 @@ describe("a conflict of high priority", () => {
 
   test("has who sent what was damaged held before any strategy may begin, and after a restart", async () => {
     const memory = logWith();
-    const { desk, state } = await deskOver(memory);
+    const { desk, state } = await serviceOver(memory);
     desk.receive(agent, damaged);
     await until("its source is held", () => state.held.size === 1);
     assert.equal(state.strategies, 0);
-    assert.equal((await deskOver(memory)).state.held.size, 1);
+    assert.equal((await serviceOver(memory)).state.held.size, 1);
   });
 });
 
 describe("words about one conflict", () => {
   test("that are said at once each become an entry, and each is told its own", async () => {
-    const { desk, wordsOn } = await deskOver(logWith(conflict(1)));
+    const { desk, wordsOn } = await serviceOver(logWith(conflict(1)));
     const said = ["anna", "bert", "carl"].map((by) =>
       desk.resolve("conflict-1", { outcome: `as ${by} says`, by }),
     );
@@ -175,7 +178,7 @@ describe("words about one conflict", () => {
     const found = new Promise<Finding>((resolve) => {
       end = resolve;
     });
-    const { desk, begin, state, inbox, wordsOn } = await deskOver(memory, () => found);
+    const { desk, begin, state, inbox, wordsOn } = await serviceOver(memory, () => found);
     begin();
     await until("both strategies run", () => state.strategies === 2);
     const word = desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
@@ -188,7 +191,7 @@ describe("words about one conflict", () => {
   });
 
   test("have no strategy run that somebody wanted before they were said", async () => {
-    const { desk, state } = await deskOver(logWith(conflict(1)));
+    const { desk, state } = await serviceOver(logWith(conflict(1)));
     const word = desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
     const order = await desk.resolve("conflict-1", { by: "bert" }).catch((error) => error);
     assert.equal(order.code, "MESH_DECIDED");
@@ -205,7 +208,7 @@ describe("a review", () => {
 
   test("that was decided when the process ended is carried out by the next one, once", async () => {
     const memory = logWith(conflict(1, torn));
-    const before = await deskOver(memory, async () => FOR_PEOPLE);
+    const before = await serviceOver(memory, async () => FOR_PEOPLE);
     before.begin();
     await until("it is in review", () => before.wordsOn(1).length === 1);
     const [{ itemId }] = await before.inbox.list();
@@ -219,27 +222,27 @@ describe("a review", () => {
     } as const;
     memory.append([{ entry: { kind: "inbox", note } }]);
 
-    const { state, wordsOn } = await deskOver(memory, async () => FOR_PEOPLE);
+    const { state, wordsOn } = await serviceOver(memory, async () => FOR_PEOPLE);
     await until("it is carried out", () => wordsOn(1).length === 2);
     assert.equal(wordsOn(1)[1], "anna: approved, the received value is kept: seen");
     await until("its source is released", () => state.held.size === 0);
 
     // In review again, for what has come up since: that decision was not about it.
     memory.append([resolved(1, "review")]);
-    const after = await deskOver(memory);
+    const after = await serviceOver(memory);
     await new Promise((resolve) => setTimeout(resolve, 20));
     assert.lengthOf(after.wordsOn(1), 3);
   });
 
   test("whose conflict was resolved when the process ended is closed by the next one", async () => {
     const memory = logWith(conflict(1));
-    const before = await deskOver(memory, async () => FOR_PEOPLE);
+    const before = await serviceOver(memory, async () => FOR_PEOPLE);
     before.begin();
     await until("it is in review", () => before.wordsOn(1).length === 1);
     const [{ itemId }] = await before.inbox.list();
     // The word about the conflict is the last that was written.
     memory.append([resolved(1)]);
-    const { inbox, wordsOn } = await deskOver(memory);
+    const { inbox, wordsOn } = await serviceOver(memory);
     assert.equal((await inbox.show(itemId))?.state, "closed");
     const late = await inbox.approve(itemId, { by: "bert" }).catch((error) => error.code);
     assert.equal(late, "MESH_DECIDED");
@@ -247,7 +250,10 @@ describe("a review", () => {
   });
 
   test("is decided in the words of who decides, not in those of somebody before", async () => {
-    const { inbox, begin, wordsOn } = await deskOver(logWith(conflict(1)), async () => FOR_PEOPLE);
+    const { inbox, begin, wordsOn } = await serviceOver(
+      logWith(conflict(1)),
+      async () => FOR_PEOPLE,
+    );
     begin();
     await until("it is in review", () => wordsOn(1).length === 1);
     const [{ itemId }] = await inbox.list();

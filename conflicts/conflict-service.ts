@@ -76,7 +76,7 @@ export class ConflictService implements Conflicts {
   readonly #working = new Map<string, Promise<void>>();
   /** The log could not be read, so nothing starts until the next tick. */
   #isBlind = false;
-  #told = 0;
+  #reported = 0;
   #escalated = 0;
 
   constructor(ports: ConflictServicePorts) {
@@ -92,7 +92,7 @@ export class ConflictService implements Conflicts {
 
   /** Handles a shard's report of a turn that ended in conflict. Runs on main, so no agent input may make it throw. */
   receive(agent: number, item: ConflictNewsItem): void {
-    this.#told += 1 + (item.unnamed ?? 0);
+    this.#reported += 1 + (item.unnamed ?? 0);
     const { quarantine, recorder } = this.#ports;
     const held = quarantine.take(item.detail, item.message, "message" in item);
     const { detail, leftOut } = recordableDetail(item.detail);
@@ -148,7 +148,7 @@ export class ConflictService implements Conflicts {
 
   #putBefore(to: string, record: ConflictRecord): void {
     const { incidents } = this.#ports;
-    const error = sentenceOf(record);
+    const error = summaryOf(record);
     incidents.add({ atMs: record.atMs, subject: to, error, decision: "escalate", delayMs: 0 });
     this.#listeners.emit("escalated", { record, to });
   }
@@ -375,7 +375,12 @@ export class ConflictService implements Conflicts {
 
   counts(): ConflictCounts {
     const queued = this.#queue.size;
-    return { told: this.#told, ...this.#ports.recorder.counts, queued, escalated: this.#escalated };
+    return {
+      told: this.#reported,
+      ...this.#ports.recorder.counts,
+      queued,
+      escalated: this.#escalated,
+    };
   }
 
   async settled(): Promise<void> {
@@ -386,7 +391,7 @@ export class ConflictService implements Conflicts {
   tick(): void {
     this.#isBlind = false;
     this.goOn();
-    this.#tellOverdue();
+    this.#reportOverdue();
     if (!this.#queue.hasLeftOut || this.#queue.size > 0) return;
     this.#queue.hasLeftOut = false;
     this.#queueOpen().catch(() => {
@@ -396,12 +401,12 @@ export class ConflictService implements Conflicts {
   }
 
   /** Thousands may become overdue at once, so they share one incident. */
-  #tellOverdue(): void {
+  #reportOverdue(): void {
     const atMs = this.#ports.nowMs();
     const overdue = this.#queue.overdue(atMs);
     if (overdue.length === 0) return;
     const more = overdue.length > 1 ? `, and so are ${overdue.length - 1} more` : "";
-    const error = `${sentenceOf(overdue[0])} is overdue${more}: see \`conflicts list\``;
+    const error = `${summaryOf(overdue[0])} is overdue${more}: see \`conflicts list\``;
     this.#ports.incidents.add({
       atMs,
       subject: "orchestrator",
@@ -413,7 +418,7 @@ export class ConflictService implements Conflicts {
   }
 }
 
-function sentenceOf({ conflictId, type, priority, agent }: ConflictRecord): string {
+function summaryOf({ conflictId, type, priority, agent }: ConflictRecord): string {
   return `${type} of priority ${priority} at ${agent} (${conflictId})`;
 }
 

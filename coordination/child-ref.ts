@@ -26,12 +26,12 @@ export class ChildTags {
   #next: number;
 
   /**
-   * Counts up from a point given by the clock (ms) and by `chance` (0 to 1). Spawns are slower than the clock's
+   * Counts up from a point given by the clock (ms) and by `random` (0 to 1). Spawns are slower than the clock's
    * microseconds, so a thread's successor starts beyond its tags; other processes start somewhere else.
    */
-  constructor(topology: Topology, nowMs: number, chance: number) {
+  constructor(topology: Topology, nowMs: number, random: number) {
     this.#count = tagCount(topology) - FIRST_TAG;
-    this.#next = (Math.floor(nowMs * 1000) + Math.floor(chance * this.#count)) % this.#count;
+    this.#next = (Math.floor(nowMs * 1000) + Math.floor(random * this.#count)) % this.#count;
   }
 
   take(): number {

@@ -15,14 +15,14 @@ export class FailureGrowth {
   /** The open window first, then those before it. */
   readonly #counts = new Array<number>(DOUBLINGS + 1).fill(0);
   #windowMs = Number.NEGATIVE_INFINITY;
-  #told = false;
+  #reported = false;
 
   /** Records a failure. Returns true when failures start to spread, once per episode. */
   fail(nowMs: number): boolean {
     this.#slide(nowMs);
     this.#counts[0]++;
-    if (this.#told || !this.#spreads()) return false;
-    this.#told = true;
+    if (this.#reported || !this.#spreads()) return false;
+    this.#reported = true;
     return true;
   }
 
@@ -51,6 +51,6 @@ export class FailureGrowth {
     }
     this.#windowMs = windowMs;
     // The episode ends when failures fall below half the minimum; a new rise is then reported again.
-    if (counts[1] < LEAST_FAILURES / 2) this.#told = false;
+    if (counts[1] < LEAST_FAILURES / 2) this.#reported = false;
   }
 }

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { clusterAddress } from "./address.ts";
 import { type ClusterPlaces, planGrowth, planShrink, runsOf } from "./growth-plan.ts";
-import { createTopology, isSeatedAtStart, type Topology } from "./topology.ts";
+import { createTopology, isOccupiedAtStart, type Topology } from "./topology.ts";
 
 function placesOf(topology: Topology, vacant: Set<number>, loads: readonly number[] = []) {
   return {
@@ -14,7 +14,7 @@ function placesOf(topology: Topology, vacant: Set<number>, loads: readonly numbe
 
 function reserveOf(topology: Topology): Set<number> {
   const all = Array.from({ length: topology.agents }, (_, agent) => agent);
-  return new Set(all.filter((agent) => !isSeatedAtStart(topology, agent)));
+  return new Set(all.filter((agent) => !isOccupiedAtStart(topology, agent)));
 }
 
 function everywhere({ agents }: Topology): { from: number; to: number } {

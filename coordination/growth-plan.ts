@@ -97,10 +97,10 @@ export function planShrink(
     byCluster.set(cluster, [...(byCluster.get(cluster) ?? []), agent]);
   }
   return [...byCluster].map(([cluster, agents]) => {
-    let seated = 0;
+    let occupied = 0;
     for (let agent = cluster * agentsPerCluster; agent < (cluster + 1) * agentsPerCluster; agent++)
-      if (!view.isVacant(agent)) seated++;
-    return { cluster, agents: agents.sort((a, b) => a - b), whole: seated === agents.length };
+      if (!view.isVacant(agent)) occupied++;
+    return { cluster, agents: agents.sort((a, b) => a - b), whole: occupied === agents.length };
   });
 }
 
@@ -141,13 +141,13 @@ function survey(view: PlacesView, only: { readonly from: number; readonly to: nu
     const sector = Math.floor(cluster / clustersPerSector);
     const room = sectors[sector];
     const from = cluster * agentsPerCluster;
-    let seated = 0;
+    let occupied = 0;
     for (let agent = from; agent < from + agentsPerCluster; agent++)
-      if (!view.isVacant(agent)) seated++;
-    room.agents += seated;
-    const vacant = seated === agentsPerCluster ? [] : vacantOf(view, cluster, only);
+      if (!view.isVacant(agent)) occupied++;
+    room.agents += occupied;
+    const vacant = occupied === agentsPerCluster ? [] : vacantOf(view, cluster, only);
     if (vacant.length === 0) continue;
-    if (seated === 0) room.empty.push(cluster);
+    if (occupied === 0) room.empty.push(cluster);
     else inUse.push({ cluster, sector, vacant });
   }
   return { sectors, inUse };

@@ -16,7 +16,7 @@ function cascade(endedMs: number, hits: number, quorumMs: number): OperationReco
 /** Two nodes' books, and the one that would have been told all of it. */
 function books(): { own: KpiStats; other: KpiStats; whole: KpiStats } {
   const [own, other, whole] = [new KpiStats(), new KpiStats(), new KpiStats()];
-  for (const [book, hour, hits, quorumMs] of [
+  for (const [stats, hour, hits, quorumMs] of [
     [own, 0, 9, 100],
     [other, 1, 5, 700],
     [other, 2, 10, 40],
@@ -24,7 +24,7 @@ function books(): { own: KpiStats; other: KpiStats; whole: KpiStats } {
   ] as const) {
     const endedMs = NOON + hour * HOUR_MS;
     const errors = Array.from({ length: 9 }, (_, i) => i * quorumMs * 0.01);
-    for (const each of [book, whole]) each.addOperation(cascade(endedMs, hits, quorumMs), errors);
+    for (const each of [stats, whole]) each.addOperation(cascade(endedMs, hits, quorumMs), errors);
   }
   for (const each of [other, whole]) each.addRecovery(NOON, { scope: "sector", ms: 4_000 });
   return { own, other, whole };

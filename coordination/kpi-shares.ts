@@ -36,28 +36,28 @@ const KEPT_MS: Readonly<Record<KpiSpan, number>> = {
 /** Other nodes' KPI counters, maintained from the changes that they report. */
 export class KpiShares {
   /** By node, then by period. */
-  readonly #books = new Map<string, Book>();
+  readonly #statsByNode = new Map<string, NodeStats>();
 
   /** Applies a node's changes, in order. `first` means that they are its complete state. */
   take(whose: string, { spans, operations }: KpiChanges, first: boolean): void {
-    const before = first ? undefined : this.#books.get(whose);
+    const before = first ? undefined : this.#statsByNode.get(whose);
     const known = before?.spans ?? new Map<string, SpanTally>();
     for (const tally of spans) known.set(`${tally.span} ${tally.fromMs}`, tally);
     const newestMs = Math.max(...[...known.values()].map(({ fromMs }) => fromMs));
     for (const [key, tally] of known) if (isOver(tally, newestMs)) known.delete(key);
     const ended = [...(before?.operations ?? []), ...operations].slice(-MAX_OPERATIONS);
-    this.#books.set(whose, { spans: known, operations: ended });
+    this.#statsByNode.set(whose, { spans: known, operations: ended });
   }
 
   forget(whose: string): void {
-    this.#books.delete(whose);
+    this.#statsByNode.delete(whose);
   }
 
   /** The indicators of all nodes together. `own` is this node's complete state. */
   sum(own: KpiChanges): Kpis {
     const sums = new Map<string, Sum>();
-    const others = [...this.#books.values()];
-    for (const spans of [own.spans, ...others.map((book) => book.spans.values())]) {
+    const others = [...this.#statsByNode.values()];
+    for (const spans of [own.spans, ...others.map((stats) => stats.spans.values())]) {
       for (const { span, fromMs, tally } of spans) {
         const key = `${span} ${fromMs}`;
         const sum = sums.get(key) ?? { span, fromMs, period: new KpiPeriod() };
@@ -85,7 +85,7 @@ export class KpiShares {
   }
 }
 
-interface Book {
+interface NodeStats {
   readonly spans: Map<string, SpanTally>;
   readonly operations: readonly OperationKpis[];
 }

@@ -23,9 +23,9 @@ function operation(changes: Partial<OperationRecord> = {}): OperationRecord {
   };
 }
 
-let book: KpiStats;
+let stats: KpiStats;
 beforeEach(() => {
-  book = new KpiStats();
+  stats = new KpiStats();
 });
 
 const INDICATORS = [
@@ -39,7 +39,7 @@ const INDICATORS = [
 ] as const satisfies readonly (keyof Kpis)[];
 
 test("where nothing was measured there is no value, and no target is met or missed", () => {
-  const kpis = book.kpis(NOON);
+  const kpis = stats.kpis(NOON);
   for (const name of INDICATORS)
     expect(kpis[name]).toMatchObject({ value: undefined, met: undefined, count: 0 });
   expect(kpis).toMatchObject({ operations: [], hourly: [], daily: [] });
@@ -47,7 +47,7 @@ test("where nothing was measured there is no value, and no target is met or miss
 });
 
 test("the targets are the specification's", () => {
-  const kpis = book.kpis(NOON);
+  const kpis = stats.kpis(NOON);
   const targets = INDICATORS.map((key) => {
     const { name, sense, target, unit } = kpis[key];
     return `${name} ${sense} ${target} ${unit}`;
@@ -65,55 +65,55 @@ test("the targets are the specification's", () => {
 
 describe("operations", () => {
   test("succeed when their quorum is achieved; those without a quorum are not asked", () => {
-    for (let i = 0; i < 98; i++) book.addOperation(operation());
-    book.addOperation(operation({ kind: "cascade" }));
-    book.addOperation(operation({ achieved: false }));
+    for (let i = 0; i < 98; i++) stats.addOperation(operation());
+    stats.addOperation(operation({ kind: "cascade" }));
+    stats.addOperation(operation({ achieved: false }));
     for (const kind of ["ask", "delegate", "broadcast"] as const)
-      book.addOperation(operation({ kind, achieved: false }));
-    expect(book.kpis(NOON).coordinationSuccessRate).toMatchObject({
+      stats.addOperation(operation({ kind, achieved: false }));
+    expect(stats.kpis(NOON).coordinationSuccessRate).toMatchObject({
       value: 0.99,
       count: 100,
       met: true,
     });
-    book.addOperation(operation({ achieved: false }));
-    expect(book.kpis(NOON).coordinationSuccessRate.met).toBe(false);
+    stats.addOperation(operation({ achieved: false }));
+    expect(stats.kpis(NOON).coordinationSuccessRate.met).toBe(false);
   });
 
   test("hit the window and the prediction by agents, not by operations", () => {
-    book.addOperation(operation({ hits: 90, within50: 100 }));
+    stats.addOperation(operation({ hits: 90, within50: 100 }));
     const large = { addressed: 900, ready: 900, conflict: 0, timed: 900 };
-    book.addOperation(operation({ ...large, hits: 870, within50: 800 }));
-    book.addOperation(operation({ timed: 0, hits: 0, within50: 0 }));
-    const kpis = book.kpis(NOON);
+    stats.addOperation(operation({ ...large, hits: 870, within50: 800 }));
+    stats.addOperation(operation({ timed: 0, hits: 0, within50: 0 }));
+    const kpis = stats.kpis(NOON);
     expect(kpis.arrivalWindowHitRate).toMatchObject({ value: 0.96, count: 1000, met: true });
     expect(kpis.impedancePredictionAccuracy).toMatchObject({ value: 0.9, count: 1000, met: true });
   });
 
   test("conflict by the answers given: who is silent has not answered", () => {
-    book.addOperation(operation({ ready: 49, conflict: 1, transit: 50 }));
-    expect(book.kpis(NOON).conflictRate).toMatchObject({ value: 0.02, count: 50, met: false });
-    book.addOperation(operation({ kind: "ask", ready: 50, conflict: 0, transit: 50 }));
-    expect(book.kpis(NOON).conflictRate).toMatchObject({ value: 0.01, count: 100, met: true });
+    stats.addOperation(operation({ ready: 49, conflict: 1, transit: 50 }));
+    expect(stats.kpis(NOON).conflictRate).toMatchObject({ value: 0.02, count: 50, met: false });
+    stats.addOperation(operation({ kind: "ask", ready: 50, conflict: 0, transit: 50 }));
+    expect(stats.kpis(NOON).conflictRate).toMatchObject({ value: 0.01, count: 100, met: true });
   });
 
   test("that are cascades have their time until the quorum, else until the end", () => {
     for (let i = 0; i < 19; i++)
-      book.addOperation(operation({ kind: "cascade", elapsedMs: 9000, quorumMs: 100 }));
-    book.addOperation(operation({ kind: "cascade", achieved: false, elapsedMs: 5000 }));
-    book.addOperation(operation({ elapsedMs: 50_000 }));
-    const before = book.kpis(NOON).cascadeLatencyP95;
+      stats.addOperation(operation({ kind: "cascade", elapsedMs: 9000, quorumMs: 100 }));
+    stats.addOperation(operation({ kind: "cascade", achieved: false, elapsedMs: 5000 }));
+    stats.addOperation(operation({ elapsedMs: 50_000 }));
+    const before = stats.kpis(NOON).cascadeLatencyP95;
     expect(before).toMatchObject({ count: 20, met: true });
     expect(before.value).toBeCloseTo(100, -1);
-    book.addOperation(operation({ kind: "cascade", achieved: false, elapsedMs: 5000 }));
-    const after = book.kpis(NOON).cascadeLatencyP95;
+    stats.addOperation(operation({ kind: "cascade", achieved: false, elapsedMs: 5000 }));
+    const after = stats.kpis(NOON).cascadeLatencyP95;
     expect(after.met).toBe(false);
     expect(after.value).toBeGreaterThan(4900);
   });
 
   test("leave the distribution of their arrival errors, early and late alike", () => {
-    book.addOperation(operation(), [-10, 10, Number.NaN, 10]);
-    book.addOperation(operation(), new Float64Array([1000]));
-    const { count, mean, p50, p99 } = book.kpis(NOON).arrivalErrorMs;
+    stats.addOperation(operation(), [-10, 10, Number.NaN, 10]);
+    stats.addOperation(operation(), new Float64Array([1000]));
+    const { count, mean, p50, p99 } = stats.kpis(NOON).arrivalErrorMs;
     expect(count).toBe(4);
     expect(mean).toBe(257.5);
     expect(p50).toBeCloseTo(10, 0);
@@ -121,9 +121,9 @@ describe("operations", () => {
   });
 
   test("are listed one by one, newest first, the last so many", () => {
-    book = new KpiStats({ operations: 2 });
-    for (const elapsedMs of [1, 2, 3]) book.addOperation(operation({ elapsedMs }), [elapsedMs]);
-    const { operations, coordinationSuccessRate } = book.kpis(NOON);
+    stats = new KpiStats({ operations: 2 });
+    for (const elapsedMs of [1, 2, 3]) stats.addOperation(operation({ elapsedMs }), [elapsedMs]);
+    const { operations, coordinationSuccessRate } = stats.kpis(NOON);
     expect(operations.map((entry) => entry.elapsedMs)).toEqual([3, 2]);
     expect(operations[0]).toMatchObject({ kind: "scatter-gather", addressed: 100, endedMs: NOON });
     expect(operations[0].arrivalErrorMs).toMatchObject({ count: 1, p50: 3 });
@@ -144,63 +144,63 @@ describe("operations", () => {
     [{ quorumMs: Number.POSITIVE_INFINITY }, "quorumMs: expected a number from 0"],
     [{ endedMs: Number.NaN }, "endedMs: expected a number from 0"],
   ])("%o are refused and not counted", (changes, message) => {
-    expect(() => book.addOperation(operation(changes))).toThrow(message);
-    expect(book.kpis(NOON).operations).toEqual([]);
+    expect(() => stats.addOperation(operation(changes))).toThrow(message);
+    expect(stats.kpis(NOON).operations).toEqual([]);
   });
 
   test("with an error that is no time are not counted in part", () => {
     const errors = [1, Number.POSITIVE_INFINITY];
-    expect(() => book.addOperation(operation(), errors)).toThrow("ms: expected a duration");
-    const kpis = book.kpis(NOON);
+    expect(() => stats.addOperation(operation(), errors)).toThrow("ms: expected a duration");
+    const kpis = stats.kpis(NOON);
     expect(kpis.coordinationSuccessRate.count).toBe(0);
     expect(kpis.arrivalErrorMs.count).toBe(0);
-    book.addOperation(operation(), [2]);
-    expect(book.kpis(NOON).arrivalErrorMs.count).toBe(1);
+    stats.addOperation(operation(), [2]);
+    expect(stats.kpis(NOON).arrivalErrorMs.count).toBe(1);
   });
 });
 
 describe("availability", () => {
   test("is the share of the time, not of the samples", () => {
-    book.sampleAvailability(NOON, 0.95);
-    book.sampleAvailability(NOON + 30_000, 0.949);
-    book.sampleAvailability(NOON + 30_010, 0.96);
-    book.sampleAvailability(NOON + 40_000, 0);
-    expect(book.kpis(NOON).meshAvailability).toMatchObject({
+    stats.sampleAvailability(NOON, 0.95);
+    stats.sampleAvailability(NOON + 30_000, 0.949);
+    stats.sampleAvailability(NOON + 30_010, 0.96);
+    stats.sampleAvailability(NOON + 40_000, 0);
+    expect(stats.kpis(NOON).meshAvailability).toMatchObject({
       value: 39_990 / 40_000,
       count: 40_000,
       met: true,
     });
-    book.sampleAvailability(NOON + 40_100, 1);
-    expect(book.kpis(NOON).meshAvailability).toMatchObject({
+    stats.sampleAvailability(NOON + 40_100, 1);
+    expect(stats.kpis(NOON).meshAvailability).toMatchObject({
       value: 39_990 / 40_100,
       met: false,
     });
   });
 
   test("one sample speaks for no time yet", () => {
-    book.sampleAvailability(NOON, 1);
-    expect(book.kpis(NOON).meshAvailability.value).toBeUndefined();
+    stats.sampleAvailability(NOON, 1);
+    expect(stats.kpis(NOON).meshAvailability.value).toBeUndefined();
   });
 
   test("time in which nobody looked has not been measured", () => {
-    book = new KpiStats({ sampleHoldsMs: 5000 });
-    book.sampleAvailability(NOON, 1);
-    book.sampleAvailability(NOON + 10 * HOUR_MS, 0);
-    expect(book.kpis(NOON).meshAvailability).toMatchObject({ value: 1, count: 5000 });
+    stats = new KpiStats({ sampleHoldsMs: 5000 });
+    stats.sampleAvailability(NOON, 1);
+    stats.sampleAvailability(NOON + 10 * HOUR_MS, 0);
+    expect(stats.kpis(NOON).meshAvailability).toMatchObject({ value: 1, count: 5000 });
   });
 
   test("a sample that comes late is passed over", () => {
-    book.sampleAvailability(NOON, 1);
-    book.sampleAvailability(NOON - 1000, 0);
-    book.sampleAvailability(NOON + 1000, 1);
-    expect(book.kpis(NOON).meshAvailability).toMatchObject({ value: 1, count: 1000 });
+    stats.sampleAvailability(NOON, 1);
+    stats.sampleAvailability(NOON - 1000, 0);
+    stats.sampleAvailability(NOON + 1000, 1);
+    expect(stats.kpis(NOON).meshAvailability).toMatchObject({ value: 1, count: 1000 });
   });
 
   test("is told by hour and by day", () => {
     const midnight = NOON + 12 * HOUR_MS;
-    book.sampleAvailability(midnight - 10_000, 0);
-    book.sampleAvailability(midnight + 30_000, 1);
-    const { hourly, daily } = book.kpis(midnight + 30_000);
+    stats.sampleAvailability(midnight - 10_000, 0);
+    stats.sampleAvailability(midnight + 30_000, 1);
+    const { hourly, daily } = stats.kpis(midnight + 30_000);
     for (const periods of [hourly, daily]) {
       expect(periods.map(({ meshAvailability }) => meshAvailability.count)).toEqual([
         10_000, 30_000,
@@ -210,7 +210,7 @@ describe("availability", () => {
   });
 
   test.each([-0.1, 1.1, Number.NaN])("%s is no share", (activeShare) => {
-    expect(() => book.sampleAvailability(NOON, activeShare)).toThrow(
+    expect(() => stats.sampleAvailability(NOON, activeShare)).toThrow(
       `activeShare: expected a share from 0 to 1, got ${activeShare}`,
     );
   });
@@ -218,16 +218,16 @@ describe("availability", () => {
 
 describe("recoveries", () => {
   test("are measured against the limit of their scope, and the nearest to it is told", () => {
-    book.addRecovery(NOON, { scope: "sector", ms: 600_000 });
-    book.addRecovery(NOON, { scope: "cluster", ms: 100_000 });
-    expect(book.kpis(NOON).recoveryTime).toMatchObject({
+    stats.addRecovery(NOON, { scope: "sector", ms: 600_000 });
+    stats.addRecovery(NOON, { scope: "cluster", ms: 100_000 });
+    expect(stats.kpis(NOON).recoveryTime).toMatchObject({
       value: 600_000,
       target: 900_000,
       count: 2,
       met: true,
     });
-    book.addRecovery(NOON, { scope: "cluster", ms: 300_001 });
-    expect(book.kpis(NOON).recoveryTime).toMatchObject({
+    stats.addRecovery(NOON, { scope: "cluster", ms: 300_001 });
+    expect(stats.kpis(NOON).recoveryTime).toMatchObject({
       value: 300_001,
       target: 300_000,
       count: 3,
@@ -236,32 +236,32 @@ describe("recoveries", () => {
   });
 
   test("are told by scope", () => {
-    book.addRecovery(NOON, { scope: "worker", ms: 100 });
-    book.addRecovery(NOON, { scope: "worker", ms: 300 });
-    const { worker, agent } = book.kpis(NOON).recoveries;
+    stats.addRecovery(NOON, { scope: "worker", ms: 100 });
+    stats.addRecovery(NOON, { scope: "worker", ms: 300 });
+    const { worker, agent } = stats.kpis(NOON).recoveries;
     expect(worker).toEqual({ count: 2, mean: 200, longest: 300, target: 900_000, met: true });
     expect(agent).toMatchObject({ count: 0, mean: undefined, met: undefined, target: 300_000 });
   });
 
   test("that took no time are recoveries", () => {
-    book.addRecovery(NOON, { scope: "agent", ms: 0 });
-    expect(book.kpis(NOON).recoveryTime).toMatchObject({ value: 0, count: 1, met: true });
+    stats.addRecovery(NOON, { scope: "agent", ms: 0 });
+    expect(stats.kpis(NOON).recoveryTime).toMatchObject({ value: 0, count: 1, met: true });
   });
 
   test("of nothing known, or of no time, are refused", () => {
-    expect(() => book.addRecovery(NOON, { scope: "planet" as never, ms: 1 })).toThrow(
+    expect(() => stats.addRecovery(NOON, { scope: "planet" as never, ms: 1 })).toThrow(
       "scope: expected one of agent, cluster, sector, worker, got planet",
     );
-    expect(() => book.addRecovery(NOON, { scope: "agent", ms: -1 })).toThrow("ms: expected");
+    expect(() => stats.addRecovery(NOON, { scope: "agent", ms: -1 })).toThrow("ms: expected");
   });
 });
 
 describe("history", () => {
   test("keeps 48 hours and 90 days, and all of it overall", () => {
     for (let hour = 0; hour < 100 * 24; hour++)
-      book.addOperation(operation({ endedMs: NOON + hour * HOUR_MS }));
+      stats.addOperation(operation({ endedMs: NOON + hour * HOUR_MS }));
     const nowMs = NOON + (100 * 24 - 1) * HOUR_MS;
-    const { hourly, daily, coordinationSuccessRate } = book.kpis(nowMs);
+    const { hourly, daily, coordinationSuccessRate } = stats.kpis(nowMs);
     expect(hourly).toHaveLength(48);
     expect(hourly[47].fromMs).toBe(nowMs);
     expect(hourly[0].fromMs).toBe(nowMs - 47 * HOUR_MS);
@@ -271,11 +271,11 @@ describe("history", () => {
   });
 
   test("an hour has its own indicators", () => {
-    book.addOperation(operation({ kind: "cascade", quorumMs: 10 }), [5]);
+    stats.addOperation(operation({ kind: "cascade", quorumMs: 10 }), [5]);
     const later = { endedMs: NOON + HOUR_MS, kind: "cascade", achieved: false } as const;
-    book.addOperation(operation({ ...later, elapsedMs: 2000 }), [7000]);
-    book.addRecovery(NOON + HOUR_MS, { scope: "agent", ms: 50 });
-    const [first, second] = book.kpis(NOON + HOUR_MS).hourly;
+    stats.addOperation(operation({ ...later, elapsedMs: 2000 }), [7000]);
+    stats.addRecovery(NOON + HOUR_MS, { scope: "agent", ms: 50 });
+    const [first, second] = stats.kpis(NOON + HOUR_MS).hourly;
     expect(first.coordinationSuccessRate).toMatchObject({ value: 1, met: true });
     expect(first.cascadeLatencyP95.value).toBe(10);
     expect(first.arrivalErrorMs.p90).toBe(5);
@@ -289,14 +289,14 @@ describe("history", () => {
 
 test("what happened at no time is refused", () => {
   const recovery = { scope: "agent", ms: 1 } as const;
-  expect(() => book.addRecovery(Number.NaN, recovery)).toThrow("expected a time from 0 ms");
-  expect(() => book.sampleAvailability(Number.NaN, 1)).toThrow("nowMs: expected a time");
-  expect(book.kpis(NOON).recoveryTime.count).toBe(0);
+  expect(() => stats.addRecovery(Number.NaN, recovery)).toThrow("expected a time from 0 ms");
+  expect(() => stats.sampleAvailability(Number.NaN, 1)).toThrow("nowMs: expected a time");
+  expect(stats.kpis(NOON).recoveryTime.count).toBe(0);
 });
 
 test("everything told is plain data", () => {
-  book.addOperation(operation({ kind: "cascade" }), [1]);
-  const kpis = book.kpis(NOON);
+  stats.addOperation(operation({ kind: "cascade" }), [1]);
+  const kpis = stats.kpis(NOON);
   expect(JSON.parse(JSON.stringify(kpis)).cascadeLatencyP95).toEqual(kpis.cascadeLatencyP95);
   expect(structuredClone(kpis)).toEqual(kpis);
 });
@@ -305,20 +305,20 @@ describe("the last hour", () => {
   const healthy = { ready: 100, conflict: 0, within50: 97 };
 
   test("rolls by the minute, across the hour of the clock", () => {
-    book.addOperation(operation({ ...healthy, endedMs: NOON - 600_000, achieved: false }));
-    book.addOperation(operation({ ...healthy, endedMs: NOON + 600_000 }));
-    const soon = book.kpis(NOON + 49 * 60_000).lastHour;
+    stats.addOperation(operation({ ...healthy, endedMs: NOON - 600_000, achieved: false }));
+    stats.addOperation(operation({ ...healthy, endedMs: NOON + 600_000 }));
+    const soon = stats.kpis(NOON + 49 * 60_000).lastHour;
     expect(soon.coordinationSuccessRate).toMatchObject({ value: 0.5, count: 2 });
     expect(soon.missed).toEqual(["coordinationSuccessRate"]);
-    const later = book.kpis(NOON + 51 * 60_000);
+    const later = stats.kpis(NOON + 51 * 60_000);
     expect(later.lastHour).toMatchObject({ coordinationSuccessRate: { value: 1 }, missed: [] });
     expect(later.coordinationSuccessRate.value).toBe(0.5);
   });
 
   test("adds up the availability of its minutes", () => {
     for (let second = 0; second <= 600; second += 30)
-      book.sampleAvailability(NOON + second * 1_000, second < 60 ? 0 : 1);
-    expect(book.kpis(NOON + 600_000).lastHour.meshAvailability).toMatchObject({
+      stats.sampleAvailability(NOON + second * 1_000, second < 60 ? 0 : 1);
+    expect(stats.kpis(NOON + 600_000).lastHour.meshAvailability).toMatchObject({
       value: 0.9,
       count: 600_000,
     });
@@ -326,14 +326,14 @@ describe("the last hour", () => {
 
   test("excuses the wait for a requested T, and nothing else", () => {
     const slow = { ...healthy, kind: "cascade", elapsedMs: 2_100 } as const;
-    book.addOperation(operation({ ...slow, plannedWaitMs: 1_500 }));
-    book.addOperation(operation({ ...slow, plannedWaitMs: 2_000 }));
-    expect(book.kpis(NOON).lastHour).toMatchObject({
+    stats.addOperation(operation({ ...slow, plannedWaitMs: 1_500 }));
+    stats.addOperation(operation({ ...slow, plannedWaitMs: 2_000 }));
+    expect(stats.kpis(NOON).lastHour).toMatchObject({
       cascadeLatencyP95: { met: false },
       missed: [],
     });
-    book.addOperation(operation({ ...slow, within50: 0 }));
-    expect(book.kpis(NOON).lastHour.missed).toEqual([
+    stats.addOperation(operation({ ...slow, within50: 0 }));
+    expect(stats.kpis(NOON).lastHour.missed).toEqual([
       "impedancePredictionAccuracy",
       "cascadeLatencyP95",
     ]);
@@ -341,10 +341,10 @@ describe("the last hour", () => {
 });
 
 test("each rate has the skipped share of the operations that it is over", () => {
-  book.addOperation(operation({ skipped: 25 }));
-  book.addOperation(operation({ skipped: 100, timed: 0, hits: 0, within50: 0 }));
-  book.addOperation(operation({ kind: "broadcast", timed: 0, hits: 0, within50: 0 }));
-  const kpis = book.kpis(NOON);
+  stats.addOperation(operation({ skipped: 25 }));
+  stats.addOperation(operation({ skipped: 100, timed: 0, hits: 0, within50: 0 }));
+  stats.addOperation(operation({ kind: "broadcast", timed: 0, hits: 0, within50: 0 }));
+  const kpis = stats.kpis(NOON);
   expect(INDICATORS.map((name) => kpis[name].skippedShare)).toEqual([
     125 / 325,
     0.2,

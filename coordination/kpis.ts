@@ -165,10 +165,11 @@ export class KpiStats {
     ]
       .filter(({ value }) => value.version > since)
       .sort((one, other) => one.value.version - other.value.version);
-    const told = changed.slice(0, most);
-    const version = told.length < changed.length ? told[most - 1].value.version : this.#version;
+    const reported = changed.slice(0, most);
+    const version =
+      reported.length < changed.length ? reported[most - 1].value.version : this.#version;
     return {
-      spans: told.map(({ span, fromMs, value }) => ({ span, fromMs, tally: value.toJSON() })),
+      spans: reported.map(({ span, fromMs, value }) => ({ span, fromMs, tally: value.toJSON() })),
       operations: this.#operations
         .filter((operation) => operation.version > since && operation.version <= version)
         .map(withoutVersion),

@@ -25,7 +25,7 @@ export const RATE_SETTINGS: RateSettings = Object.freeze({
 const LEARNED_PER_S = 1 / 300;
 
 /** The state of a flood at one check. */
-export interface RateNews {
+export interface RateAlert {
   readonly state: "begins" | "goes-on" | "ends";
   /** The current and the usual rate, in messages per second. */
   readonly rate: number;
@@ -61,7 +61,7 @@ export class RateWatch {
    * Reads the current counters: all messages, and those that found no capacity. Returns undefined unless there is a
    * flood.
    */
-  look(count: number, refused: number, nowMs: number): RateNews | undefined {
+  look(count: number, refused: number, nowMs: number): RateAlert | undefined {
     // Called about once a second, first after the mesh has run for one second with counters starting at 0.
     const seconds = Number.isNaN(this.#atMs) ? 1 : (nowMs - this.#atMs) / 1000;
     const before = this.#count;
@@ -79,18 +79,18 @@ export class RateWatch {
     // A rejection may be counted one check later than its send.
     const peak = Math.max(rate, this.#lastRate);
     this.#lastRate = rate;
-    const news = { rate: peak, usual: this.#usual };
+    const alert = { rate: peak, usual: this.#usual };
     if (this.isFlood) {
       if (rate > limit / 2) this.#quietSinceMs = nowMs;
       else if (nowMs - this.#quietSinceMs >= overMs) {
         this.#quietSinceMs = Number.NaN;
-        return { state: "ends", ...news };
+        return { state: "ends", ...alert };
       }
-      return { state: "goes-on", ...news };
+      return { state: "goes-on", ...alert };
     }
     if (peak > limit && isPressed) {
       this.#quietSinceMs = nowMs;
-      return { state: "begins", ...news };
+      return { state: "begins", ...alert };
     }
     const learned = 1 - (1 - LEARNED_PER_S) ** Math.min(seconds, 3600);
     this.#usual = Math.max(leastUsual, this.#usual + (rate - this.#usual) * learned);

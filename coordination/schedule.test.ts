@@ -125,8 +125,8 @@ describe("the probability of a quorum", () => {
   });
 
   test("is exact for few agents", () => {
-    const chance = fc.oneof(probability, fc.constantFrom(0, 1, 0.5, 0.95));
-    const chances = fc.array(chance, { maxLength: 60, size: "max" });
+    const random = fc.oneof(probability, fc.constantFrom(0, 1, 0.5, 0.95));
+    const chances = fc.array(random, { maxLength: 60, size: "max" });
     fc.assert(
       fc.property(chances, fc.nat(62), (probabilities, needed) => {
         const found = quorumProbability(probabilities, needed);

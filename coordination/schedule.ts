@@ -109,21 +109,21 @@ function surprises(
   most: number,
   ofLikely: boolean,
 ): Float64Array {
-  const chance = new Float64Array(most + 1);
-  chance[0] = 1;
+  const random = new Float64Array(most + 1);
+  random[0] = 1;
   let reached = 0;
   for (let i = 0; i < probabilities.length; i++) {
     const p = probabilities[i];
     if (p > 0.5 !== ofLikely || p === 0 || p === 1) continue;
     const surprise = ofLikely ? 1 - p : p;
     // Smaller probabilities are negligible, and arithmetic on denormal numbers is slow.
-    if (reached < most && chance[reached] > 1e-200) reached++;
+    if (reached < most && random[reached] > 1e-200) reached++;
     // Iterate downward, so that each element is read before this agent updates it.
     for (let count = reached; count > 0; count--)
-      chance[count] = chance[count] * (1 - surprise) + chance[count - 1] * surprise;
-    chance[0] *= 1 - surprise;
+      random[count] = random[count] * (1 - surprise) + random[count - 1] * surprise;
+    random[0] *= 1 - surprise;
   }
-  return chance;
+  return random;
 }
 
 function normalAtLeast(

@@ -16,7 +16,7 @@ export const SPIKE_TIMES: { readonly aroundMs: number; readonly trialMs: number 
 const MOST_SHARE = 0.2;
 
 /** The changes from one check. */
-export interface SpikeNews {
+export interface SpikeReport {
   /** Agents that are routed around from now on. */
   readonly around: readonly number[];
   /** Readmitted agents: recovered, on trial, or because too many are slow. */
@@ -44,22 +44,22 @@ export class SpikeWatch {
   }
 
   /** Processes the agents that are spiking now. */
-  look(spiking: readonly number[], nowMs: number): SpikeNews {
+  look(spiking: readonly number[], nowMs: number): SpikeReport {
     const clusters = this.#affected(spiking);
     const before = this.#clusters;
     this.#clusters = clusters;
-    const news = [...clusters].filter((cluster) => !before.has(cluster));
+    const added = [...clusters].filter((cluster) => !before.has(cluster));
     if (spiking.length > MOST_SHARE * this.#agents) {
       const back = [...this.#around.keys()];
       this.#around.clear();
       this.#trials.clear();
-      return { around: [], back, clusters: news };
+      return { around: [], back, clusters: added };
     }
     const now = new Set(spiking);
     return {
       around: this.#turnAway(spiking, nowMs),
       back: this.#letIn(now, nowMs),
-      clusters: news,
+      clusters: added,
     };
   }
 

@@ -137,7 +137,7 @@ export function sizeInWords(size: TopologySize): string {
 }
 
 /** Whether this slot has an agent when the mesh starts, that is, it is not in a reserved cluster. */
-export function isSeatedAtStart(topology: Topology, agent: number): boolean {
+export function isOccupiedAtStart(topology: Topology, agent: number): boolean {
   const within = agent % topology.agentsPerSector;
   return within < topology.startingClusters * topology.agentsPerCluster;
 }

@@ -70,8 +70,8 @@ export type ActorResource = TimerResource | ChildResource | WatchResource | Sent
 /** A resource flattened to numbers and bytes, with the same fields for every kind. */
 export interface ResourceRow {
   readonly kind: number;
-  readonly whose: number;
-  readonly withWhom: number;
+  readonly owner: number;
+  readonly peer: number;
   readonly module: number;
   readonly leftMs: number;
   readonly periodMs: number;
@@ -83,49 +83,49 @@ const NOTHING = new Uint8Array(0);
 const BLANK = { module: 0, leftMs: 0, periodMs: 0, bytes: NOTHING };
 
 /** Flattens a resource to a row. */
-export function rowOf(belonging: ActorResource): ResourceRow {
-  switch (belonging.kind) {
+export function rowOf(resource: ActorResource): ResourceRow {
+  switch (resource.kind) {
     case "timer": {
-      const { agent, leftMs, periodMs, bytes } = belonging;
-      return { ...BLANK, kind: Kind.TIMER, whose: agent, withWhom: agent, leftMs, periodMs, bytes };
+      const { agent, leftMs, periodMs, bytes } = resource;
+      return { ...BLANK, kind: Kind.TIMER, owner: agent, peer: agent, leftMs, periodMs, bytes };
     }
     case "child": {
-      const { child, parent, module, name } = belonging;
+      const { child, parent, module, name } = resource;
       const bytes = new TextEncoder().encode(name);
-      return { ...BLANK, kind: Kind.CHILD, whose: child, withWhom: parent, module, bytes };
+      return { ...BLANK, kind: Kind.CHILD, owner: child, peer: parent, module, bytes };
     }
     case "watch": {
-      const { watcher, watched } = belonging;
-      return { ...BLANK, kind: Kind.WATCH, whose: watcher, withWhom: watched };
+      const { watcher, watched } = resource;
+      return { ...BLANK, kind: Kind.WATCH, owner: watcher, peer: watched };
     }
     case "sent": {
-      const { agent, place, sequence, createdMs, digest } = belonging;
+      const { agent, place, sequence, createdMs, digest } = resource;
       const bytes = new Uint8Array(Float64Array.of(digest).buffer);
-      const row = { ...BLANK, kind: Kind.SENT, whose: agent, withWhom: place, bytes };
+      const row = { ...BLANK, kind: Kind.SENT, owner: agent, peer: place, bytes };
       return { ...row, leftMs: sequence, periodMs: createdMs };
     }
     default:
-      return belonging satisfies never;
+      return resource satisfies never;
   }
 }
 
 /** The inverse of {@link rowOf}; undefined for an unknown kind or malformed bytes. */
 export function resourceOf(row: ResourceRow): ActorResource | undefined {
-  const { whose, withWhom, module, leftMs, periodMs, bytes } = row;
+  const { owner, peer, module, leftMs, periodMs, bytes } = row;
   switch (row.kind) {
     case Kind.TIMER:
-      return { kind: "timer", agent: whose, leftMs, periodMs, bytes };
+      return { kind: "timer", agent: owner, leftMs, periodMs, bytes };
     case Kind.CHILD: {
       const name = new TextDecoder().decode(bytes);
-      return { kind: "child", child: whose, parent: withWhom, module, name };
+      return { kind: "child", child: owner, parent: peer, module, name };
     }
     case Kind.WATCH:
-      return { kind: "watch", watcher: whose, watched: withWhom };
+      return { kind: "watch", watcher: owner, watched: peer };
     case Kind.SENT: {
       if (bytes.length !== 8) return undefined;
       const [digest] = new Float64Array(bytes.slice().buffer);
       const turn = { sequence: leftMs, createdMs: periodMs };
-      return { kind: "sent", agent: whose, place: withWhom, ...turn, digest };
+      return { kind: "sent", agent: owner, place: peer, ...turn, digest };
     }
     default:
       return undefined;
@@ -133,21 +133,21 @@ export function resourceOf(row: ResourceRow): ActorResource | undefined {
 }
 
 /** Stores a resource in custody as of `cycle` (0: immediately). Returns its slot, or FULL. */
-export function keepResource(custody: Custody, belonging: ActorResource, cycle: number): number {
-  const { kind, whose, withWhom, module, leftMs, periodMs, bytes } = rowOf(belonging);
+export function keepResource(custody: Custody, resource: ActorResource, cycle: number): number {
+  const { kind, owner, peer, module, leftMs, periodMs, bytes } = rowOf(resource);
   const slot = custody.allocate(FRAME_BYTES + bytes.length, true);
   if (slot === FULL) return FULL;
   const at = slot + SLOT_FRAME;
   const { words, doubles } = custody;
   words[at + FRAME_TYPE] = kind;
-  words[at + FRAME_TARGET] = whose;
-  words[at + FRAME_SOURCE] = withWhom;
+  words[at + FRAME_TARGET] = owner;
+  words[at + FRAME_SOURCE] = peer;
   words[at + FRAME_PAYLOAD] = bytes.length;
   words[at + FRAME_HASH] = module;
   doubles[(at >>> 1) + FRAME_RELEASE_F64] = leftMs;
   doubles[(at >>> 1) + FRAME_DEADLINE_F64] = periodMs;
   custody.bytes.set(bytes, (at + FRAME_DATA) * 4);
-  custody.describe(slot, whose, -1, 0);
+  custody.describe(slot, owner, -1, 0);
   custody.stamp(slot, SlotState.BELONGING, cycle);
   return slot;
 }
@@ -156,18 +156,18 @@ export function keepResource(custody: Custody, belonging: ActorResource, cycle: 
 export function resourceIn({ words, doubles, bytes }: Custody, slot: number): ActorResource {
   const at = slot + SLOT_FRAME;
   const from = (at + FRAME_DATA) * 4;
-  const belonging = resourceOf({
+  const resource = resourceOf({
     kind: words[at + FRAME_TYPE],
-    whose: words[at + FRAME_TARGET],
-    withWhom: words[at + FRAME_SOURCE],
+    owner: words[at + FRAME_TARGET],
+    peer: words[at + FRAME_SOURCE],
     module: words[at + FRAME_HASH],
     leftMs: doubles[(at >>> 1) + FRAME_RELEASE_F64],
     periodMs: doubles[(at >>> 1) + FRAME_DEADLINE_F64],
     bytes: bytes.slice(from, from + words[at + FRAME_PAYLOAD]),
   });
-  if (belonging === undefined)
+  if (resource === undefined)
     throw new Error(`slot ${slot} holds no actor resource: kind ${words[at + FRAME_TYPE]}`);
-  return belonging;
+  return resource;
 }
 
 /** @deprecated Use {@link ActorResource}. */

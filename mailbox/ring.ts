@@ -34,7 +34,7 @@ export interface FrameReader {
    */
   onFrame(ring: Ring, word: number, end: number): boolean;
   /** Reports that the rest of the published data was corrupt and has been skipped. */
-  onCorrupt(ring: Ring, sentence: string): void;
+  onCorrupt(ring: Ring, message: string): void;
 }
 
 /** Bytes of shared memory for a ring of `capacityBytes` (a power of two, 4 KiB to 1 GiB). */

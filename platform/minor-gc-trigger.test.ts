@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { MinorGcTrigger } from "./minor-gc-trigger.ts";
 
 test("litter is collected while it is young, every few megabytes and not for each piece", () => {
-  const litter = new MinorGcTrigger();
+  const trigger = new MinorGcTrigger();
   const profiler = new GCProfiler();
   profiler.start();
-  for (let piece = 0; piece < 600; piece++) litter.add(100 * 1024);
+  for (let piece = 0; piece < 600; piece++) trigger.add(100 * 1024);
   const young = profiler.stop().statistics.filter(({ gcType }) => gcType !== "MarkSweepCompact");
   expect(young.length).toBeGreaterThanOrEqual(9);
   expect(young.length).toBeLessThan(60);

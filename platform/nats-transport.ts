@@ -66,8 +66,8 @@ export function requireNatsClient(field: string, packages: string): void {
 
 /** The MESH_NO_NATS error, which says which packages to install. */
 export function noClient(field: string, packages: string, cause: unknown): MeshError {
-  const sentence = `${field}: the NATS client packages are not installed: npm install ${packages}`;
-  return new MeshError("MESH_NO_NATS", sentence, { cause });
+  const message = `${field}: the NATS client packages are not installed: npm install ${packages}`;
+  return new MeshError("MESH_NO_NATS", message, { cause });
 }
 
 function securityOf(

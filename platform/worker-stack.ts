@@ -14,7 +14,7 @@ interface Frame {
   };
 }
 
-interface Told {
+interface InspectorMessage {
   readonly id?: number;
   readonly method?: string;
   readonly params?: {
@@ -83,9 +83,9 @@ function isPaused(session: Session, threadId: number): Promise<boolean> {
         });
     });
     session.on("NodeWorker.receivedMessageFromWorker", ({ params }) => {
-      const told = JSON.parse(params.message) as Told;
-      if (told.method === "Debugger.paused") saidPaused = true;
-      if (told.id === 1) end();
+      const reported = JSON.parse(params.message) as InspectorMessage;
+      if (reported.method === "Debugger.paused") saidPaused = true;
+      if (reported.id === 1) end();
     });
     session.post("NodeWorker.enable", { waitForDebuggerOnStart: false });
   });
@@ -114,12 +114,16 @@ function paused(session: Session, threadId: number): Promise<readonly string[] |
     });
     session.on("NodeWorker.receivedMessageFromWorker", ({ params }) => {
       if (params.sessionId !== sessionId) return;
-      const told = JSON.parse(params.message) as Told;
-      if (told.method === "Debugger.scriptParsed")
-        urls.set(told.params?.scriptId ?? "", told.params?.url ?? "");
-      if (told.method !== "Debugger.paused") return;
+      const reported = JSON.parse(params.message) as InspectorMessage;
+      if (reported.method === "Debugger.scriptParsed")
+        urls.set(reported.params?.scriptId ?? "", reported.params?.url ?? "");
+      if (reported.method !== "Debugger.paused") return;
       tell("Debugger.resume");
-      end((told.params?.callFrames ?? []).slice(0, MAX_CALLS).map((frame) => written(frame, urls)));
+      end(
+        (reported.params?.callFrames ?? [])
+          .slice(0, MAX_CALLS)
+          .map((frame) => written(frame, urls)),
+      );
     });
     session.post("NodeWorker.enable", { waitForDebuggerOnStart: false }, (error) => {
       if (error === null) return;

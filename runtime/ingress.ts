@@ -125,10 +125,10 @@ export class Ingress {
     name: string,
     wish: Wish,
     task: () => Promise<T>,
-    told?: (span: Span, result: T) => void,
+    annotate?: (span: Span, result: T) => void,
   ): Promise<T> {
     const { modes, spans } = this.#ports;
-    return spans.run({ name }, () => modes.run(wish, spans.bound(task)), told);
+    return spans.run({ name }, () => modes.run(wish, spans.bound(task)), annotate);
   }
 
   #tell(span: Span, result: Omit<GatherResult, "status">): void {

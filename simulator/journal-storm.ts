@@ -92,7 +92,7 @@ export async function journalStorm(options: JournalStormOptions): Promise<Journa
 class JournalStorm {
   readonly #options: JournalStormOptions;
   readonly #chance: SeededRandom;
-  readonly #turnChance: SeededRandom;
+  readonly #turnRandom: SeededRandom;
   readonly #disk: JournalDisk;
   readonly #behavior: Behavior;
   #main!: Dispatcher;
@@ -119,7 +119,7 @@ class JournalStorm {
   constructor(options: JournalStormOptions) {
     this.#options = options;
     this.#chance = new SeededRandom(options.seed, "journal");
-    this.#turnChance = new SeededRandom(options.seed, "turns");
+    this.#turnRandom = new SeededRandom(options.seed, "turns");
     const disk = new SeededRandom(options.seed, "disk");
     this.#disk = new JournalDisk(() => disk.between(0, 1));
     this.#behavior = this.#bookkeeper() as unknown as Behavior;
@@ -153,14 +153,14 @@ class JournalStorm {
     };
   }
 
-  #accuse(sentence: string): void {
-    this.#violation ??= sentence;
+  #accuse(message: string): void {
+    this.#violation ??= message;
   }
 
   async #step(): Promise<void> {
     const chance = this.#chance;
     if (chance.happens(0.3)) for (let i = chance.below(6); i >= 0; i--) this.#tell();
-    if (this.#turnChance.happens(0.03)) this.#tellFault();
+    if (this.#turnRandom.happens(0.03)) this.#tellFault();
     if (chance.happens(0.6)) this.#main.cycle();
     if (chance.happens(0.6)) this.#shard.cycle();
     if (chance.happens(0.4)) this.#writer.pump();
@@ -211,8 +211,8 @@ class JournalStorm {
   }
 
   #tellFault(): void {
-    const entry = { stream: "faults", n: 0, fault: this.#turnChance.pick(TURN_FAULTS) };
-    this.#main.outbox.tell(-1, this.#turnChance.below(AGENTS), entry, undefined, undefined);
+    const entry = { stream: "faults", n: 0, fault: this.#turnRandom.pick(TURN_FAULTS) };
+    this.#main.outbox.tell(-1, this.#turnRandom.below(AGENTS), entry, undefined, undefined);
   }
 
   #bookkeeper(): Behavior<Books, Entry, number> {

@@ -3,7 +3,7 @@ import type { ActorRef } from "../api/actor/ref.ts";
 import { type Ready, ready } from "../api/actor/result.ts";
 
 /** A load-test message of about 256 bytes. */
-export interface Errand {
+export interface LoadTask {
   /** The number of further agents that it is forwarded to, one after the other. */
   readonly hands: number;
   /** How long the agent awaits before it is READY, ms. */
@@ -15,7 +15,7 @@ const TEXT = "x".repeat(230);
 const GOLDEN = (Math.sqrt(5) - 1) / 2;
 
 /** A message that is forwarded `hands` times. */
-export function errand(hands: number): Errand {
+export function loadTask(hands: number): LoadTask {
   return { hands, text: TEXT };
 }
 
@@ -36,8 +36,8 @@ export class LoadAgents {
     };
     this.behavior = defineAgent({
       init: () => null,
-      receive: (_: null, { hands, takesMs }: Errand, ctx) => {
-        if (hands > 0) ctx.tell(this.next() as ActorRef<Errand>, errand(hands - 1));
+      receive: (_: null, { hands, takesMs }: LoadTask, ctx) => {
+        if (hands > 0) ctx.tell(this.next() as ActorRef<LoadTask>, loadTask(hands - 1));
         return takesMs === undefined ? handle() : ctx.timers.sleep(takesMs).then(handle);
       },
     }) as unknown as Behavior;

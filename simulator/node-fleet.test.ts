@@ -1,6 +1,6 @@
 // Several nodes in one virtual time where nothing goes wrong: what crosses their lines adds up.
 import { expect, test } from "vitest";
-import { errand, LoadAgents } from "./load-agents.ts";
+import { LoadAgents, loadTask } from "./load-agents.ts";
 import { NodeFleet } from "./node-fleet.ts";
 import { shapeOf } from "./shape.ts";
 
@@ -10,15 +10,15 @@ const SECTORS = shapeOf(AGENTS).topology.sectors as number;
 const TOLD = 600;
 
 async function joined(): Promise<{ fleet: NodeFleet; errands: LoadAgents }> {
-  const errands = new LoadAgents(AGENTS);
-  const { behavior } = errands;
+  const loadTasks = new LoadAgents(AGENTS);
+  const { behavior } = loadTasks;
   const fleet = new NodeFleet({ seed: 1, nodes: NODES, shape: shapeOf(AGENTS), behavior });
   await fleet.join();
-  return { fleet, errands };
+  return { fleet, errands: loadTasks };
 }
 
 test("what nodes say is what they hear, and each message is handled once", async () => {
-  const { fleet, errands } = await joined();
+  const { fleet, errands: loadTasks } = await joined();
   for (let sector = 0; sector < SECTORS; sector++)
     expect(fleet.nodes.filter((node) => node.runs(sector))).toHaveLength(1);
   await fleet.pass(5_000);
@@ -26,10 +26,10 @@ test("what nodes say is what they hear, and each message is handled once", async
 
   const [{ mesh }] = fleet.nodes;
   mesh.inside(() => {
-    for (let i = 0; i < TOLD; i++) mesh.mainServices.tell(errands.next(), errand(0));
+    for (let i = 0; i < TOLD; i++) mesh.mainServices.tell(loadTasks.next(), loadTask(0));
   });
   await fleet.pass(30_000);
-  expect(errands.handled).toBe(TOLD);
+  expect(loadTasks.handled).toBe(TOLD);
   const statuses = fleet.nodes.map((node) => node.mesh.mainServices.status());
   expect(statuses.map(({ messages }) => messages.inFlight)).toEqual([0, 0, 0]);
 
@@ -43,19 +43,19 @@ test("what nodes say is what they hear, and each message is handled once", async
 });
 
 test("every node knows how all agents are, also one that has missed some of it", async () => {
-  const { fleet, errands } = await joined();
+  const { fleet, errands: loadTasks } = await joined();
   await fleet.pass(5_000);
   const [{ mesh }, { line }] = fleet.nodes;
   const work = async (): Promise<void> => {
     mesh.inside(() => {
-      for (let i = 0; i < TOLD; i++) mesh.mainServices.tell(errands.next(), errand(0));
+      for (let i = 0; i < TOLD; i++) mesh.mainServices.tell(loadTasks.next(), loadTask(0));
     });
     await fleet.pass(1_500);
   };
   await work();
   line.cut();
   await work();
-  line.mend();
+  line.reconnect();
   // Until all is done, each has beaten, and it has been said that nothing changes any more.
   await fleet.pass(20_000);
   const known = fleet.nodes.map((node) => {

@@ -73,7 +73,7 @@ export class NodeServer {
         for (const [key, value] of synced[i]) map.set(key, value);
       }
       this.revision = revision;
-      for (const line of lines) line.mend();
+      for (const line of lines) line.reconnect();
     };
   }
 
@@ -127,7 +127,7 @@ export class NodeLine implements NodeBus {
     this.#inside(() => this.#listener?.onConnection(false));
   }
 
-  mend(): void {
+  reconnect(): void {
     this.connected = true;
     const isSameBucket = this.#madeMs === this.#server.madeMs;
     this.compare();

@@ -289,7 +289,7 @@ class NodeStorm {
       case "cuts":
         this.#counts.cuts++;
         line.cut();
-        this.#time.later(awayMs, () => node.isAlive && line.mend());
+        this.#time.later(awayMs, () => node.isAlive && line.reconnect());
         break;
       case "pauses":
         this.#counts.pauses++;

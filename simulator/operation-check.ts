@@ -11,7 +11,7 @@ export function checkOperation(
   result: GatherResult | CascadeResult,
   oracle: Oracle,
   topology: Topology,
-  mayStandIn: boolean,
+  mayHedge: boolean,
 ): void {
   const { operationId, selected, addressed, ready, conflict, transit, skipped } = result;
   const accuse = (detail: string): void => oracle.accuse("accounted", `${operationId}: ${detail}`);
@@ -33,7 +33,7 @@ export function checkOperation(
     else if (state === -1) counts.conflict++;
     else counts.transit++;
     // A stand-in may have answered READY on its behalf.
-    if (isSkipped || state === 0 || (mayStandIn && state === 1)) continue;
+    if (isSkipped || state === 0 || (mayHedge && state === 1)) continue;
     if (oracle.hasAnswered(agent, operationId, state) === false)
       accuse(`${address} counts as ${state === 1 ? "READY" : "CONFLICT"} and has not said so`);
   }

@@ -121,9 +121,9 @@ export class Oracle {
 
 /** Formats a violation for display. */
 export function describe(violation: Violation, replay: string): string {
-  const { invariant, sentence, detail, seed, atMs, step } = violation;
+  const { invariant, sentence: message, detail, seed, atMs, step } = violation;
   return (
-    `invariant "${invariant}" broken (${sentence}): ${detail}\n` +
+    `invariant "${invariant}" broken (${message}): ${detail}\n` +
     `seed ${seed}, virtual time ${(atMs / 1000).toFixed(6)} s, step ${step}; replay: ${replay}`
   );
 }

@@ -97,7 +97,7 @@ export interface MeshInUse {
   /** Virtual time since the beginning, ms. */
   readonly elapsedMs: () => number;
   /** Extends the time limit to at least `ms` from now. */
-  readonly goOnFor: (ms: number) => void;
+  readonly runFor: (ms: number) => void;
   /** Injects a fault now. */
   readonly inflict: (fault: Fault) => void;
   /** Whether an agent is currently part of a timing attack. */
@@ -320,7 +320,7 @@ class Simulation {
           time.later(ms, resolve);
         }),
       elapsedMs: () => time.elapsedMs,
-      goOnFor: (ms) => {
+      runFor: (ms) => {
         endMs = Math.max(endMs, time.currentMs + ms);
       },
       inflict: (fault) => this.#chaos.inflict(fault),

@@ -75,8 +75,9 @@ export class Transitions {
     const { mode } = guards.modes;
     if (mode !== this.#mode)
       this.#oracle.accuse("modes", `${this.#mode}, and then ${mode} without an event`);
-    const told = MODES[dispatcher.view.routes.mode]?.mode;
-    if (told !== mode) this.#oracle.accuse("modes", `threads read ${told} in mode ${mode}`);
+    const published = MODES[dispatcher.view.routes.mode]?.mode;
+    if (published !== mode)
+      this.#oracle.accuse("modes", `threads read ${published} in mode ${mode}`);
     const open = guards.circuits.list();
     for (const { target, state } of open) {
       const action = this.#circuits.get(target)?.action;

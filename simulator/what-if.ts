@@ -129,11 +129,11 @@ function operable(mesh: MeshInUse): OperableMesh {
   const { ingress, orchestrator } = mesh.mainServices;
   return {
     cascade: (operation, options) => {
-      mesh.goOnFor(OPERATION_MS);
+      mesh.runFor(OPERATION_MS);
       return ingress.cascade(operation, options);
     },
     scatterGather: (operation, options) => {
-      mesh.goOnFor(OPERATION_MS);
+      mesh.runFor(OPERATION_MS);
       return ingress.scatterGather(operation, options);
     },
     forecast: (operation, options) => orchestrator.forecast(operation, options),

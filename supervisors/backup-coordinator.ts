@@ -23,21 +23,21 @@ export class BackupCoordinator {
   /** Takes over the operations in the custody of `thread`, for the sectors whose role this thread now holds. */
   assume(thread: number): void {
     const { view, plan, wheel } = this.#dispatcher;
-    const estate = new CustodyReader(plan, view.topology, thread);
-    for (const part of estate.parts()) {
+    const custodyReader = new CustodyReader(plan, view.topology, thread);
+    for (const part of custodyReader.parts()) {
       const { holder, term } = view.seats.coordinator(part.sector);
       const endMs = part.closeMs || part.deadlineMs;
       if (holder !== view.thread || endMs === 0) continue;
-      const onTimer = (): void => this.#speak(estate, part, term);
+      const onTimer = (): void => this.#speak(custodyReader, part, term);
       wheel.schedule(endMs, { onTimer }, 0);
     }
   }
 
-  #speak(estate: CustodyReader, seen: SectorOperation, term: number): void {
+  #speak(custodyReader: CustodyReader, seen: SectorOperation, term: number): void {
     const { seats, thread } = this.#dispatcher.view;
-    const seat = seats.coordinator(seen.sector);
-    if (seat.term !== term || seat.holder !== thread) return;
-    const part = estate.again(seen);
+    const role = seats.coordinator(seen.sector);
+    if (role.term !== term || role.holder !== thread) return;
+    const part = custodyReader.again(seen);
     if (part === undefined) return;
     this.#heldActs.giveUp(part);
     this.#reports ??= new SectorReports(this.#dispatcher);

@@ -7,7 +7,7 @@ import {
   registryBytes,
 } from "../coordination/registry.ts";
 import { createTopology } from "../coordination/topology.ts";
-import { RoleTable, seatsBytes, VACANT } from "../thread/role-table.ts";
+import { RoleTable, roleTableBytes, VACANT } from "../thread/role-table.ts";
 import { backupThread, fittestAdopter, fittestLead } from "./candidates.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 3, agentsPerCluster: 3 });
@@ -18,7 +18,7 @@ function mesh(): { registry: Registry; seats: RoleTable } {
     topology.rows,
   );
   registry.state.fill(ACTIVE, 0, topology.agents);
-  const seats = new RoleTable(new SharedArrayBuffer(seatsBytes(topology)), topology);
+  const seats = new RoleTable(new SharedArrayBuffer(roleTableBytes(topology)), topology);
   seats.begin(() => 1);
   return { registry, seats };
 }

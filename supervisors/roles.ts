@@ -47,8 +47,8 @@ export class Roles {
    */
   termOf(sector: number): number {
     const term = this.#terms[sector - this.#firstSector] ?? 0;
-    const seat = this.#dispatcher.view.seats.coordinator(sector);
-    return seat.term === term && seat.holder === this.#dispatcher.view.thread
+    const role = this.#dispatcher.view.seats.coordinator(sector);
+    return role.term === term && role.holder === this.#dispatcher.view.thread
       ? term
       : this.#take(sector);
   }

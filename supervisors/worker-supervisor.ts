@@ -139,8 +139,9 @@ export class WorkerSupervisor implements PoolListener {
     const { dispatcher, incidents, replace } = this.#ports;
     const nowMs = dispatcher.ports.clock.nowMs();
     const { registry, placement } = dispatcher.view;
-    const culprit = hungAgentOf(hang, registry, placement);
-    const name = culprit < 0 ? "an unknown callback" : addressOf(dispatcher.view.topology, culprit);
+    const hungAgent = hungAgentOf(hang, registry, placement);
+    const name =
+      hungAgent < 0 ? "an unknown callback" : addressOf(dispatcher.view.topology, hungAgent);
     const guess = hang.certain ? "" : " (inferred from its thread's last activity)";
     const where = hang.starting ? " in its init" : "";
     const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}${guess}`;
@@ -148,7 +149,7 @@ export class WorkerSupervisor implements PoolListener {
     this.#reported.add(hang.thread);
     incidents.add({
       atMs: nowMs,
-      subject: culprit < 0 ? `worker-${hang.thread}` : name,
+      subject: hungAgent < 0 ? `worker-${hang.thread}` : name,
       error: `${what}; worker-${hang.thread} is replaced ${advice}`,
       decision: "replace-worker",
       delayMs: 0,
@@ -159,10 +160,10 @@ export class WorkerSupervisor implements PoolListener {
   onStartFailed(thread: number, error: Error, retryMs?: number): void {
     const { dispatcher, incidents } = this.#ports;
     this.#vacate(thread);
-    const sentence = `worker-${thread} cannot start: ${error.message}`;
+    const message = `worker-${thread} cannot start: ${error.message}`;
     // A module's own error needs no wrapping.
     this.#hopeless ??=
-      error instanceof MeshError ? error : new MeshError("MESH_WORKER", sentence, { cause: error });
+      error instanceof MeshError ? error : new MeshError("MESH_WORKER", message, { cause: error });
     incidents.add({
       atMs: dispatcher.ports.clock.nowMs(),
       subject: `worker-${thread}`,

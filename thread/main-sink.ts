@@ -6,7 +6,7 @@ export interface MainSink {
   onResponse(agent: number, operation: number, trinary: number, value: unknown): void;
   onIncidents(incidents: readonly unknown[]): void;
   onDeadLetter(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void;
-  onConflict(agent: number, news: unknown): void;
+  onConflict(agent: number, report: unknown): void;
   /** An ask from main timed out after `waitedMs`. */
   onSilence?(agent: number, waitedMs: number): void;
 }

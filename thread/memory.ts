@@ -19,7 +19,7 @@ import {
 } from "../coordination/summary-columns.ts";
 import {
   createTopology,
-  isSeatedAtStart,
+  isOccupiedAtStart,
   type Topology,
   type TopologyOptions,
 } from "../coordination/topology.ts";
@@ -41,7 +41,7 @@ import type { MailboxBounds } from "../mailbox/overflow.ts";
 import { ShapeTable, shapesBytes } from "../mailbox/shapes.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import type { TrustPlan } from "../trust/lanes/trust-plan.ts";
-import { RoleTable, seatsBytes } from "./role-table.ts";
+import { RoleTable, roleTableBytes } from "./role-table.ts";
 import { gatesBytes, WaveGates } from "./wave-gate.ts";
 
 /** The journal settings that every thread receives; cloneable. */
@@ -142,8 +142,8 @@ export function createMemory(
   waitsOn.fill(-1);
   // Mark the growth reserve as vacant before any worker starts its agents.
   for (let agent = 0; topology.growth > 0 && agent < topology.agents; agent++)
-    if (!isSeatedAtStart(topology, agent)) state[agent] = VACANT_SEAT;
-  const seats = new SharedArrayBuffer(seatsBytes(topology));
+    if (!isOccupiedAtStart(topology, agent)) state[agent] = VACANT_SEAT;
+  const seats = new SharedArrayBuffer(roleTableBytes(topology));
   new RoleTable(seats, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
   return {
     control: new SharedArrayBuffer(threads * CONTROL_WORDS * 4),

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { createTopology } from "../coordination/topology.ts";
-import { RoleTable, seatsBytes, VACANT } from "./role-table.ts";
+import { RoleTable, roleTableBytes, VACANT } from "./role-table.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerCluster: 3 });
 
 function seats(): RoleTable {
-  const made = new RoleTable(new SharedArrayBuffer(seatsBytes(topology)), topology);
+  const made = new RoleTable(new SharedArrayBuffer(roleTableBytes(topology)), topology);
   made.begin((sector) => sector + 1);
   return made;
 }
@@ -47,7 +47,7 @@ describe("seats", () => {
   });
 
   test("need their memory", () => {
-    const short = new SharedArrayBuffer(seatsBytes(topology) - 4);
+    const short = new SharedArrayBuffer(roleTableBytes(topology) - 4);
     expect(() => new RoleTable(short, topology)).toThrow(
       "buffer: expected at least 40 bytes, got 36",
     );

@@ -1,7 +1,7 @@
 import type { Topology } from "../coordination/topology.ts";
 
 /** The current holder and term of a coordinator or lead role. */
-export interface Seat {
+export interface RoleHolder {
   /** For a coordinator, a thread. For a lead, an agent's position in its cluster. {@link VACANT} if there is none. */
   readonly holder: number;
   /** Number of times the role has been assigned: 1 for the first holder. */
@@ -14,7 +14,7 @@ export const VACANT: number = 2 ** HOLDER_BITS - 1;
 const HOLDER_MASK = VACANT;
 
 /** Bytes of shared memory for a mesh's role table. */
-export function seatsBytes(topology: Topology): number {
+export function roleTableBytes(topology: Topology): number {
   return (topology.sectors + 2 * topology.clusters) * 4;
 }
 
@@ -34,9 +34,9 @@ export class RoleTable {
   readonly #sectors: number;
   readonly #clusters: number;
 
-  /** RangeError when the buffer is shorter than {@link seatsBytes}. */
+  /** RangeError when the buffer is shorter than {@link roleTableBytes}. */
   constructor(buffer: SharedArrayBuffer, topology: Topology) {
-    const needed = seatsBytes(topology);
+    const needed = roleTableBytes(topology);
     if (buffer.byteLength < needed)
       throw new RangeError(`buffer: expected at least ${needed} bytes, got ${buffer.byteLength}`);
     this.#words = new Int32Array(buffer);
@@ -47,18 +47,18 @@ export class RoleTable {
   /** Assigns the first holders: each sector's own thread and each cluster's first agent. Main calls this once. */
   begin(threadOfSector: (sector: number) => number): void {
     for (let sector = 0; sector < this.#sectors; sector++)
-      Atomics.store(this.#words, sector, seatWord(threadOfSector(sector), 1));
+      Atomics.store(this.#words, sector, roleWord(threadOfSector(sector), 1));
     for (let cluster = 0; cluster < this.#clusters; cluster++)
-      Atomics.store(this.#words, this.#sectors + cluster, seatWord(0, 1));
+      Atomics.store(this.#words, this.#sectors + cluster, roleWord(0, 1));
   }
 
   /** A sector's coordinator; the holder is a thread. */
-  coordinator(sector: number): Seat {
+  coordinator(sector: number): RoleHolder {
     return this.#read(sector);
   }
 
   /** A cluster's lead; the holder is an agent's position in the cluster. */
-  lead(cluster: number): Seat {
+  lead(cluster: number): RoleHolder {
     return this.#read(this.#sectors + cluster);
   }
 
@@ -92,7 +92,7 @@ export class RoleTable {
     Atomics.store(this.#words, this.#sectors + this.#clusters + cluster, by + 1);
   }
 
-  #read(at: number): Seat {
+  #read(at: number): RoleHolder {
     const word = Atomics.load(this.#words, at);
     return { holder: word & HOLDER_MASK, term: word >>> HOLDER_BITS };
   }
@@ -100,12 +100,12 @@ export class RoleTable {
   #promote(at: number, term: number, holder: number): number {
     const before = Atomics.load(this.#words, at);
     if (before >>> HOLDER_BITS !== term) return 0;
-    const next = seatWord(holder, term + 1);
+    const next = roleWord(holder, term + 1);
     if (Atomics.compareExchange(this.#words, at, before, next) !== before) return 0;
     return next >>> HOLDER_BITS;
   }
 }
 
-function seatWord(holder: number, term: number): number {
+function roleWord(holder: number, term: number): number {
   return (term << HOLDER_BITS) | holder;
 }

@@ -45,15 +45,15 @@ export function tellsImpedance(card: AgentCard): boolean {
 /** Median completion time of a task sent now, ms, for one skill or the whole agent. Undefined if not reported. */
 export function etaIn(card: AgentCard, skill: string | undefined): number | undefined {
   const found = card.capabilities?.extensions?.find(({ uri }) => uri === IMPEDANCE_URI);
-  const told = found?.params as Partial<CardImpedance> | undefined;
-  const { etaMs } = (skill === undefined ? told : told?.skills?.[skill]) ?? {};
+  const reported = found?.params as Partial<CardImpedance> | undefined;
+  const { etaMs } = (skill === undefined ? reported : reported?.skills?.[skill]) ?? {};
   const p50 = etaMs?.p50;
   return typeof p50 === "number" && p50 >= 0 ? p50 : undefined;
 }
 
 /** The outcome that another mesh reported in a task; undefined if there is none. */
 export function outcomeIn({ metadata }: Pick<Task, "metadata">): TaskOutcome | undefined {
-  const told = metadata?.[IMPEDANCE_URI] as Partial<TaskOutcome> | undefined;
-  const { state } = told ?? {};
-  return state === 1 || state === 0 || state === -1 ? (told as TaskOutcome) : undefined;
+  const reported = metadata?.[IMPEDANCE_URI] as Partial<TaskOutcome> | undefined;
+  const { state } = reported ?? {};
+  return state === 1 || state === 0 || state === -1 ? (reported as TaskOutcome) : undefined;
 }

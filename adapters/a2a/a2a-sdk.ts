@@ -63,6 +63,6 @@ export function requireA2a(): void {
 }
 
 function missing(cause: unknown): never {
-  const sentence = "a2a: the A2A package is not installed: npm install @a2a-js/sdk";
-  throw new MeshError("MESH_NO_A2A", sentence, { cause });
+  const message = "a2a: the A2A package is not installed: npm install @a2a-js/sdk";
+  throw new MeshError("MESH_NO_A2A", message, { cause });
 }

@@ -87,8 +87,8 @@ class HttpEndpoint {
         throw new MeshError("MESH_REMOTE_REFUSED", `${originOf(url)}: ${heard.why}`);
       if (heard.kind === "again") failed++;
       if (!isBound && (failed >= attempts || attempt >= MAX_POLLS)) {
-        const sentence = `${originOf(url)} failed after ${attempt} attempts: ${heard.why}`;
-        throw new MeshError("MESH_REMOTE_UNAVAILABLE", sentence);
+        const text = `${originOf(url)} failed after ${attempt} attempts: ${heard.why}`;
+        throw new MeshError("MESH_REMOTE_UNAVAILABLE", text);
       }
       ctx.waitsFor(`${originOf(url)}: ${heard.why}`);
       // A sleep past the deadline ends the turn at the deadline, as TRANSIT.

@@ -93,7 +93,8 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
       const { self, address, impedanceClass, clock } = ctx;
       const who = { self, address, impedanceClass, nowMs: clock.nowMs(), seed: seedOf(self) };
       const asks = new Map<number, AbortController>();
-      const say = (saying: Saying): void => carryOut(saying, ctx, program, isCritical, asks);
+      const say = (childMessage: Saying): void =>
+        carryOut(childMessage, ctx, program, isCritical, asks);
       program.begin((turn) => make(turn, who), { resolve, reject, say, signal });
     });
 
@@ -175,33 +176,33 @@ function ignoreSignal(): void {}
 
 /** Performs a request from the process on behalf of the current agent. An invalid one throws and kills the process. */
 function carryOut(
-  saying: Saying,
+  childMessage: Saying,
   ctx: ActorContext,
   program: IsolatedProcess,
   isCritical: boolean,
   asks: Map<number, AbortController>,
 ): void {
-  if (saying.kind === "abort") asks.get(saying.call)?.abort();
-  if (saying.kind === "log") {
-    ctx.log.info({}, saying.text);
+  if (childMessage.kind === "abort") asks.get(childMessage.call)?.abort();
+  if (childMessage.kind === "log") {
+    ctx.log.info({}, childMessage.text);
     return;
   }
-  if (saying.kind === "tell") {
-    const options: TellOptions = picked(saying.options, TELL_OPTIONS, isCritical);
+  if (childMessage.kind === "tell") {
+    const options: TellOptions = picked(childMessage.options, TELL_OPTIONS, isCritical);
     try {
-      ctx.tell(saying.to as ActorRef, saying.message, options);
+      ctx.tell(childMessage.to as ActorRef, childMessage.message, options);
     } catch (error) {
       // Harmless: the process does not know yet that the agent was restarted or moved.
       if ((error as MeshError).code !== "MESH_INCARNATION_ENDED") throw error;
     }
     return;
   }
-  if (saying.kind !== "ask") return;
-  const { call, to, message } = saying;
+  if (childMessage.kind !== "ask") return;
+  const { call, to, message } = childMessage;
   const controller = new AbortController();
   asks.set(call, controller);
   const { signal } = controller;
-  const options: AskOptions = { ...picked(saying.options, ASK_OPTIONS, isCritical), signal };
+  const options: AskOptions = { ...picked(childMessage.options, ASK_OPTIONS, isCritical), signal };
   const { generation } = program;
   const answer = (order: Order): void => {
     asks.delete(call);

@@ -6,7 +6,7 @@ import type { SharedBackoff } from "./shared-backoff.ts";
 const AGAIN_MS = 1_000;
 
 /** Dependencies of {@link BackoffBroadcast}. */
-export interface PauseTellerPorts {
+export interface BackoffBroadcastPorts {
   readonly pause: SharedBackoff;
   readonly nodes: Pick<Nodes, "tellOthers" | "onTold">;
   /** Identifies this pause among those of all agent modules. */
@@ -19,10 +19,10 @@ export interface PauseTellerPorts {
  * time lengthens the pause slightly.
  */
 export class BackoffBroadcast {
-  readonly #ports: PauseTellerPorts;
+  readonly #ports: BackoffBroadcastPorts;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(ports: PauseTellerPorts) {
+  constructor(ports: BackoffBroadcastPorts) {
     const { nodes, name, pause, clock } = ports;
     this.#ports = ports;
     // Not rebroadcast, because each hop would lengthen the pause.

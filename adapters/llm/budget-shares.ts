@@ -39,9 +39,9 @@ export class BudgetShares {
   /** By purse: the free amount at the last idle check. */
   readonly #free: Float64Array;
   /** This node's shares as recorded in the ledger; undefined before its first write. */
-  #told: Shares | undefined;
+  #reported: Shares | undefined;
   /** This node's key in the ledger. */
-  #toldAs = "";
+  #reportedAs = "";
   #looks = 0;
   #isWriting = false;
   /** The last ledger write failed. */
@@ -111,11 +111,11 @@ export class BudgetShares {
 
   #hasNews(): boolean {
     // Also write after rejoining under a new key: the ledger entry tells other nodes that the run continues.
-    if (this.#toldAs !== this.#nodes.keys[0]) return true;
+    if (this.#reportedAs !== this.#nodes.keys[0]) return true;
     return this.#purses.some((purse) => {
       const [taken, spent] = this.#shareOf(purse, this.#writtenOff);
-      const [toldTaken, toldSpent] = this.#told?.[purse] ?? [0, 0];
-      return taken !== toldTaken || spent !== toldSpent;
+      const [reportedTaken, reportedSpent] = this.#reported?.[purse] ?? [0, 0];
+      return taken !== reportedTaken || spent !== reportedSpent;
     });
   }
 
@@ -148,8 +148,8 @@ export class BudgetShares {
       return isDeepStrictEqual(ledger, before) ? undefined : ledger;
     });
     this.#writtenOff = writtenOff;
-    this.#told = ledger.nodes[own];
-    this.#toldAs = own;
+    this.#reported = ledger.nodes[own];
+    this.#reportedAs = own;
     for (const purse of this.#purses) {
       const [, spent] = othersShare(ledger, own, purse);
       // The written-off amount is in the others' total, but is also counted as spent here.
@@ -163,13 +163,13 @@ export class BudgetShares {
   /** Drops lost nodes from the ledger. If a joining node finds no live node in it, a new run begins. */
   #livingIn(ledger: BudgetLedger, living: ReadonlySet<string>): BudgetLedger {
     const left = withoutGone(ledger, living);
-    const isNew = this.#told === undefined && Object.keys(left.nodes).length === 0;
+    const isNew = this.#reported === undefined && Object.keys(left.nodes).length === 0;
     return isNew ? NEW_LEDGER : left;
   }
 
   #allWrittenOff(): Float64Array {
     return this.#writtenOff.map((before, purse) => {
-      return before + usedOf(this.#told?.[purse] ?? [0, 0]);
+      return before + usedOf(this.#reported?.[purse] ?? [0, 0]);
     });
   }
 }

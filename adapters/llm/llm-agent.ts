@@ -149,8 +149,8 @@ class ChatEndpoint {
       if (called.kind === "refused")
         throw new MeshError("MESH_REMOTE_REFUSED", `${originOf(url)}: ${called.why}`);
       if (!isBound && attempt >= attempts) {
-        const sentence = `${originOf(url)} has not answered in ${attempt} attempts: ${called.why}`;
-        throw new MeshError("MESH_REMOTE_UNAVAILABLE", sentence);
+        const text = `${originOf(url)} has not answered in ${attempt} attempts: ${called.why}`;
+        throw new MeshError("MESH_REMOTE_UNAVAILABLE", text);
       }
       ctx.waitsFor(`${originOf(url)}: ${called.why}`);
       await ctx.timers.sleep(called.waitMs ?? backOffMs(backOff, attempt++, ctx.random.next()));
@@ -339,11 +339,11 @@ export function attend(
   const name = String(module);
   const shares = shareBudget(budget, nodes, name, log);
   const pause = new SharedBackoff(shared, 0);
-  const teller = nodes && new BackoffBroadcast({ pause, nodes, name, clock });
+  const broadcast = nodes && new BackoffBroadcast({ pause, nodes, name, clock });
   return {
-    call: async () => teller?.tell(),
+    call: async () => broadcast?.tell(),
     close: () => {
-      teller?.close();
+      broadcast?.close();
       return shares.close?.();
     },
   };
@@ -412,15 +412,15 @@ function readLimits(read: KindOptions): Limits {
 
 /** The CONFLICT for an exhausted budget. It is logged and resolved like any other conflict. */
 function overBudget({ node, left }: Refusal, most: Amount): Result {
-  const told = ({ nanoUsd, tokens }: Amount): string =>
+  const format = ({ nanoUsd, tokens }: Amount): string =>
     [
       ...(Number.isFinite(nanoUsd) ? [`${nanoUsd / NANO_USD} USD`] : []),
       ...(Number.isFinite(tokens) ? [`${tokens} tokens`] : []),
     ].join(" and ");
   return conflict({
     type: "DATA_CONTRADICTION",
-    expected: `within the budget of ${node}: ${told(left)} left`,
-    received: `a call of up to ${told(most)}`,
+    expected: `within the budget of ${node}: ${format(left)} left`,
+    received: `a call of up to ${format(most)}`,
   });
 }
 

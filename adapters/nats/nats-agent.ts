@@ -80,8 +80,8 @@ class NatsEndpoint {
       if (heard.kind === "again") failed++;
       if (heard.kind === "transit") polls++;
       if (!isBound && (failed >= attempts || polls >= MAX_POLLS)) {
-        const sentence = `failed after ${failed + polls} attempts: ${heard.why}`;
-        throw new MeshError("MESH_REMOTE_UNAVAILABLE", sentence);
+        const text = `failed after ${failed + polls} attempts: ${heard.why}`;
+        throw new MeshError("MESH_REMOTE_UNAVAILABLE", text);
       }
       ctx.waitsFor(heard.why);
       // A sleep past the deadline ends the turn at the deadline, as TRANSIT.

@@ -116,8 +116,8 @@ export class HttpPool {
     if ((error as NodeJS.ErrnoException).code !== "UND_ERR_RES_EXCEEDED_MAX_SIZE")
       return deadline.reasonOf(error);
     const most = this.#bounds.maxResponseBytes;
-    const sentence = `${originOf(url)} answers with more than ${most} bytes (maxResponseBytes)`;
-    return new MeshError(TOO_LONG, sentence);
+    const message = `${originOf(url)} answers with more than ${most} bytes (maxResponseBytes)`;
+    return new MeshError(TOO_LONG, message);
   }
 
   async close(): Promise<void> {
@@ -153,8 +153,8 @@ class RequestDeadline {
   constructor({ timeoutMs, signal, url }: HttpRequest) {
     this.#turn = signal;
     this.#timer = setTimeout(() => {
-      const sentence = `${originOf(url)} has not answered within ${timeoutMs} ms`;
-      this.#controller.abort(new MeshError("MESH_REMOTE_TIMEOUT", sentence));
+      const message = `${originOf(url)} has not answered within ${timeoutMs} ms`;
+      this.#controller.abort(new MeshError("MESH_REMOTE_TIMEOUT", message));
     }, timeoutMs);
     if (signal?.aborted) this.#onTurnEnded();
     else signal?.addEventListener("abort", this.#onTurnEnded, { once: true });

@@ -2,8 +2,8 @@
 export class MeshError extends Error {
   readonly code: string;
 
-  constructor(code: string, sentence: string, options?: ErrorOptions) {
-    super(sentence, options);
+  constructor(code: string, message: string, options?: ErrorOptions) {
+    super(message, options);
     this.name = new.target.name;
     this.code = code;
   }

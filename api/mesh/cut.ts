@@ -241,8 +241,8 @@ export interface CutCounts {
 
 /** No mesh can start from this cut. The message names the invalid part and the reason. */
 export class CutError extends MeshError {
-  constructor(part: string, sentence: string) {
-    super("MESH_CUT", `${part}: ${sentence}`);
+  constructor(part: string, text: string) {
+    super("MESH_CUT", `${part}: ${text}`);
   }
 }
 
@@ -274,7 +274,7 @@ export function checkCut(cut: Cut): void {
     within("deadLetters", "sender", letter.sender, -1, rows - 1);
     within("deadLetters", "priority", letter.priority, 0, 3);
   }
-  for (const belonging of cut.belongings) checkResource(belonging, topology);
+  for (const resource of cut.belongings) checkResource(resource, topology);
   for (const { sector } of cut.operations) within("operations", "sector", sector, 0, sectors - 1);
   for (const { shares } of cut.gathers)
     for (const { sector } of shares) within("gathers", "sector", sector, 0, sectors - 1);
@@ -286,28 +286,28 @@ export function checkCut(cut: Cut): void {
   checkBalance(cut);
 }
 
-function checkResource(belonging: ActorResource, { rows, spawnBase }: Topology): void {
+function checkResource(resource: ActorResource, { rows, spawnBase }: Topology): void {
   const part = "belongings";
-  switch (belonging.kind) {
+  switch (resource.kind) {
     case "timer":
-      within(part, "agent", belonging.agent, 0, rows - 1);
-      within(part, "leftMs", Math.floor(belonging.leftMs), -MAX_TIMER_MS, MAX_TIMER_MS);
-      within(part, "periodMs", Math.floor(belonging.periodMs), 0, MAX_TIMER_MS);
+      within(part, "agent", resource.agent, 0, rows - 1);
+      within(part, "leftMs", Math.floor(resource.leftMs), -MAX_TIMER_MS, MAX_TIMER_MS);
+      within(part, "periodMs", Math.floor(resource.periodMs), 0, MAX_TIMER_MS);
       break;
     case "child":
-      within(part, "child", belonging.child, spawnBase, rows - 1);
-      within(part, "parent", belonging.parent, 0, rows - 1);
-      within(part, "module", belonging.module, 0, MAX_MODULES);
+      within(part, "child", resource.child, spawnBase, rows - 1);
+      within(part, "parent", resource.parent, 0, rows - 1);
+      within(part, "module", resource.module, 0, MAX_MODULES);
       break;
     case "watch":
-      within(part, "watcher", belonging.watcher, 0, rows - 1);
-      within(part, "watched", belonging.watched, 0, rows - 1);
+      within(part, "watcher", resource.watcher, 0, rows - 1);
+      within(part, "watched", resource.watched, 0, rows - 1);
       break;
     case "sent":
-      within(part, "agent", belonging.agent, 0, rows - 1);
+      within(part, "agent", resource.agent, 0, rows - 1);
       break;
     default:
-      belonging satisfies never;
+      resource satisfies never;
   }
 }
 

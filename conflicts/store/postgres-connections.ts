@@ -186,13 +186,13 @@ export class PostgresConnections {
     };
   }
 
-  #error(sentence: string, cause?: unknown): MeshError {
-    return new MeshError("MESH_STORE", `store ${this.#plan.shown}: ${sentence}`, { cause });
+  #error(errorText: string, cause?: unknown): MeshError {
+    return new MeshError("MESH_STORE", `store ${this.#plan.shown}: ${errorText}`, { cause });
   }
 
   #spoken(error: unknown): MeshError {
     if (error instanceof MeshError) return error;
-    return this.#error(sentenceFor(error as PgFailure, this.#plan.hasPassword), error);
+    return this.#error(errorTextFor(error as PgFailure, this.#plan.hasPassword), error);
   }
 }
 
@@ -211,7 +211,7 @@ function isOfServer(error: unknown): boolean {
 }
 
 /** Translates connection and server errors into actionable messages. */
-function sentenceFor({ code = "", message }: PgFailure, hasPassword: boolean): string {
+function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): string {
   switch (code) {
     case "ECONNREFUSED":
       return "the connection was refused: check that PostgreSQL is listening there";

@@ -39,7 +39,7 @@ export async function strategyBranch(at: Case): Promise<Finding> {
       : runs;
   steps.push({
     step: operate ?? "Let both branches operate independently",
-    found: compared.map(({ agent, comparison }) => `${agent}: ${told(comparison)}`).join("; "),
+    found: compared.map(({ agent, comparison }) => `${agent}: ${format(comparison)}`).join("; "),
   });
   const torn = compared.filter(({ comparison }) => comparison.contradictions.length > 0);
   const places = placesOf(torn);
@@ -92,7 +92,7 @@ function sample({ agent, ports }: Case): readonly number[] {
   return chosen;
 }
 
-function told({ same, contradictions, onlyExpected, onlyReceived }: BranchComparison): string {
+function format({ same, contradictions, onlyExpected, onlyReceived }: BranchComparison): string {
   return (
     `${same} the same, ${contradictions.length} contradict, ` +
     `${onlyExpected.length} only expected, ${onlyReceived.length} only received`

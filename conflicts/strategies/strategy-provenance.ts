@@ -10,7 +10,7 @@ const WITNESSES = 500;
 
 /** The provenance of a value. */
 interface Traced extends Provenance {
-  readonly told: string;
+  readonly description: string;
   /** The agents from which the value originated. */
   readonly origins: readonly number[];
 }
@@ -33,7 +33,7 @@ export async function strategyProvenance(at: Case): Promise<Finding> {
     const outcome = "a value is missing: the conflict names only one, or none";
     return { state: "review", outcome, steps };
   }
-  const others = await witnesses(at);
+  const others = await corroborators(at);
   const expected = await traceOf(at, record.expected, record.expectedFrom, others.expected);
   const received = await traceOf(
     at,
@@ -43,7 +43,7 @@ export async function strategyProvenance(at: Case): Promise<Finding> {
   );
   steps.push({
     step: trace ?? "Trace both values to origin",
-    found: `expected: ${expected.told}; received: ${received.told}`,
+    found: `expected: ${expected.description}; received: ${received.description}`,
   });
   steps.push({
     step: divergence ?? "Identify where divergence occurred",
@@ -64,16 +64,19 @@ export async function strategyProvenance(at: Case): Promise<Finding> {
   const weaker = preference.preferred === "expected" ? received : expected;
   const holders = new Set(weaker.origins);
   if (preference.preferred === "received" && agent >= 0) holders.add(agent);
-  const told = tellWeaker(at, preference, holders);
+  const description = notifyWeaker(at, preference, holders);
   steps.push({
     step: update ?? "Update weaker source",
-    found: told.length === 0 ? "its source is outside of the mesh" : `told ${told.join(", ")}`,
+    found:
+      description.length === 0
+        ? "its source is outside of the mesh"
+        : `told ${description.join(", ")}`,
   });
   const outcome = `the ${preference.preferred} value is preferred: ${preference.because}`;
   return { state: "resolved", outcome, steps, value: record[preference.preferred] };
 }
 
-function tellWeaker(
+function notifyWeaker(
   { record, ports }: Case,
   { preferred }: Preference,
   holders: ReadonlySet<number>,
@@ -81,17 +84,17 @@ function tellWeaker(
   const { topology } = ports.view;
   const value = record[preferred];
   const instead = preferred === "expected" ? record.received : record.expected;
-  const told: string[] = [];
+  const description: string[] = [];
   for (const holder of holders) {
     const { conflictId } = record;
     ports.signal(holder, { type: "value-superseded", conflictId, value, instead });
-    told.push(addressOf(topology, holder));
+    description.push(addressOf(topology, holder));
   }
-  return told;
+  return description;
 }
 
 /** Agents that reported, within the last hour, holding one of the two values for the same fact. */
-async function witnesses({
+async function corroborators({
   record,
   ports,
 }: Case): Promise<{ readonly expected: readonly string[]; readonly received: readonly string[] }> {
@@ -123,20 +126,20 @@ async function traceOf(
   const ids = from ?? (await idsOf(at, value));
   const sources = new Set(held);
   const origins = new Set<number>();
-  const told: string[] = [];
+  const description: string[] = [];
   let traced = false;
   let hops = Number.POSITIVE_INFINITY;
   let originMs = 0;
   for (const id of ids) {
     const { messages, origin } = await wayOf(at, id);
     if (origin === undefined) {
-      told.push(`${id} (traceable for only ${messages} messages)`);
+      description.push(`${id} (traceable for only ${messages} messages)`);
       continue;
     }
     traced = true;
     const { name, sentMs } = origin;
     sources.add(name);
-    told.push(`${name}, ${messages} messages away`);
+    description.push(`${name}, ${messages} messages away`);
     const sender = indexOfAddress(at.ports.view.topology, name);
     if (sender >= 0) origins.add(sender);
     hops = Math.min(hops, messages);
@@ -145,10 +148,10 @@ async function traceOf(
   // An agent that holds a value without naming its origin counts as a source itself, with no further provenance.
   if (ids.length === 0 && value === at.record.expected) {
     sources.add(at.record.agent);
-    told.push(`${at.record.agent} itself, which names no source`);
+    description.push(`${at.record.agent} itself, which names no source`);
   }
   const reliability = meanReliability(at, [...sources]);
-  if (held.length > 0) told.push(`held by ${held.length} others`);
+  if (held.length > 0) description.push(`held by ${held.length} others`);
   return {
     sources: [...sources],
     origins: [...origins],
@@ -156,7 +159,7 @@ async function traceOf(
     reliability,
     hops,
     originMs,
-    told: told.join(", ") || "of unknown origin",
+    description: description.join(", ") || "of unknown origin",
   };
 }
 

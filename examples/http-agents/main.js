@@ -10,9 +10,9 @@ const GIVE_UP_MS = 50_000;
 const startedMs = performance.now();
 const failures = [];
 
-function say(sentence) {
+function say(text) {
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(2);
-  console.log(`${seconds.padStart(6)} s  ${sentence}`);
+  console.log(`${seconds.padStart(6)} s  ${text}`);
 }
 
 function expect(what, actual, expected) {

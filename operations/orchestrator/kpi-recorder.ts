@@ -36,7 +36,7 @@ export type ScoreAnswers = (
  * conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
  */
 export class KpiRecorder {
-  readonly #book = new KpiStats();
+  readonly #stats = new KpiStats();
   /** Conflicts since the start, as of each of the last minutes; the oldest first. */
   readonly #conflicts: number[] = [0];
   #sampledMs: number;
@@ -82,7 +82,7 @@ export class KpiRecorder {
     }
     const achieved = attempts.every(({ outcome }) => outcome.quorum.achieved);
     const times = { elapsedMs, quorumMs, plannedWaitMs: plannedWaitMs(attempts) };
-    this.#book.addOperation({ endedMs, kind, achieved, ...sum, ...times }, errors);
+    this.#stats.addOperation({ endedMs, kind, achieved, ...sum, ...times }, errors);
     if (kind === "cascade") this.#cascadeMs = endedMs;
   }
 
@@ -93,7 +93,7 @@ export class KpiRecorder {
     endedMs: number,
     elapsedMs: number,
   ): void {
-    this.#book.addOperation({
+    this.#stats.addOperation({
       endedMs,
       kind,
       achieved: ready === addressed,
@@ -111,12 +111,12 @@ export class KpiRecorder {
 
   /** Records that a worker with its sectors, or another `scope`, recovered after `ms`. */
   recovered(endedMs: number, ms: number, scope: RecoveryScope = "worker"): void {
-    this.#book.addRecovery(endedMs, { scope, ms });
+    this.#stats.addRecovery(endedMs, { scope, ms });
   }
 
   /** Samples availability and the conflict count; called about once a second. */
   tick(nowMs: number, activeShare: number, conflicts: number): void {
-    this.#book.sampleAvailability(nowMs, activeShare);
+    this.#stats.sampleAvailability(nowMs, activeShare);
     if (nowMs - this.#sampledMs < SAMPLE_MS) return;
     this.#sampledMs = nowMs;
     this.#conflicts.push(conflicts);
@@ -134,16 +134,16 @@ export class KpiRecorder {
   }
 
   arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts {
-    return this.#book.arrivalErrorsBelow(boundsMs);
+    return this.#stats.arrivalErrorsBelow(boundsMs);
   }
 
   /** See {@link KpiStats.changes}. */
   changes(since: number, nowMs: number, most?: number): KpiChanges {
-    return this.#book.changes(since, nowMs, most);
+    return this.#stats.changes(since, nowMs, most);
   }
 
   kpis(nowMs: number): Kpis {
-    return this.#book.kpis(nowMs);
+    return this.#stats.kpis(nowMs);
   }
 }
 

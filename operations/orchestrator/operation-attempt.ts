@@ -116,7 +116,7 @@ export function journaledOf(
 }
 
 /** The error for an attempt that could reach no agent in time. It says how long the quorum would need. */
-export function nobodyInTime(
+export function noAgentInTime(
   { agents }: Attempt,
   { arrivalMs, closeMs, deadlineMs, createdMs }: GatherPlan,
   needMs: number,
@@ -183,14 +183,14 @@ export function attemptAfter(
   const { next: _, turn: __, ...rest } = attempt;
   const { settings, plan } = attempt;
   const at: ArrivalTime = options.at ?? "now";
-  const anew = planOperation({ payload: plan.payload, at }, mesh.nowMs);
+  const replanned = planOperation({ payload: plan.payload, at }, mesh.nowMs);
   const root = attempt.root ?? {
     operation: gather.operation,
     messageId: gather.plan.facts.messageId,
   };
   return {
     ...rest,
-    plan: { ...plan, at: anew.at },
+    plan: { ...plan, at: replanned.at },
     settings: {
       ...settings,
       timeoutMs: options.timeoutMs ?? settings.timeoutMs,

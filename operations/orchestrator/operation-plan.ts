@@ -155,8 +155,8 @@ function readAt(at: ArrivalTime, nowMs: number): ReturnType<typeof readArrivalTi
   try {
     return readArrivalTime(at, nowMs);
   } catch (error) {
-    const sentence = /^at: expected (.+), got /s.exec((error as Error).message);
-    throw new InvalidOptionError("at", at, sentence?.[1] ?? "a time");
+    const message = /^at: expected (.+), got /s.exec((error as Error).message);
+    throw new InvalidOptionError("at", at, message?.[1] ?? "a time");
   }
 }
 

@@ -32,7 +32,7 @@ import {
   attemptOf,
   broadcastAttempt,
   journaledOf,
-  nobodyInTime,
+  noAgentInTime,
   unfinishedAgents,
 } from "./operation-attempt.ts";
 import type { UnfinishedOperation } from "./operation-journal.ts";
@@ -401,8 +401,8 @@ export class Orchestrator {
         const score: Ended["score"] = (attempts, others) =>
           this.#ports.score(attempt.kind, attempts, others);
         const unreachable = (): Skip[] => unroutable(view, unfinishedAgents(attempt, ended));
-        const told = { gather: ended, end, ...times, sectors, facts, outcome, nobody, fault };
-        resolve({ ...told, resume, unreachable, score });
+        const report = { gather: ended, end, ...times, sectors, facts, outcome, nobody, fault };
+        resolve({ ...report, resume, unreachable, score });
       };
       const about = aboutOf(attempt, gatherPlan);
       gather = gathers.scatter(operation, gatherPlan, shares, { about, onReport: look, onEnd });
@@ -508,7 +508,7 @@ export class Orchestrator {
     if (refusal !== undefined) return refusal;
     const isTooLate = (skippedBy.insufficient_lead_time ?? skippedBy.expired) !== undefined;
     if (isTooLate || (plan.arrivalMs > 0 && skippedBy.unavailable !== undefined))
-      return nobodyInTime(attempt, plan, this.#earliestMs(attempt, nowMs) - nowMs);
+      return noAgentInTime(attempt, plan, this.#earliestMs(attempt, nowMs) - nowMs);
     const why = `every agent was skipped: ${describeSkips(skippedBy)}`;
     return attempt.root === undefined
       ? new MeshError("MESH_NOBODY", `select: ${why}`)

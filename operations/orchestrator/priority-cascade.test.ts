@@ -40,12 +40,12 @@ test("a class that is still to come when its process ends has the time and quoru
   if (again.next === undefined) throw new Error("expected classes to come");
   const rest = wholeAfter(again, again.next, selector);
   await cascadeByClass(rest, registry, run, again.next.from);
-  const { plan: planned, agents: whom, turn } = second;
-  const { ttlMs: _, ...plannedAnew } = planned;
+  const { plan: planned, agents: targets, turn } = second;
+  const { ttlMs: _, ...replanned } = planned;
   const { timeoutMs, thresholds } = second.settings;
   expect(thresholds.requiredReadyRate).toBe(0.5);
   expect(attempts).toMatchObject([
-    { plan: plannedAnew, settings: { timeoutMs, thresholds }, agents: whom, turn },
+    { plan: replanned, settings: { timeoutMs, thresholds }, agents: targets, turn },
   ]);
 });
 

@@ -76,11 +76,11 @@ export class PriorityPhases {
       else await this.#ask();
     }
     const { expiresMs = Number.POSITIVE_INFINITY } = attempt.turn ?? {};
-    const whom = this.#routed(attempt);
-    const refusal = this.#refusal ?? this.#vain(whom, expiresMs);
+    const targets = this.#routed(attempt);
+    const refusal = this.#refusal ?? this.#vain(targets, expiresMs);
     const begun = (): void => this.#leave();
     const turn = { expiresMs, begun, ...(refusal !== undefined && { refusal }) };
-    const ended = await this.#run({ ...attempt, ...whom, turn });
+    const ended = await this.#run({ ...attempt, ...targets, turn });
     this.#last = ended.gather.plan.root ?? ended.gather.operation;
     return ended;
   }

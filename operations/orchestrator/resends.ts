@@ -80,7 +80,9 @@ export class Resends {
     if (this.#attempts.size >= MAX_REMEMBERED) this.#attempts.clear();
     this.#attempts.add(operation);
     const ended = new Promise<void>((resolve) => {
-      this.#gathers.scatter(operation, anew(gather, nowMs), shares, { onEnd: () => resolve() });
+      this.#gathers.scatter(operation, replanned(gather, nowMs), shares, {
+        onEnd: () => resolve(),
+      });
     });
     const { agentsPerSector } = this.#dispatcher.view.topology;
     for (const each of agents) {
@@ -97,7 +99,7 @@ export class Resends {
 }
 
 /** The plan for a resend: the original T if it is still ahead, otherwise immediately. */
-function anew({ plan }: Gather, nowMs: number): GatherPlan {
+function replanned({ plan }: Gather, nowMs: number): GatherPlan {
   return {
     ...plan,
     // Not marked as a retry, or the agents' CONFLICT over the corrupted payload would count as their outcome.

@@ -50,7 +50,7 @@ export class Selector {
   /** The agents that a selection names, without vacant places; see {@link selectAgents}. */
   named(selection: string | undefined): Iterable<number> {
     const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
-    return this.#seated(named);
+    return this.#occupied(named);
   }
 
   /** Invalidates the cached list of all agents, after agents were added or removed. */
@@ -58,7 +58,7 @@ export class Selector {
     this.#everyone = undefined;
   }
 
-  *#seated(agents: Iterable<number>): Iterable<number> {
+  *#occupied(agents: Iterable<number>): Iterable<number> {
     const { state } = this.#registry;
     for (const agent of agents) if (state[agent] !== VACANT_SEAT) yield agent;
   }

@@ -5,29 +5,29 @@ import type { SectorOperation } from "./sector-operation.ts";
 const MAX_REMEMBERED = 10_000;
 
 /** An agent's outcome in an operation; NOTHING if it failed or was never asked. */
-const Standing = { NOTHING: 0, READY: 1, ACTED: 2, CONFLICT: 3 } as const;
+const Outcome = { NOTHING: 0, READY: 1, ACTED: 2, CONFLICT: 3 } as const;
 
 /** The outcomes of one sector's agents over all attempts of an operation. */
 export class PriorOutcomes {
-  readonly #standings: Uint8Array;
+  readonly #outcomes: Uint8Array;
 
   constructor(agents: number) {
-    this.#standings = new Uint8Array(agents);
+    this.#outcomes = new Uint8Array(agents);
   }
 
   /** Records an attempt's outcome at agent `bit`: +1, −1, or 0 for a failure. */
   note(bit: number, trinary: number): void {
-    const { NOTHING, READY, CONFLICT } = Standing;
-    this.#standings[bit] = trinary === 1 ? READY : trinary === -1 ? CONFLICT : NOTHING;
+    const { NOTHING, READY, CONFLICT } = Outcome;
+    this.#outcomes[bit] = trinary === 1 ? READY : trinary === -1 ? CONFLICT : NOTHING;
   }
 
   noteActed(bit: number): void {
-    this.#standings[bit] = Standing.ACTED;
+    this.#outcomes[bit] = Outcome.ACTED;
   }
 
   /** Merges an attempt's outcomes so far. */
   learn({ progress }: SectorOperation): void {
-    for (let bit = 0; bit < this.#standings.length; bit++) {
+    for (let bit = 0; bit < this.#outcomes.length; bit++) {
       const trinary = progress.trinary(bit);
       if (trinary === 0) continue;
       this.note(bit, trinary);
@@ -37,13 +37,13 @@ export class PriorOutcomes {
 
   /** +1 or −1; 0 if the agent still has to be asked. */
   trinary(bit: number): -1 | 0 | 1 {
-    const standing = this.#standings[bit];
-    if (standing === Standing.NOTHING) return 0;
-    return standing === Standing.CONFLICT ? -1 : 1;
+    const outcome = this.#outcomes[bit];
+    if (outcome === Outcome.NOTHING) return 0;
+    return outcome === Outcome.CONFLICT ? -1 : 1;
   }
 
   hasActed(bit: number): boolean {
-    return this.#standings[bit] === Standing.ACTED;
+    return this.#outcomes[bit] === Outcome.ACTED;
   }
 }
 
@@ -69,8 +69,8 @@ export class Attempts {
   /** Remembers an ended part's outcomes for a retry, if they may have come too late for its result. */
   end(part: SectorOperation, nowMs: number): void {
     const isInTime = !part.late && !part.leavesOut && nowMs < part.closeMs;
-    const isAllTold = isInTime && !part.has(OperationFlag.RELAYED);
-    if (part.known !== undefined || isAllTold) return;
+    const isAllReported = isInTime && !part.has(OperationFlag.RELAYED);
+    if (part.known !== undefined || isAllReported) return;
     this.#of(part).learn(part);
   }
 

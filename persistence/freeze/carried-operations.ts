@@ -22,7 +22,7 @@ export interface CarriedOperations {
  */
 export function carriedOperations(cut: Cut, topology: Topology): CarriedOperations {
   const parts = new Map(cut.operations.map((part) => [keyOf(part.operation, part.sector), part]));
-  let sentAnew = 0;
+  let resent = 0;
   const operations = cut.gathers.map((gather) => {
     const shares = new Map<number, SectorShare>();
     for (const { sector, map, maps, final, sent } of gather.shares) {
@@ -31,12 +31,12 @@ export function carriedOperations(cut: Cut, topology: Topology): CarriedOperatio
       share.adopt(map, final || part === undefined ? maps : part.progress);
       share.final = final || (sent && part === undefined);
       share.carried = part !== undefined;
-      if (part !== undefined && !final) sentAnew++;
+      if (part !== undefined && !final) resent++;
       shares.set(sector, share);
     }
     return { gather, shares };
   });
-  return { operations, parts: sentAnew };
+  return { operations, parts: resent };
 }
 
 function keyOf(operation: CutOperation["operation"], sector: number): string {

@@ -152,9 +152,9 @@ function readThread(
   const { topology } = view;
   const children = new Set<number>();
   for (const slot of found.belongings) {
-    const belonging = resourceIn(custody, slot);
-    into.belongings.push(belonging);
-    if (belonging.kind === "child") children.add(belonging.child);
+    const resource = resourceIn(custody, slot);
+    into.belongings.push(resource);
+    if (resource.kind === "child") children.add(resource.child);
   }
   for (const [agent, slot] of found.checkpoints) {
     // A child that cannot be recreated needs no state.

@@ -37,7 +37,7 @@ const message: fc.Arbitrary<CutMessage> = fc.oneof(
 );
 const row = fc.nat(39);
 const name = fc.string({ maxLength: 12, unit: "grapheme" });
-const belonging: fc.Arbitrary<ActorResource> = fc.oneof(
+const resource: fc.Arbitrary<ActorResource> = fc.oneof(
   fc.record({
     kind: fc.constant("timer" as const),
     agent: row,
@@ -103,7 +103,7 @@ const cuts: fc.Arbitrary<Cut> = fc
       selector: ({ agent }) => agent,
     }),
     messages: fc.array(message, { maxLength: 20 }),
-    belongings: fc.array(belonging, { maxLength: 20 }),
+    belongings: fc.array(resource, { maxLength: 20 }),
     operations: fc.array(operation, { maxLength: 5 }),
     gathers: fc.array(gather, { maxLength: 3 }),
     handled: fc.nat(1e9),

@@ -58,7 +58,7 @@ const TABLE_BYTES = SECTIONS.length * ENTRY_BYTES;
 /** A snapshot's header: agent and length. */
 const SNAPSHOT_BYTES = 8;
 /** Header size of a belonging (a timer, child, watch or send record). */
-const BELONGING_BYTES = 36;
+const RESOURCE_BYTES = 36;
 /** Header size of a message; its payload follows. */
 const MESSAGE_BYTES = 44;
 /** Message flags. */
@@ -292,19 +292,19 @@ function encodeMessage(message: CutMessage, section: Buffer, at: number): number
 function encodeResources(belongings: Cut["belongings"]): Buffer {
   const rows = belongings.map(rowOf);
   const section = Buffer.alloc(
-    rows.reduce((sum, { bytes }) => sum + BELONGING_BYTES + bytes.length, 0),
+    rows.reduce((sum, { bytes }) => sum + RESOURCE_BYTES + bytes.length, 0),
   );
   let at = 0;
-  for (const { kind, whose, withWhom, module, leftMs, periodMs, bytes } of rows) {
+  for (const { kind, owner, peer, module, leftMs, periodMs, bytes } of rows) {
     section.writeUInt32LE(kind, at);
-    section.writeUInt32LE(whose, at + 4);
-    section.writeUInt32LE(withWhom, at + 8);
+    section.writeUInt32LE(owner, at + 4);
+    section.writeUInt32LE(peer, at + 8);
     section.writeUInt32LE(module, at + 12);
     section.writeDoubleLE(leftMs, at + 16);
     section.writeDoubleLE(periodMs, at + 24);
     section.writeUInt32LE(bytes.length, at + 32);
-    section.set(bytes, at + BELONGING_BYTES);
-    at += BELONGING_BYTES + bytes.length;
+    section.set(bytes, at + RESOURCE_BYTES);
+    at += RESOURCE_BYTES + bytes.length;
   }
   return section;
 }
@@ -497,22 +497,22 @@ function decodeMessage(section: Buffer, at: number, length: number): CutMessage 
 function decodeResources(section: Buffer): Cut["belongings"] {
   const belongings: ActorResource[] = [];
   for (let at = 0; at < section.length; ) {
-    needs("belongings", section, at, BELONGING_BYTES);
+    needs("belongings", section, at, RESOURCE_BYTES);
     const length = section.readUInt32LE(at + 32);
-    needs("belongings", section, at + BELONGING_BYTES, length);
+    needs("belongings", section, at + RESOURCE_BYTES, length);
     const row = {
       kind: section.readUInt32LE(at),
-      whose: section.readUInt32LE(at + 4),
-      withWhom: section.readUInt32LE(at + 8),
+      owner: section.readUInt32LE(at + 4),
+      peer: section.readUInt32LE(at + 8),
       module: section.readUInt32LE(at + 12),
       leftMs: section.readDoubleLE(at + 16),
       periodMs: section.readDoubleLE(at + 24),
-      bytes: copyOf(section, at + BELONGING_BYTES, length),
+      bytes: copyOf(section, at + RESOURCE_BYTES, length),
     };
-    const belonging = resourceOf(row);
-    if (belonging === undefined) throw new CutError("belongings", `kind ${row.kind} is none`);
-    belongings.push(belonging);
-    at += BELONGING_BYTES + length;
+    const resource = resourceOf(row);
+    if (resource === undefined) throw new CutError("belongings", `kind ${row.kind} is none`);
+    belongings.push(resource);
+    at += RESOURCE_BYTES + length;
   }
   return belongings;
 }

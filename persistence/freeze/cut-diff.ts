@@ -165,7 +165,7 @@ function idOf({ sender, sequence, target }: CutMessage): string {
   return `${sender} ${sequence} ${target}`;
 }
 
-const TOLD: ReadonlySet<string> = new Set(["state", "lastHeartbeatMs"]);
+const REPORTED_COLUMNS: ReadonlySet<string> = new Set(["state", "lastHeartbeatMs"]);
 
 function diffEstimates(topology: Topology, first: Cut, second: Cut): Record<string, number> {
   const differ: Record<string, number> = {};
@@ -173,7 +173,7 @@ function diffEstimates(topology: Topology, first: Cut, second: Cut): Record<stri
     const column = first.registry.columns[name];
     const other = second.registry.columns[name];
     // State changes are reported per agent, and heartbeat times always differ.
-    if (column === undefined || other === undefined || TOLD.has(name)) continue;
+    if (column === undefined || other === undefined || REPORTED_COLUMNS.has(name)) continue;
     const bytes = bytesPerRow([[name, type]]);
     let agents = 0;
     for (let agent = 0; agent < topology.agents; agent++) {

@@ -68,7 +68,7 @@ function partOf(
       }
     }),
     belongings: cut.belongings
-      .filter((belonging) => !isOfChild(belonging, spawnBase))
+      .filter((resource) => !isOfChild(resource, spawnBase))
       .map((one) => (one.kind === "timer" ? { ...one, bytes: readable(one.bytes) } : one)),
   };
 }
@@ -87,9 +87,9 @@ function readableMessage<Message extends Pick<CutMessage, "payload" | "sender">>
   };
 }
 
-function isOfChild(belonging: ActorResource, spawnBase: number): boolean {
-  if (belonging.kind === "child") return true;
-  return (belonging.kind === "watch" ? belonging.watcher : belonging.agent) >= spawnBase;
+function isOfChild(resource: ActorResource, spawnBase: number): boolean {
+  if (resource.kind === "child") return true;
+  return (resource.kind === "watch" ? resource.watcher : resource.agent) >= spawnBase;
 }
 
 /** Returns a function that re-encodes payloads with their keys instead of these shapes' numbers. */

@@ -107,25 +107,25 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
       nowMs,
       isShared ? FrameFlag.SHARED : 0,
     );
-  for (const belonging of cut.belongings) {
-    const slot = keepResource(custodies[view.placement[ownerOf(belonging)]], belonging, 0);
+  for (const resource of cut.belongings) {
+    const slot = keepResource(custodies[view.placement[ownerOf(resource)]], resource, 0);
     if (slot === FULL) throw noRoom(custodies[0].bytes.length);
   }
   restoreCounts(plan, cut, carriedOperations(cut, view.topology).parts);
 }
 
 /** The agent on whose thread a belonging must be restored. */
-function ownerOf(belonging: ActorResource): number {
-  switch (belonging.kind) {
+function ownerOf(resource: ActorResource): number {
+  switch (resource.kind) {
     case "timer":
     case "sent":
-      return belonging.agent;
+      return resource.agent;
     case "child":
-      return belonging.parent;
+      return resource.parent;
     case "watch":
-      return belonging.watcher;
+      return resource.watcher;
     default:
-      return belonging satisfies never;
+      return resource satisfies never;
   }
 }
 

@@ -129,7 +129,7 @@ export class Freezer {
     this.#mustBeFree("freeze");
     if (this.isFrozen) this.mustGo("freeze");
     return this.#alone(async () => {
-      const { barrierMs } = await this.#standStill(PATIENCE_MS);
+      const { barrierMs } = await this.#pauseWorkers(PATIENCE_MS);
       return { ...this.#stands(), barrierMs, suspended: this.#countSuspended() };
     });
   }
@@ -197,7 +197,7 @@ export class Freezer {
     const passing = { isKept: false };
     this.#passing = passing;
     try {
-      await this.#standStill(PATIENCE_MS);
+      await this.#pauseWorkers(PATIENCE_MS);
       if (!passing.isKept) this.#stands();
       // `cut()` throws an error that names any late workers.
       const cut = this.cut();
@@ -264,7 +264,7 @@ export class Freezer {
 
   async #freezeAll(options: FreezeOptions, timeoutMs: number): Promise<FreezeResult> {
     if (this.#passing !== undefined) this.#passing.isKept = true;
-    const { barrierMs, isQuiet } = await this.#standStill(timeoutMs);
+    const { barrierMs, isQuiet } = await this.#pauseWorkers(timeoutMs);
     const { sinceMs } = this.#frozen as Frozen;
     if (!isQuiet) return { ...this.#stands(), barrierMs, suspended: this.#countSuspended() };
     let preserved: Preserved;
@@ -285,7 +285,7 @@ export class Freezer {
   }
 
   /** Pauses all workers, unless they are paused already, and waits until nothing is in transit between them. */
-  async #standStill(timeoutMs: number): Promise<{ barrierMs: number; isQuiet: boolean }> {
+  async #pauseWorkers(timeoutMs: number): Promise<{ barrierMs: number; isQuiet: boolean }> {
     const startMs = this.#now();
     if (this.#frozen === undefined) this.#order(startMs);
     const number = this.#number;

@@ -24,7 +24,7 @@ export type MessageNames = readonly number[];
 export const FINISHED_KEPT = 131_072;
 
 /** A sentinel origin that marks where a sector started from scratch. */
-const ANEW = -1;
+const RESET = -1;
 
 /**
  * The durable messages that a journal records as finished, with their target agents. The list moves with a sector,
@@ -58,7 +58,7 @@ export class FinishedMessages {
     }
     if (kind !== EntryKind.DONE && kind !== EntryKind.BROUGHT) return;
     const [count, detail] = [words[word + ENTRY_SUBJECT], words[word + ENTRY_DETAIL]];
-    if (kind === EntryKind.BROUGHT && count === 0) this.#ended.push(ANEW, 0, detail);
+    if (kind === EntryKind.BROUGHT && count === 0) this.#ended.push(RESET, 0, detail);
     if (kind === EntryKind.DONE && detail === HANDED_OVER) return;
     for (let i = 0, at = (word + ENTRY_DATA) >>> 1; i < count; i++, at += 2) {
       const [origin, sequence] = [doubles[at], doubles[at + 1]];
@@ -74,7 +74,7 @@ export class FinishedMessages {
     const oldest = Math.max(0, ended.length - 3 * FINISHED_KEPT);
     for (let at = ended.length - 3; at >= oldest; at -= 3) {
       if (ended[at + 2] < from || ended[at + 2] >= to) continue;
-      if (ended[at] === ANEW) break;
+      if (ended[at] === RESET) break;
       names.push(ended[at + 1], ended[at]);
     }
     return names.reverse();

@@ -38,9 +38,9 @@ export class JournalAlarm {
   /** The writer's thread has crashed and will not be restarted. */
   crashed({ message }: Error): void {
     clearTimeout(this.#steady);
-    const sentence = "the journal writer has exited: durable messages are refused";
-    this.#log.error({ error: message }, sentence);
-    this.#raise(`${sentence} (${message})`, "stop", 0);
+    const text = "the journal writer has exited: durable messages are refused";
+    this.#log.error({ error: message }, text);
+    this.#raise(`${text} (${message})`, "stop", 0);
   }
 
   /** The mesh has stopped; `unsaved` is the error of a stop that could not save everything. */

@@ -73,7 +73,7 @@ export interface ReadJournal {
  */
 export function readJournal(files: JournalReader, visit: EntryVisitor): ReadJournal {
   const numbers = segmentNumbers(files.list());
-  const stillborn = findStillborn(files, numbers);
+  const stillborn = findHeaderless(files, numbers);
   const segments: ReadSegment[] = [];
   let next: Due = { sequence: 1, ordinal: undefined };
   let memory = numbers.length === 0 ? undefined : readMemory(files, segmentName(numbers[0]));
@@ -119,7 +119,7 @@ function faultOfHeader(
 }
 
 /** A segment's header is synced before any batch is written, so a last segment without a whole header is empty. */
-function findStillborn(files: JournalReader, numbers: number[]): string | undefined {
+function findHeaderless(files: JournalReader, numbers: number[]): string | undefined {
   const last = numbers.at(-1);
   if (last === undefined) return undefined;
   const name = segmentName(last);

@@ -97,8 +97,8 @@ function serve(task: JournalTask): void {
   writer.stop();
 }
 
-function tellMain(news: JournalNews): void {
-  parentPort?.postMessage(news);
+function tellMain(event: JournalNews): void {
+  parentPort?.postMessage(event);
 }
 
 /** Reports the new position to main, and blocks until the batch has been copied or needs no copy. */

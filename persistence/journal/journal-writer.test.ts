@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { HANDED_OVER } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_ERRNO, JOURNAL_STATE, JournalState } from "../../mailbox/layout.ts";
-import { type Found, foundIn, JournalDesk } from "../../test/support/journal-desk.ts";
+import { type Found, foundIn, JournalHarness } from "../../test/support/journal-desk.ts";
 import type { MemoryJournal } from "../../test/support/memory-journal.ts";
 import { recoverJournal } from "./journal-recovery.ts";
 import { JournalCorruptError, segmentName } from "./journal-segments.ts";
@@ -12,20 +12,20 @@ const FIRST = segmentName(1);
 
 /** Three batches of several entries each, and what is there after each of them. */
 function threeBatches(): { files: MemoryJournal; sizes: number[]; found: Found[] } {
-  const desk = new JournalDesk(undefined, 1 << 20);
+  const harness = new JournalHarness(undefined, 1 << 20);
   const sizes: number[] = [];
   const found: Found[] = [];
   for (let round = 1; round <= 3; round++) {
-    desk.accept(0, round, round * 5);
-    desk.state(1, round, round, 3 * round);
-    if (round > 1) desk.done(1, 256, round - 1);
-    desk.publish(0);
-    desk.publish(1);
-    desk.pump();
-    sizes.push(desk.files.read(FIRST).length);
-    found.push(foundIn(desk.files));
+    harness.accept(0, round, round * 5);
+    harness.state(1, round, round, 3 * round);
+    if (round > 1) harness.done(1, 256, round - 1);
+    harness.publish(0);
+    harness.publish(1);
+    harness.pump();
+    sizes.push(harness.files.read(FIRST).length);
+    found.push(foundIn(harness.files));
   }
-  return { files: desk.files, sizes, found };
+  return { files: harness.files, sizes, found };
 }
 
 describe("a journal that was cut off", () => {
@@ -51,21 +51,21 @@ describe("a journal that was cut off", () => {
   test("goes on in another segment, which says how far the one before counts", () => {
     const { files, sizes, found } = threeBatches();
     const cut = files.with(FIRST, files.read(FIRST).slice(0, sizes[2] - 3));
-    const desk = new JournalDesk(cut);
+    const harness = new JournalHarness(cut);
     expect(foundIn(cut)).toEqual(found[1]);
-    desk.accept(0, 9);
-    desk.publish(0);
-    desk.pump();
+    harness.accept(0, 9);
+    harness.publish(0);
+    harness.pump();
     expect(cut.list()).toEqual([FIRST, segmentName(2)]);
     expect(foundIn(cut).messages).toEqual([...found[1].messages, "256:9"].sort());
   });
 
   test("at every byte of a new segment's header, is as if the segment had not been made", () => {
     const { files, found } = threeBatches();
-    const desk = new JournalDesk(files);
-    desk.accept(0, 9);
-    desk.publish(0);
-    desk.pump();
+    const harness = new JournalHarness(files);
+    harness.accept(0, 9);
+    harness.publish(0);
+    harness.pump();
     const second = files.read(segmentName(2));
     for (let bytes = 0; bytes < 64; bytes++) {
       const cut = files.with(segmentName(2), second.slice(0, bytes));
@@ -76,42 +76,42 @@ describe("a journal that was cut off", () => {
 });
 
 describe("a message among nodes", () => {
-  const standing = (desk: JournalDesk): object => {
-    desk.publish(0);
-    desk.publish(1);
-    desk.pump();
-    const estate = new OrphanedJournal(desk.files);
-    return { isOpen: estate.isOpen(256, 7), finished: estate.finishedOf(0, 4) };
+  const standing = (harness: JournalHarness): object => {
+    harness.publish(0);
+    harness.publish(1);
+    harness.pump();
+    const orphan = new OrphanedJournal(harness.files);
+    return { isOpen: orphan.isOpen(256, 7), finished: orphan.finishedOf(0, 4) };
   };
 
   test("that was handed over is not finished, and after it has come back it is", () => {
-    const desk = new JournalDesk(undefined, 1 << 20);
-    desk.accept(0, 7);
-    expect(standing(desk)).toEqual({ isOpen: true, finished: [] });
-    desk.done(0, 256, 7, HANDED_OVER);
-    expect(standing(desk)).toEqual({ isOpen: false, finished: [] });
-    desk.accept(0, 7);
-    expect(standing(desk)).toEqual({ isOpen: true, finished: [] });
-    desk.done(1, 256, 7);
-    expect(standing(desk)).toEqual({ isOpen: false, finished: [256, 7] });
-    expect(new OrphanedJournal(desk.files).finishedOf(4, 8)).toEqual([]);
+    const harness = new JournalHarness(undefined, 1 << 20);
+    harness.accept(0, 7);
+    expect(standing(harness)).toEqual({ isOpen: true, finished: [] });
+    harness.done(0, 256, 7, HANDED_OVER);
+    expect(standing(harness)).toEqual({ isOpen: false, finished: [] });
+    harness.accept(0, 7);
+    expect(standing(harness)).toEqual({ isOpen: true, finished: [] });
+    harness.done(1, 256, 7);
+    expect(standing(harness)).toEqual({ isOpen: false, finished: [256, 7] });
+    expect(new OrphanedJournal(harness.files).finishedOf(4, 8)).toEqual([]);
   });
 
   test("that comes back in the batch in which it was handed over is open", () => {
-    const desk = new JournalDesk(undefined, 1 << 20);
-    desk.accept(0, 7);
-    desk.done(0, 256, 7, HANDED_OVER);
-    desk.accept(0, 7);
-    expect(standing(desk)).toEqual({ isOpen: true, finished: [] });
+    const harness = new JournalHarness(undefined, 1 << 20);
+    harness.accept(0, 7);
+    harness.done(0, 256, 7, HANDED_OVER);
+    harness.accept(0, 7);
+    expect(standing(harness)).toEqual({ isOpen: true, finished: [] });
   });
 
   test("is finished by what its sector has brought, not by what was done before that came", () => {
-    const desk = new JournalDesk(undefined, 1 << 20);
-    desk.accept(0, 7);
-    desk.done(1, 256, 7);
-    desk.brought(0, []);
-    desk.brought(0, [256, 8]);
-    expect(standing(desk)).toEqual({ isOpen: false, finished: [256, 8] });
+    const harness = new JournalHarness(undefined, 1 << 20);
+    harness.accept(0, 7);
+    harness.done(1, 256, 7);
+    harness.brought(0, []);
+    harness.brought(0, [256, 8]);
+    expect(standing(harness)).toEqual({ isOpen: false, finished: [256, 8] });
   });
 });
 
@@ -160,60 +160,60 @@ describe("a journal that was changed", () => {
   });
 
   test("after a good stop, in its last batch too", () => {
-    const desk = new JournalDesk(undefined, 1 << 20);
-    desk.accept(0, 1);
-    desk.publish(0);
-    desk.pump();
-    const end = desk.files.read(FIRST).length;
-    desk.writer.stop();
-    expect(desk.control[JOURNAL_STATE]).toBe(JournalState.STOPPED);
-    expect(recoverJournal(desk.files).stopped).toBe(true);
-    const changed = desk.files.read(FIRST);
+    const harness = new JournalHarness(undefined, 1 << 20);
+    harness.accept(0, 1);
+    harness.publish(0);
+    harness.pump();
+    const end = harness.files.read(FIRST).length;
+    harness.writer.stop();
+    expect(harness.control[JOURNAL_STATE]).toBe(JournalState.STOPPED);
+    expect(recoverJournal(harness.files).stopped).toBe(true);
+    const changed = harness.files.read(FIRST);
     changed[end - 1] ^= 1;
-    expect(() => foundIn(desk.files.with(FIRST, changed))).toThrow(JournalCorruptError);
+    expect(() => foundIn(harness.files.with(FIRST, changed))).toThrow(JournalCorruptError);
   });
 
   test("by the loss of a segment, is refused", () => {
-    const desk = new JournalDesk(undefined, 256);
+    const harness = new JournalHarness(undefined, 256);
     for (let sequence = 1; sequence < 4; sequence++) {
-      desk.accept(0, sequence, 200);
-      desk.publish(0);
-      desk.pump();
+      harness.accept(0, sequence, 200);
+      harness.publish(0);
+      harness.pump();
     }
-    desk.files.files.delete(segmentName(2));
-    expect(() => foundIn(desk.files)).toThrow("segment 2 before it is missing");
+    harness.files.files.delete(segmentName(2));
+    expect(() => foundIn(harness.files)).toThrow("segment 2 before it is missing");
   });
 });
 
 describe("the writer", () => {
   test("gives nothing back before it is on disk, and wakes who waits for it", () => {
-    const desk = new JournalDesk();
+    const harness = new JournalHarness();
     let synced = 0;
-    desk.files.fault = (step) => {
+    harness.files.fault = (step) => {
       if (step.do === "sync") {
         synced++;
-        expect(desk.isOnDisk(0)).toBe(false);
-        expect(desk.woken).toEqual([]);
+        expect(harness.isOnDisk(0)).toBe(false);
+        expect(harness.woken).toEqual([]);
       }
       return undefined;
     };
-    desk.accept(0, 1);
-    desk.publish(0);
-    desk.pump();
+    harness.accept(0, 1);
+    harness.publish(0);
+    harness.pump();
     // The segment's header, and the batch.
     expect(synced).toBe(2);
-    expect(desk.isOnDisk(0)).toBe(true);
-    expect(desk.woken).toEqual([0]);
+    expect(harness.isOnDisk(0)).toBe(true);
+    expect(harness.woken).toEqual([0]);
   });
 
   test("puts what ends a message behind the message, whichever of the rings comes first", () => {
-    const desk = new JournalDesk();
-    desk.done(0, 257, 1);
-    desk.accept(1, 1);
-    desk.publish(1);
-    desk.publish(0);
-    desk.pump();
-    expect(foundIn(desk.files).messages).toEqual([]);
+    const harness = new JournalHarness();
+    harness.done(0, 257, 1);
+    harness.accept(1, 1);
+    harness.publish(1);
+    harness.publish(0);
+    harness.pump();
+    expect(foundIn(harness.files).messages).toEqual([]);
   });
 
   test.each([
@@ -223,30 +223,30 @@ describe("the writer", () => {
   ] as const)(
     "survives %s: nothing is forgotten, and all is written when it can be",
     (_, errno, how) => {
-      const desk = new JournalDesk(undefined, 1 << 20);
-      desk.accept(0, 1);
-      desk.publish(0);
-      desk.pump();
+      const harness = new JournalHarness(undefined, 1 << 20);
+      harness.accept(0, 1);
+      harness.publish(0);
+      harness.pump();
       const [step, half] = how.split(" ");
-      desk.files.fault = (each) =>
+      harness.files.fault = (each) =>
         each.do === step ? { errno, half: half !== undefined } : undefined;
-      desk.accept(0, 2);
-      desk.state(1, 4, 1, 40);
-      desk.publish(0);
-      desk.publish(1);
-      for (let i = 0; i < 3; i++) expect(desk.writer.pump()).toBe(false);
-      expect(desk.writer.isFailing).toBe(true);
-      expect(desk.control[JOURNAL_STATE]).toBe(JournalState.FAILING);
-      expect(desk.control[JOURNAL_ERRNO]).toBe(errno);
-      expect(desk.isOnDisk(0)).toBe(false);
+      harness.accept(0, 2);
+      harness.state(1, 4, 1, 40);
+      harness.publish(0);
+      harness.publish(1);
+      for (let i = 0; i < 3; i++) expect(harness.writer.pump()).toBe(false);
+      expect(harness.writer.isFailing).toBe(true);
+      expect(harness.control[JOURNAL_STATE]).toBe(JournalState.FAILING);
+      expect(harness.control[JOURNAL_ERRNO]).toBe(errno);
+      expect(harness.isOnDisk(0)).toBe(false);
       // What a process that died now would find.
-      expect(foundIn(desk.files).messages).toContain("256:1");
-      desk.files.fault = () => undefined;
-      desk.pump();
-      expect(desk.writer.isFailing).toBe(false);
-      expect(desk.control[JOURNAL_STATE]).toBe(JournalState.RUNNING);
-      expect(desk.isOnDisk(0)).toBe(true);
-      expect(foundIn(desk.files)).toMatchObject({
+      expect(foundIn(harness.files).messages).toContain("256:1");
+      harness.files.fault = () => undefined;
+      harness.pump();
+      expect(harness.writer.isFailing).toBe(false);
+      expect(harness.control[JOURNAL_STATE]).toBe(JournalState.RUNNING);
+      expect(harness.isOnDisk(0)).toBe(true);
+      expect(foundIn(harness.files)).toMatchObject({
         messages: ["256:1", "256:2"],
         states: { 4: "1*40" },
       });
@@ -254,25 +254,25 @@ describe("the writer", () => {
   );
 
   test("keeps its disk use within bounds of what counts, whatever was written", () => {
-    const desk = new JournalDesk(undefined, 16 * 1024);
-    desk.accept(0, 1);
-    desk.opened(77);
-    desk.outcome(1, 77, 3, 1);
+    const harness = new JournalHarness(undefined, 16 * 1024);
+    harness.accept(0, 1);
+    harness.opened(77);
+    harness.outcome(1, 77, 3, 1);
     let most = 0;
     for (let round = 0; round < 2000; round++) {
-      for (let agent = 0; agent < 20; agent++) desk.state(1, agent, round & 0xff, 100);
-      desk.accept(0, 100 + round);
-      desk.done(1, 256, 100 + round);
-      desk.publish(0);
-      desk.publish(1);
-      desk.pump();
+      for (let agent = 0; agent < 20; agent++) harness.state(1, agent, round & 0xff, 100);
+      harness.accept(0, 100 + round);
+      harness.done(1, 256, 100 + round);
+      harness.publish(0);
+      harness.publish(1);
+      harness.pump();
       let bytes = 0;
-      for (const name of desk.files.list()) bytes += desk.files.read(name).length;
+      for (const name of harness.files.list()) bytes += harness.files.read(name).length;
       most = Math.max(most, bytes);
     }
     // 2,000 rounds of more than 2 KiB; what counts is 3 KiB.
     expect(most).toBeLessThan(7 * 16 * 1024);
-    expect(foundIn(desk.files)).toEqual({
+    expect(foundIn(harness.files)).toEqual({
       states: Object.fromEntries(
         [...Array(20).keys()].map((agent) => [agent, `${1999 & 0xff}*100`]),
       ),
@@ -302,20 +302,20 @@ test("whatever is handed over, a reader finds what a model has, at every moment 
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
-      let desk = new JournalDesk(undefined, 1024);
+      let harness = new JournalHarness(undefined, 1024);
       let sequence = 0;
       const states = new Map<number, string>();
       const messages = new Set<string>();
       const operations = new Map<number, Map<number, number>>();
       const commit = (): void => {
-        desk.publish(0);
-        desk.publish(1);
-        desk.pump();
-        if (desk.writer.isFailing) {
-          desk.files.fault = () => undefined;
-          desk.pump();
+        harness.publish(0);
+        harness.publish(1);
+        harness.pump();
+        if (harness.writer.isFailing) {
+          harness.files.fault = () => undefined;
+          harness.pump();
         }
-        expect(foundIn(desk.files)).toEqual({
+        expect(foundIn(harness.files)).toEqual({
           states: Object.fromEntries(states),
           messages: [...messages].sort(),
           operations: Object.fromEntries(
@@ -329,35 +329,35 @@ test("whatever is handed over, a reader finds what a model has, at every moment 
       for (const each of steps) {
         switch (each.do) {
           case "accept":
-            desk.accept(each.thread, ++sequence, each.length);
+            harness.accept(each.thread, ++sequence, each.length);
             messages.add(`${256 + each.thread}:${sequence}`);
             break;
           case "done": {
             const message = [...messages][each.which];
             if (message === undefined) break;
             const [origin, number] = message.split(":").map(Number);
-            desk.done(each.thread, origin, number);
+            harness.done(each.thread, origin, number);
             messages.delete(message);
             break;
           }
           case "state":
-            desk.state(1, each.agent, each.first, each.length);
+            harness.state(1, each.agent, each.first, each.length);
             states.set(each.agent, `${each.first}*${each.length}`);
             break;
           case "ended":
-            desk.ended(1, each.agent);
+            harness.ended(1, each.agent);
             states.delete(each.agent);
             break;
           case "opened":
-            desk.opened(each.operation);
+            harness.opened(each.operation);
             if (!operations.has(each.operation)) operations.set(each.operation, new Map());
             break;
           case "outcome":
-            desk.outcome(0, each.operation, each.agent, 1);
+            harness.outcome(0, each.operation, each.agent, 1);
             operations.get(each.operation)?.set(each.agent, 1);
             break;
           case "closed":
-            desk.closed(each.operation);
+            harness.closed(each.operation);
             operations.delete(each.operation);
             break;
           case "commit":
@@ -365,16 +365,16 @@ test("whatever is handed over, a reader finds what a model has, at every moment 
             break;
           case "restart":
             commit();
-            desk = new JournalDesk(desk.files, 1024);
+            harness = new JournalHarness(harness.files, 1024);
             break;
           case "trouble": {
             let left = each.at;
-            desk.files.fault = (step) =>
+            harness.files.fault = (step) =>
               step.do !== "close" && left-- === 0 ? { errno: 28, half: each.half } : undefined;
           }
         }
       }
-      desk.files.fault = () => undefined;
+      harness.files.fault = () => undefined;
       commit();
     }),
     { numRuns: 300 },
@@ -382,21 +382,21 @@ test("whatever is handed over, a reader finds what a model has, at every moment 
 });
 
 test("a dead letter outlives the compaction of its segment and a restart, until it is done", () => {
-  let desk = new JournalDesk();
+  let harness = new JournalHarness();
   const churn = () => {
     for (let i = 0; i < 200; i++) {
-      desk.state(1, 4, 1, 400);
-      desk.publish(1);
-      desk.pump();
+      harness.state(1, 4, 1, 400);
+      harness.publish(1);
+      harness.pump();
     }
   };
-  desk.accept(1, 1);
-  desk.dead(1, 257, 1);
+  harness.accept(1, 1);
+  harness.dead(1, 257, 1);
   churn();
-  desk = new JournalDesk(desk.files);
+  harness = new JournalHarness(harness.files);
   churn();
-  expect(desk.files.list()).not.toContain("segment-000000000001.journal");
-  const { live } = recoverJournal(desk.files);
+  expect(harness.files.list()).not.toContain("segment-000000000001.journal");
+  const { live } = recoverJournal(harness.files);
   expect(live.messageCount).toBe(0);
   expect(live.letters.get(257)?.get(1)?.mark).toEqual({
     origin: 257,
@@ -404,21 +404,21 @@ test("a dead letter outlives the compaction of its segment and a restart, until 
     code: 4,
     atMs: 7,
   });
-  desk.done(0, 257, 1);
-  desk.publish(0);
+  harness.done(0, 257, 1);
+  harness.publish(0);
   churn();
-  expect(recoverJournal(desk.files).live.letters.size).toBe(0);
+  expect(recoverJournal(harness.files).live.letters.size).toBe(0);
 });
 
 test("a segment whose first batch failed still says which mesh wrote it", () => {
-  const desk = new JournalDesk();
+  const harness = new JournalHarness();
   let appends = 0;
-  desk.files.fault = (step) =>
+  harness.files.fault = (step) =>
     step.do === "append" && ++appends === 2 ? { errno: 28 } : undefined;
-  desk.state(1, 4, 1, 40);
-  desk.publish(1);
-  desk.pump();
-  expect(desk.writer.isFailing).toBe(true);
-  desk.pump();
-  expect(recoverJournal(desk.files).mesh).toBeDefined();
+  harness.state(1, 4, 1, 40);
+  harness.publish(1);
+  harness.pump();
+  expect(harness.writer.isFailing).toBe(true);
+  harness.pump();
+  expect(recoverJournal(harness.files).mesh).toBeDefined();
 });

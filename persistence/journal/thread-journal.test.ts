@@ -19,7 +19,7 @@ import type { ThreadJournal } from "./thread-journal.ts";
 const RING_BYTES = 1024 * 1024;
 const ORIGIN = 256;
 
-interface Desk extends TwoThreads {
+interface Harness extends TwoThreads {
   readonly files: MemoryJournal;
   readonly control: Int32Array;
   /** Has the disk do what it was asked to, and the threads hear of it. */
@@ -27,7 +27,7 @@ interface Desk extends TwoThreads {
   found(): RecoveredJournal;
 }
 
-async function desk(behavior: Partial<Behavior>, checkpointMs = 1_000_000): Promise<Desk> {
+async function harness(behavior: Partial<Behavior>, checkpointMs = 1_000_000): Promise<Harness> {
   const memory = new SharedArrayBuffer(journalBytes(2, RING_BYTES));
   const plan: JournalPlan = {
     run: 1,
@@ -83,7 +83,7 @@ function stateOf(found: RecoveredJournal, agent: number): unknown {
 
 describe("a durable tell", () => {
   test("is accepted when it is on disk, and is not handled before", async () => {
-    const { main, shard, settle, write, found } = await desk(COUNTER);
+    const { main, shard, settle, write, found } = await harness(COUNTER);
     const receipt = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     expect(receipt.status).toBe("waiting");
     settle();
@@ -99,7 +99,7 @@ describe("a durable tell", () => {
 
   test("that was not handled is found, whole", async () => {
     const never = new Promise<void>(() => {});
-    const { main, write, settle, found, clock } = await desk({ receive: () => never });
+    const { main, write, settle, found, clock } = await harness({ receive: () => never });
     const options = { durable: true, priority: 2, ttlMs: 5000 } as const;
     main.outbox.tell(3, 1, 42, options, undefined);
     settle();
@@ -118,7 +118,7 @@ describe("a durable tell", () => {
   });
 
   test("whose journal cannot be written is rejected and never applied, and the mesh goes on", async () => {
-    const { main, shard, settle, files, write, control, found } = await desk(COUNTER);
+    const { main, shard, settle, files, write, control, found } = await harness(COUNTER);
     files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
     const first = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
@@ -148,7 +148,7 @@ describe("a durable tell", () => {
   });
 
   test("that was written but not synced is rejected, and a crash does not bring it back", async () => {
-    const { main, settle, files, write, found } = await desk({ receive() {} });
+    const { main, settle, files, write, found } = await harness({ receive() {} });
     main.outbox.tell(0, 1, 1, { durable: true }, undefined);
     settle();
     write();
@@ -162,7 +162,7 @@ describe("a durable tell", () => {
   });
 
   test("is accepted when the writer's retry succeeds before main has withdrawn it", async () => {
-    const { main, shard, settle, files, write, control } = await desk(COUNTER);
+    const { main, shard, settle, files, write, control } = await harness(COUNTER);
     files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
     const receipt = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
@@ -182,7 +182,7 @@ describe("a durable tell", () => {
 
   test("from the turn of a durable message waits for a failing disk, and is stored with that turn", async () => {
     const receipts = [];
-    const { main, settle, files, write, found } = await desk({
+    const { main, settle, files, write, found } = await harness({
       ...COUNTER,
       receive(state, add, ctx) {
         state.n += add;
@@ -210,7 +210,7 @@ describe("a durable tell", () => {
 
   test("more of them than the journal has room for wait, and all come in their order", async () => {
     const seen: number[] = [];
-    const { main, write, settle, found } = await desk({
+    const { main, write, settle, found } = await harness({
       receive(_state, message) {
         seen.push((message as { id: number }).id);
       },
@@ -230,7 +230,7 @@ describe("a durable tell", () => {
 });
 
 test("what waits for room is refused too, while the disk cannot be written", async () => {
-  const { main, settle, files, write, clock } = await desk(COUNTER);
+  const { main, settle, files, write, clock } = await harness(COUNTER);
   files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
   const receipts = [...Array(2000).keys()].map(() =>
     main.outbox.tell(0, 1, "x".repeat(1000), { durable: true }, undefined),
@@ -247,7 +247,7 @@ test("what waits for room is refused too, while the disk cannot be written", asy
 
 describe("a durable agent", () => {
   test("answers when its state is on disk", async () => {
-    const { main, settle, write, found } = await desk({ ...COUNTER, durable: true });
+    const { main, settle, write, found } = await harness({ ...COUNTER, durable: true });
     let answer: Answer | undefined;
     openAsk(main, main.view.topology.orchestrator, 1, 5, undefined, undefined).then((given) => {
       answer = given;
@@ -263,7 +263,7 @@ describe("a durable agent", () => {
   });
 
   test("whose answer cannot be encoded rejects its ask, as any other", async () => {
-    const { main, settle } = await desk({
+    const { main, settle } = await harness({
       ...COUNTER,
       durable: true,
       receive: () => ready(Symbol("none")),
@@ -276,7 +276,7 @@ describe("a durable agent", () => {
 
 describe("states that nobody waits for", () => {
   test("are handed over once a period, the last of each agent", async () => {
-    const { main, settle, write, found, clock } = await desk(COUNTER, 50);
+    const { main, settle, write, found, clock } = await harness(COUNTER, 50);
     for (const add of [1, 2, 3]) main.outbox.tell(0, 1, add, undefined, undefined);
     settle();
     write();
@@ -288,7 +288,7 @@ describe("states that nobody waits for", () => {
   });
 
   test("are gone when the agent is restarted", async () => {
-    const { main, shard, settle, write, found } = await desk(COUNTER);
+    const { main, shard, settle, write, found } = await harness(COUNTER);
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
     write();
@@ -302,7 +302,7 @@ describe("states that nobody waits for", () => {
 });
 
 test("a turn for whose end the journal has no room waits until it has", async () => {
-  const { shard, settle, write } = await desk({
+  const { shard, settle, write } = await harness({
     ...COUNTER,
     snapshot: () => "x".repeat(20_000),
   });
@@ -323,7 +323,7 @@ test("a turn for whose end the journal has no room waits until it has", async ()
 
 describe("a commit", () => {
   test("hands over to the journal before anybody can see what was sent", async () => {
-    const { main } = await desk(COUNTER);
+    const { main } = await harness(COUNTER);
     const ring = journalRing(main.plan.journal as JournalPlan, 0);
     const { lanes } = main.view;
     const publish = lanes.publish.bind(lanes);
@@ -339,7 +339,7 @@ describe("a commit", () => {
   });
 
   test("that a thread did not live to hand over is handed over by its successor, before the lanes", async () => {
-    const { main, settle, write, found } = await desk(COUNTER);
+    const { main, settle, write, found } = await harness(COUNTER);
     const journal = main.journal as ThreadJournal;
     journal.publish = () => {
       throw new Error("dead");
@@ -366,7 +366,7 @@ describe("a commit", () => {
   });
 
   test("that did not come about hands nothing over", async () => {
-    const { main, write, found } = await desk(COUNTER);
+    const { main, write, found } = await harness(COUNTER);
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     const view = viewMemory(main.plan, 0, 2);
     recoverThread(new Dispatcher(main.plan, view, main.ports), { blameless: true, current: 0 });
@@ -378,7 +378,7 @@ describe("a commit", () => {
 });
 
 test("who waits when all is on disk already is told so", async () => {
-  const { main, settle, write } = await desk(COUNTER);
+  const { main, settle, write } = await harness(COUNTER);
   main.outbox.tell(0, 1, 5, { durable: true }, undefined);
   settle();
   write();
@@ -392,7 +392,7 @@ test("who waits when all is on disk already is told so", async () => {
 });
 
 test("the origin of messages is that of their thread and run", async () => {
-  const { main, shard } = await desk(COUNTER);
+  const { main, shard } = await harness(COUNTER);
   expect(main.journal?.origin).toBe(ORIGIN);
   expect(shard.journal?.origin).toBe(ORIGIN + 1);
 });

@@ -68,7 +68,7 @@ function mostRestoredBytes(cut: Cut, threadOf: Uint8Array): number {
     const bytes = payload !== undefined && "bytes" in payload ? payload.bytes.length : 0;
     add(target, bytes + (firstName === undefined ? 0 : FIRST_NAME_BYTES));
   }
-  for (const { whose, bytes } of cut.belongings.map(rowOf)) add(whose, bytes.length);
+  for (const { owner, bytes } of cut.belongings.map(rowOf)) add(owner, bytes.length);
   let most = 0;
   for (const bySize of threads.values()) {
     let chunks = 0;

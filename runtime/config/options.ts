@@ -157,11 +157,11 @@ function named<T>(prefix: string, options: object | undefined, check: () => T): 
   try {
     return check();
   } catch (error) {
-    const sentence =
+    const message =
       error instanceof RangeError &&
       /^(?:supervision\.)?(.+?): expected (.+), got (.+)$/s.exec(error.message);
-    if (!sentence) throw error;
-    const [, field, expected, got] = sentence as unknown as readonly string[];
+    if (!message) throw error;
+    const [, field, expected, got] = message as unknown as readonly string[];
     throw new InvalidOptionError(`${prefix}.${field}`, valueAt(options, field) ?? got, expected);
   }
 }

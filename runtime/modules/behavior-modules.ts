@@ -37,14 +37,15 @@ export async function readBehavior(
 ): Promise<MainModule> {
   const module = await importModule(url);
   const shared = new SharedArrayBuffer(module.sharedBytes?.(options, topology, threads) ?? 0);
-  const call = (): Promise<never> => Promise.reject(new MeshError("MESH_NO_DESK", NO_DESK));
+  const call = (): Promise<never> =>
+    Promise.reject(new MeshError("MESH_NO_DESK", MAIN_CALL_MESSAGE));
   // Silent, because the agents log the same lines on their own threads.
   const log = createLog({ level: "silent", file: undefined, thread: "main" });
   const host = { thread: 0, topology, clock: systemClock, log, shared, call };
   return { module, behavior: behaviorOf(url, module, options, host), shared };
 }
 
-const NO_DESK = "the main thread runs no agents and cannot call its own handlers";
+const MAIN_CALL_MESSAGE = "the main thread runs no agents and cannot call its own handlers";
 
 /** Imports and configures a module, and creates its behavior. */
 export async function loadBehavior(
@@ -94,7 +95,7 @@ async function importModule(url: string): Promise<AgentModule> {
   } catch (cause) {
     throw new MeshError(
       "MESH_AGENT_MODULE",
-      `agent: cannot import ${url}: ${loadErrorText(cause)}${cureOf(cause)}`,
+      `agent: cannot import ${url}: ${loadErrorText(cause)}${fixHint(cause)}`,
       { cause },
     );
   }
@@ -104,7 +105,7 @@ async function importModule(url: string): Promise<AgentModule> {
 const ES_SYNTAX = /outside a module$|^Unexpected token 'export'$/;
 
 /** A hint for an ES module inside a CommonJS package, which is what `npm init` creates. */
-function cureOf(cause: unknown): string {
+function fixHint(cause: unknown): string {
   if (!(cause instanceof SyntaxError) || !ES_SYNTAX.test(cause.message)) return "";
   return '; its package.json does not say "type": "module": npm pkg set type=module';
 }

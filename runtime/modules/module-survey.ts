@@ -38,7 +38,8 @@ export async function surveyModules(
       const hook = outline.attends ? "attend" : outline.hooks.find((name) => name === "weigh");
       const isProgram = isProgramFile(url);
       // An OpenTelemetry SDK belongs to its thread, so main has to import a module that registers one.
-      if (hook === undefined && (isProgram || !outline.registersTelemetry)) return standIn(outline);
+      if (hook === undefined && (isProgram || !outline.registersTelemetry))
+        return placeholderModule(outline);
       const read = readBehavior(url, options, topology, threads);
       return isProgram ? unlessAwaiting(read, url, hook) : read;
     }),
@@ -46,7 +47,7 @@ export async function surveyModules(
 }
 
 /** A stub with the outline's settings. Its hooks are present but throw, because they run on workers only. */
-function standIn({ settings, hooks, sharedBytes }: ModuleOutline): MainModule {
+function placeholderModule({ settings, hooks, sharedBytes }: ModuleOutline): MainModule {
   const elsewhere = (name: string) => (): never => {
     throw new Error(`the hook ${name} of an agent cannot run on the main thread`);
   };

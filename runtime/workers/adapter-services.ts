@@ -11,8 +11,8 @@ export class AdapterServices {
   readonly #options: readonly unknown[];
   readonly #log: Log;
   readonly #clock: Clock;
-  #desks: readonly AdapterService[] = [];
-  #open: (desks: readonly AdapterService[]) => void = () => {};
+  #services: readonly AdapterService[] = [];
+  #open: (services: readonly AdapterService[]) => void = () => {};
 
   constructor(modules: readonly MainModule[], options: readonly unknown[], log: Log, clock: Clock) {
     this.#log = log;
@@ -26,14 +26,14 @@ export class AdapterServices {
 
   open(mesh: Mesh): void {
     const host = { log: this.#log, clock: this.#clock };
-    this.#desks = this.#modules.map(
+    this.#services = this.#modules.map(
       ({ module, shared }, place) =>
         module.attend?.(mesh, this.#options[place], { ...host, module: place, shared }) ?? {},
     );
-    this.#open(this.#desks);
+    this.#open(this.#services);
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#desks.map((desk) => desk.close?.()));
+    await Promise.all(this.#services.map((desk) => desk.close?.()));
   }
 }

@@ -48,7 +48,7 @@ class Housekeeping {
  * but not while they wait for timers or I/O. It learns from recent sleeps, so an idle thread never spins and a thread
  * that shares its core soon stops.
  */
-class Patience {
+class SpinBudget {
   #credit = 0;
 
   get pays(): boolean {
@@ -83,7 +83,7 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
   let alarm: NodeJS.Timeout | undefined;
   let alarmMs = Number.POSITIVE_INFINITY;
   let sharedMs = ports.clock.nowMs();
-  const patience = new Patience();
+  const spinBudget = new SpinBudget();
   const housekeeping = new Housekeeping();
   /** Yields to the event loop if it has not run for a while. */
   const share = async (): Promise<void> => {
@@ -103,9 +103,9 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
         continue;
       }
       dispatcher.clockStale = true;
-      if (patience.pays && !dispatcher.busy) {
+      if (spinBudget.pays && !dispatcher.busy) {
         const found = lookLonger(dispatcher);
-        patience.learn(found);
+        spinBudget.learn(found);
         if (found) continue;
       }
       lieDown(control);
@@ -145,7 +145,7 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
       if (ring !== undefined) await ring;
       standUp(control);
       sharedMs = ports.clock.nowMs();
-      patience.learn(sharedMs - lainDownMs < SHORT_SLEEP_MS && !view.lanes.empty);
+      spinBudget.learn(sharedMs - lainDownMs < SHORT_SLEEP_MS && !view.lanes.empty);
     }
   } finally {
     clearTimeout(alarm);

@@ -144,8 +144,8 @@ class Stage {
   }
 
   /** Exercises a takeover: a backlog, an operation, then more messages. True when the warm-up should end. */
-  async takeOver(told: number): Promise<boolean> {
-    this.#tellAll(told);
+  async takeOver(sent: number): Promise<boolean> {
+    this.#tellAll(sent);
     // Read the custody, as main does for a lost worker.
     new CustodyReader(this.#plan, this.#main.view.topology, 1).parts();
     await this.succeed(CAST[this.#epoch % CAST.length]);
@@ -159,7 +159,7 @@ class Stage {
     for (let i = 0; i < SECTORS * CLUSTERS * FOLDS; i++)
       this.#shard?.heart.refresh(i % (SECTORS * CLUSTERS));
     if (await this.ask(0)) return true;
-    this.#tellAll(told);
+    this.#tellAll(sent);
     // Move the messages into custody without running any turn.
     while ((this.#shard?.drainLanes() ?? 0) > 0) this.#main.cycle();
     return false;
@@ -183,11 +183,11 @@ class Stage {
     return false;
   }
 
-  /** Sends `told` messages from main to each agent. */
-  #tellAll(told: number): void {
+  /** Sends `sent` messages from main to each agent. */
+  #tellAll(sent: number): void {
     const { outbox, view } = this.#main;
     const { orchestrator } = view.topology;
-    for (let i = 0; i < told; i++)
+    for (let i = 0; i < sent; i++)
       for (const agent of this.#everybody)
         outbox.tell(orchestrator, agent, LINES[(agent + i) % LINES.length], undefined, undefined);
     this.#main.cycle();

@@ -17,7 +17,7 @@ export async function bootShard(
 ): Promise<void> {
   const { view, plan, ports } = dispatcher;
   const { topology } = view;
-  const estate = recoverThread(dispatcher, death);
+  const recovery = recoverThread(dispatcher, death);
   for (const state of states)
     dispatcher.agents.checkpoints.adoptStates(state[0], state[0] + 1, [state]);
   const sectors = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
@@ -29,7 +29,7 @@ export async function bootShard(
   await dispatcher.agents.boot(behaviors, range);
   // Before any delivery: a coordinator must hold its role before it reports.
   dispatcher.roles.begin(sectors.from, sectors.to - sectors.from);
-  estate.redeliver();
+  recovery.redeliver();
   const clusters = topology.clustersPerSector;
   dispatcher.nowMs = ports.clock.nowMs();
   dispatcher.heart.start(sectors.from * clusters, (sectors.to - sectors.from) * clusters);

@@ -261,8 +261,8 @@ export class FailureClassifier implements FailureReport {
   ): void {
     const { onIncident } = this.#ports;
     const escalated = decision !== "route-around";
-    const told = { atMs: this.#nowMs(), subject, error, decision, delayMs: 0, class: failure };
-    onIncident({ ...told, ...(escalated && { escalated }) });
+    const reported = { atMs: this.#nowMs(), subject, error, decision, delayMs: 0, class: failure };
+    onIncident({ ...reported, ...(escalated && { escalated }) });
   }
 }
 

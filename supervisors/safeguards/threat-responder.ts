@@ -378,16 +378,16 @@ export class ThreatResponder implements Threats {
     this.#sheddingLooks = shed > 0 ? this.#sheddingLooks + 1 : 0;
     const refused = dropped + (this.#sheddingLooks >= SHEDDING_LOOKS ? shed : 0);
     this.#refused += refused;
-    const news = this.#rate.look(traffic.sent + traffic.shed, this.#refused, this.#nowMs());
-    if (news === undefined) return;
+    const alert = this.#rate.look(traffic.sent + traffic.shed, this.#refused, this.#nowMs());
+    if (alert === undefined) return;
     const threat = this.#book.open("denial_of_service", "mesh");
-    if (news.state === "ends") {
+    if (alert.state === "ends") {
       if (threat !== undefined)
         this.#book.close(threat, { state: "over", liftedMs: this.#nowMs() });
       return;
     }
-    const { rate, usual } = news;
-    if (news.state === "begins") {
+    const { rate, usual } = alert;
+    if (alert.state === "begins") {
       const evidence =
         `${Math.round(rate)} messages a second, usually ${Math.round(usual)} at most, ` +
         `and no capacity for ${refused} of them`;

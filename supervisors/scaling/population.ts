@@ -2,7 +2,7 @@ import { addressOf } from "../../coordination/address.ts";
 import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
 import { runsOf } from "../../coordination/growth-plan.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
-import { isSeatedAtStart, topologySize } from "../../coordination/topology.ts";
+import { isOccupiedAtStart, topologySize } from "../../coordination/topology.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { PopulationFile } from "./population-file.ts";
@@ -134,7 +134,7 @@ export class Population {
     const from = sector * topology.agentsPerSector;
     // Called once a second for each of a node's sectors.
     for (let agent = from; agent < from + topology.agentsPerSector; agent++)
-      if (isSeatedAtStart(topology, agent) === (registry.state[agent] === VACANT_SEAT))
+      if (isOccupiedAtStart(topology, agent) === (registry.state[agent] === VACANT_SEAT))
         return false;
     return true;
   }

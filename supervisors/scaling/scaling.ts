@@ -272,7 +272,7 @@ export class Scaling implements Scale {
     verb: "join" | "leave",
     agents: readonly number[],
     isDone: (agent: number) => boolean,
-    told: (done: number) => void,
+    reportDone: (done: number) => void,
   ): Promise<void> {
     const { requests } = this.#ports;
     const { agentsPerCluster } = this.#ports.dispatcher.view.topology;
@@ -284,7 +284,7 @@ export class Scaling implements Scale {
         await Promise.all(
           batch.map((run) => requests.ask(run.from, { verb, ...run }, REQUEST_MS).catch(() => {})),
         );
-        told(agents.filter(isDone).length);
+        reportDone(agents.filter(isDone).length);
       }
       left = left.filter((agent) => !isDone(agent));
       if (left.length === 0) return;
@@ -357,13 +357,13 @@ export class Scaling implements Scale {
   #noRoom(count: number, free: number, within: string | undefined): MeshError {
     const { topology } = this.#ports.dispatcher.view;
     const where = within ?? "the mesh";
-    const cure =
+    const fix =
       topology.growth === 0
         ? "it was started without a reserve: start it with --growth N (topology.growth), and with --fresh if it has stored states"
         : `its reserve of ${topology.growth} (topology.growth) has no more free slots`;
     return new MeshError(
       "MESH_NO_ROOM",
-      `scale: count: expected at most ${free}, the number of free slots in ${where}, got ${count}; ${cure}`,
+      `scale: count: expected at most ${free}, the number of free slots in ${where}, got ${count}; ${fix}`,
     );
   }
 

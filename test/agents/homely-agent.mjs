@@ -2,9 +2,9 @@
 import { createServer } from "node:http";
 import { defineAgent, ready } from "../../dist/index.js";
 
-let farewellFile;
+let stopHookFile;
 export function configure(options) {
-  farewellFile = options?.farewellFile;
+  stopHookFile = options?.farewellFile;
 }
 
 function pause(ms) {
@@ -15,10 +15,10 @@ export default defineAgent({
   init: () => ({ seen: [], server: undefined }),
   async stopped(state, ctx) {
     state.server?.close();
-    if (farewellFile === undefined) return;
+    if (stopHookFile === undefined) return;
     const { appendFile } = await import("node:fs/promises");
     await pause(20);
-    await appendFile(farewellFile, `${ctx.address}\n`);
+    await appendFile(stopHookFile, `${ctx.address}\n`);
   },
   async receive(state, message, ctx) {
     switch (message.do) {

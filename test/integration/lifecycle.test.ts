@@ -279,11 +279,11 @@ describe("stop", () => {
 
   test("runs the async stopped of every agent to its end", async () => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-30k-"));
-    const farewellFile = join(folder, "stop-hooks");
+    const stopHookFile = join(folder, "stop-hooks");
     try {
-      const mesh = await startMesh("homely", { agentOptions: { farewellFile } });
+      const mesh = await startMesh("homely", { agentOptions: { farewellFile: stopHookFile } });
       await mesh.stop();
-      expect(readFileSync(farewellFile, "utf8").trim().split("\n")).toHaveLength(40);
+      expect(readFileSync(stopHookFile, "utf8").trim().split("\n")).toHaveLength(40);
     } finally {
       rmSync(folder, { recursive: true });
     }

@@ -21,7 +21,7 @@ import { isCopied, JournalTail } from "../../persistence/journal/journal-tail.ts
 import { type NodeLine, NodeServer } from "../../simulator/node-network.ts";
 import { SeededRandom } from "../../simulator/random.ts";
 import { VirtualTime } from "../../simulator/virtual-time.ts";
-import { JournalDesk } from "../support/journal-desk.ts";
+import { JournalHarness } from "../support/journal-desk.ts";
 
 const LOG = { debug() {}, info() {}, warn() {}, error() {} };
 const DEAF = {
@@ -75,7 +75,7 @@ beforeEach(async () => {
 
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-function estatesOf(isOwed = (): boolean => false): OrphanedJournals {
+function orphansOf(isOwed = (): boolean => false): OrphanedJournals {
   return new OrphanedJournals({ bus: line, clock: time, later: time.later, isOwed });
 }
 
@@ -154,7 +154,7 @@ describe("the copy of a journal", () => {
     line.cut();
     write(1, "one ");
     await pass(10);
-    line.mend();
+    line.reconnect();
     for (let i = 0; i < 100 && !copy.isInStep; i++) {
       if (isCopied(control)) write(1, "more ");
       await pass(0.5);
@@ -179,7 +179,7 @@ describe("the copy of a journal", () => {
     write(1, "two");
     await pass(10);
     assert.equal(copied(), -1);
-    line.mend();
+    line.reconnect();
     copy.go();
     await pass(600);
     assert.deepEqual([textOf("j"), copied()], ["one two", 2]);
@@ -221,7 +221,7 @@ describe("the copy of a journal", () => {
 });
 
 test("the log of who may be lost is read ahead: then only what has come since", async () => {
-  const desk = new JournalDesk(undefined, 1 << 20);
+  const desk = new JournalHarness(undefined, 1 << 20);
   let offset = 0;
   const grow = (sequence: number): void => {
     desk.accept(0, sequence);
@@ -240,12 +240,12 @@ test("the log of who may be lost is read ahead: then only what has come since", 
     return found;
   };
   for (const sequence of [1, 2, 3]) grow(sequence);
-  const estates = estatesOf();
-  estates.foresee("ill");
-  estates.foresee("ill");
+  const orphans = orphansOf();
+  orphans.foresee("ill");
+  orphans.foresee("ill");
   await pass(20);
   grow(4);
-  const opened = estates.open("ill");
+  const opened = orphans.open("ill");
   await pass(20);
   const { estate } = await opened;
   const open = [1, 2, 3, 4, 5].filter((sequence) => estate.isOpen(256, sequence));
@@ -255,7 +255,7 @@ test("the log of who may be lost is read ahead: then only what has come since", 
 });
 
 test("a segment that is compacted while half copied is not in what a successor reads", async () => {
-  const desk = new JournalDesk(undefined, 1);
+  const desk = new JournalHarness(undefined, 1);
   for (const sequence of [1, 2]) {
     desk.accept(0, sequence);
     desk.publish(0);
@@ -270,29 +270,29 @@ test("a segment that is compacted while half copied is not in what a successor r
   await pass(20);
   rmSync(join(folder, segmentName(1)));
   writeFileSync(join(folder, segmentName(2)), second);
-  line.mend();
+  line.reconnect();
   tail.written({ segment: 2, offset: second.length, batches: 2 });
   await pass(20);
-  const opened = estatesOf().open("j");
+  const opened = orphansOf().open("j");
   await pass(20);
   assert.isTrue((await opened).estate.isOpen(256, 2));
 });
 
 test("the log of who is dead is gone through before it is sealed, and not again", async () => {
-  const desk = new JournalDesk(undefined, 1 << 20);
+  const desk = new JournalHarness(undefined, 1 << 20);
   desk.accept(0, 1);
   desk.publish(0);
   desk.pump();
   const part = { segment: 1, offset: 0, bytes: desk.files.read(segmentName(1)) };
   server.append("dead", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
-  const estates = estatesOf();
-  estates.foresee("dead");
+  const orphans = orphansOf();
+  orphans.foresee("dead");
   await pass(20);
   // A second scan would find nothing.
   const empty = { ...part, bytes: new Uint8Array() };
   const [entry] = server.logs.get("dead") ?? [];
   Object.assign(entry, { bytes: encodeWord(codec, { kind: "part", madeMs: 0, part: empty }) });
-  const opened = estates.open("dead");
+  const opened = orphans.open("dead");
   await pass(20);
   assert.isTrue((await opened).estate.isOpen(256, 1));
 });
@@ -300,8 +300,8 @@ test("the log of who is dead is gone through before it is sealed, and not again"
 test("what a lost node has left goes after ten minutes, but for the word that it was given up", async () => {
   const part = { segment: 1, offset: 0, bytes: Uint8Array.of(1, 2, 3) };
   server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
-  const estates = estatesOf();
-  const opened = estates.open("lost");
+  const orphans = orphansOf();
+  const opened = orphans.open("lost");
   await pass(20);
   await opened;
   assert.lengthOf(server.logs.get("lost") ?? [], 2);
@@ -314,7 +314,7 @@ test("but not before it has a successor", async () => {
   const part = { segment: 1, offset: 0, bytes: Buffer.from("open") };
   server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
   let isOwed = true;
-  estatesOf(() => isOwed).open("lost");
+  orphansOf(() => isOwed).open("lost");
   for (const left of ["open|", "|"]) {
     await pass(20);
     time.jumpTo(time.currentMs + 600_000);
@@ -325,15 +325,15 @@ test("but not before it has a successor", async () => {
 });
 
 test("a log that is read to its end after the node has ended leaves no timer behind", async () => {
-  const estates = estatesOf();
-  estates.open("lost");
-  estates.close();
+  const orphans = orphansOf();
+  orphans.open("lost");
+  orphans.close();
   await pass(20);
   assert.equal(time.nextMs, Number.POSITIVE_INFINITY);
 });
 
 test("a node that was cut off until its log had gone tells what it has done since, and nothing of before", async () => {
-  const desk = new JournalDesk(undefined, 1 << 20);
+  const desk = new JournalHarness(undefined, 1 << 20);
   const own = new JournalTail("own", openJournalFiles(folder), control, {
     segment: 1,
     offset: 0,
@@ -390,7 +390,7 @@ test("a node that was cut off until its log had gone tells what it has done sinc
   handle(1);
   await pass(40);
   states.look();
-  estatesOf().open("own");
+  orphansOf().open("own");
   await pass(20);
   time.jumpTo(time.currentMs + 600_000);
   await pass(20);

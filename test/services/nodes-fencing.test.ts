@@ -86,7 +86,7 @@ test.each([
     else cable.cut();
     await expect.poll(() => sectorsOf(one), PATIENT).toMatchObject({ one: 2 });
     if (fault === "paused") two.signal("SIGCONT");
-    else cable.mend();
+    else cable.reconnect();
     await expect.poll(() => sectorsOf(one), PATIENT).toEqual({ one: 1, two: 1 });
     clearInterval(load);
 

@@ -106,8 +106,8 @@ describe("frames through JetStream", () => {
   test.each([
     ["it can be made", async () => void (await (await jetStream()).streams.delete("squatter"))],
     ["the server is back", () => server.kill().then(() => server.start())],
-  ])("go through a new one when %s", async (_, mend) => {
-    await mend();
+  ])("go through a new one when %s", async (_, repair) => {
+    await repair();
     for (const name of ["a", "b"])
       await until(`the stream hands ${name} something`, async () => (await handedTo(name)) > 0);
     await tell("b", "a");
@@ -129,7 +129,7 @@ describe("frames through JetStream", () => {
       });
       near.publish(streamedSubject("near", "far"), Buffer.from("meanwhile"));
       await near.append("after", Buffer.from("."), undefined);
-      cable.mend();
+      cable.reconnect();
       await until("it has come", () => heard.length > 0);
       expect(heard).toEqual(["meanwhile"]);
     } finally {

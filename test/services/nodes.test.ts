@@ -434,7 +434,7 @@ describe("a node that is lost", () => {
     await until("a goes on from there", async () => (await count(a, address)).total === total + 11);
     assert.equal(await b.do("tell", address, { add: 100 }, { durable: true }), "accepted");
     assert.equal((await count(b, address, 1_000)).total, total + 1_101);
-    cable.mend();
+    cable.reconnect();
     // A machine that was slow for longer than a lease has conflicts of its own.
     await until("the conflict is recorded", async () => {
       const conflicts = await Promise.all(

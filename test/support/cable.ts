@@ -54,7 +54,7 @@ export class Cable {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  mend(): void {
+  reconnect(): void {
     this.#isCut = false;
   }
 

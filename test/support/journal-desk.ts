@@ -40,7 +40,7 @@ export interface Found {
   readonly operations: Record<number, readonly string[]>;
 }
 
-export class JournalDesk {
+export class JournalHarness {
   readonly files: MemoryJournal;
   readonly control: Int32Array = new Int32Array(JOURNAL_CONTROL_WORDS);
   readonly writer: JournalWriter;

@@ -79,7 +79,7 @@ export class NodeProcess {
     return kept.agents.reduce((sum, { from, to }) => sum + to - from, 0);
   }
 
-  do<T>(deed: string, ...words: unknown[]): Promise<T> {
+  do<T>(action: string, ...words: unknown[]): Promise<T> {
     const id = ++this.#id;
     return new Promise((resolve, reject) => {
       this.#waiting.set(id, ({ value, error }) => {
@@ -87,7 +87,7 @@ export class NodeProcess {
         if (error === undefined) resolve(value as T);
         else reject(new Error(error));
       });
-      this.#process.send({ id, deed, words });
+      this.#process.send({ id, action, words });
     });
   }
 

@@ -49,7 +49,7 @@ const heard = [];
 mesh.on("incident", ({ node, subject }) => heard.push(`${node}: ${subject}`));
 
 let speaking;
-const deeds = {
+const actions = {
   /** Has an agent tell another one something again and again, until it is told to hush. */
   speak: async (speaker, hearer) => {
     const tell = () => mesh.tell(speaker, { tell: hearer, isTimed: true });
@@ -145,12 +145,12 @@ function figures({ addressed, ready, transit, skipped, quorum, acting }) {
   return { addressed, ready, transit, skipped, quorum, acting };
 }
 
-process.on("message", async ({ id, deed, words }) => {
+process.on("message", async ({ id, action, words }) => {
   try {
-    process.send({ id, value: await deeds[deed](...words) });
+    process.send({ id, value: await actions[action](...words) });
   } catch (error) {
     process.send({ id, error: `${error.code ?? ""} ${error.message}` });
   }
-  if (deed === "stop") process.disconnect();
+  if (action === "stop") process.disconnect();
 });
 process.send({ ready: true });

@@ -78,8 +78,8 @@ export async function pingServer(
     });
     const mine = own === undefined ? {} : { cert: readFileSync(own), key: readFileSync(own) };
     const version = newest && { maxVersion: newest };
-    const whom = { ca: readFileSync(ca), servername: host };
-    const secure = connectTls({ socket: plain, ...whom, ...mine, ...version });
+    const trusted = { ca: readFileSync(ca), servername: host };
+    const secure = connectTls({ socket: plain, ...trusted, ...mine, ...version });
     await new Promise<void>((resolve, reject) => {
       let heard = "";
       secure.once("error", reject);

@@ -14,14 +14,14 @@ export interface Accused {
 /** Detects threads that forge batches, from their readers' failure counts. Reports each at most once a minute. */
 export class ForgeryDetector {
   readonly #memory: TrustMemory;
-  readonly #windows: { from: number; sinceMs: number; toldMs: number }[];
+  readonly #windows: { from: number; sinceMs: number; reportedMs: number }[];
 
   constructor(memory: TrustMemory, threads: number, nowMs: number) {
     this.#memory = memory;
     this.#windows = Array.from({ length: threads }, () => ({
       from: 0,
       sinceMs: nowMs,
-      toldMs: Number.NEGATIVE_INFINITY,
+      reportedMs: Number.NEGATIVE_INFINITY,
     }));
   }
 
@@ -31,9 +31,9 @@ export class ForgeryDetector {
     for (const [thread, window] of this.#windows.entries()) {
       const now = this.#memory.accusations(thread);
       const count = (now - window.from) >>> 0;
-      if (count >= MOST && nowMs - window.toldMs >= WITHIN_MS) {
+      if (count >= MOST && nowMs - window.reportedMs >= WITHIN_MS) {
         found.push({ thread, count });
-        window.toldMs = nowMs;
+        window.reportedMs = nowMs;
       } else if (nowMs - window.sinceMs < WITHIN_MS) continue;
       window.from = now;
       window.sinceMs = nowMs;

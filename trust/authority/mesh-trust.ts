@@ -99,7 +99,7 @@ export class MeshTrust {
   #keyStore: KeyStore | undefined;
   #keyStoreVersion = "";
   /** The version of the key store's files that threads were last told about. */
-  #toldVersion = "";
+  #reportedVersion = "";
   /** The revocations and renewals that are already stored on disk. */
   #keptOrders: readonly KeyOrder[] | undefined;
   #keepMs = 0;
@@ -123,7 +123,7 @@ export class MeshTrust {
     this.#memory = new TrustMemory(memory, threads, rows);
     this.#accused = new ForgeryDetector(this.#memory, threads, options.nowMs);
     this.#kept = dataDir !== undefined && hasKeys(dataDir);
-    if (this.#kept) this.#toldVersion = keysVersion(dataDir as string);
+    if (this.#kept) this.#reportedVersion = keysVersion(dataDir as string);
     const store = this.#kept ? this.#store() : undefined;
     const { nowMs, root = passingRoot } = options;
     this.#root = store === undefined ? root() : undefined;
@@ -217,7 +217,7 @@ export class MeshTrust {
   /** Polls the key store, since another process that revokes or renews keys may be unable to notify this one. */
   #look(nowMs: number, hand: SessionHand): void {
     if (!this.#kept) return;
-    if (keysVersion(this.#options.dataDir as string) !== this.#toldVersion)
+    if (keysVersion(this.#options.dataDir as string) !== this.#reportedVersion)
       this.refresh(nowMs, hand);
     this.#keepOrders(nowMs);
   }
@@ -236,7 +236,7 @@ export class MeshTrust {
   refresh(nowMs: number, hand: SessionHand): void {
     if (!this.#kept) return;
     // Record the version first: the next poll then sees a concurrent change, and skips a store that stays unreadable.
-    this.#toldVersion = keysVersion(this.#options.dataDir as string);
+    this.#reportedVersion = keysVersion(this.#options.dataDir as string);
     const store = this.#store();
     const { root, conductor } = store.identities;
     if (Buffer.compare(root, this.plan.root) !== 0)
@@ -312,8 +312,8 @@ export class MeshTrust {
       const endMs = nowMs() + withinMs;
       this.#tap.want(row);
       for (;;) {
-        const testimony = this.#tap.take();
-        if (testimony !== undefined) return this.#write(testimony);
+        const evidenceRecord = this.#tap.take();
+        if (evidenceRecord !== undefined) return this.#write(evidenceRecord);
         if (nowMs() >= endMs) return undefined;
         await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
       }

@@ -19,7 +19,7 @@ export class RevokedRows {
   #routes: RouteMarks | undefined;
   #orders: readonly KeyOrder[] = [];
   /** The key commands that all nodes have. */
-  #told: readonly KeyOrder[] = this.#orders;
+  #reported: readonly KeyOrder[] = this.#orders;
 
   constructor(memory: TrustMemory, rows: number, rowsPerSector: number) {
     this.#memory = memory;
@@ -49,7 +49,7 @@ export class RevokedRows {
 
   /** Whether the list shared by all nodes lacks any of this node's key commands. */
   get isUntold(): boolean {
-    return this.#told !== this.#orders;
+    return this.#reported !== this.#orders;
   }
 
   /** Returns `to` merged with this node's key commands. */
@@ -60,7 +60,7 @@ export class RevokedRows {
   /** Applies the current list shared by all nodes. */
   obey(list: readonly KeyOrder[], nowMs: number): void {
     if (this.#learn(list, nowMs)) this.#memory.revise();
-    this.#told = hasKeyOrders(list, this.#orders) ? this.#orders : list;
+    this.#reported = hasKeyOrders(list, this.#orders) ? this.#orders : list;
   }
 
   /**

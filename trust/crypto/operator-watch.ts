@@ -157,7 +157,7 @@ const LIMITS = OPERATOR_LIMITS;
  * Rules that only report when the operator is local, since a local operator has all rights and may script commands in
  * loops. Freezing the whole mesh would do more harm than any of these actions.
  */
-const TOLD_LOCALLY: ReadonlySet<OperatorRule> = new Set([
+const REPORTED_LOCALLY: ReadonlySet<OperatorRule> = new Set([
   "grant",
   "rate",
   "reads",
@@ -330,7 +330,7 @@ export class OperatorWatch {
       this.#kind(known, act, nowMs),
     ].filter((each) => each !== undefined);
     // A report-only alarm must not hide one that freezes the mesh.
-    return broken.find(({ rule }) => !(act.who.local && TOLD_LOCALLY.has(rule))) ?? broken[0];
+    return broken.find(({ rule }) => !(act.who.local && REPORTED_LOCALLY.has(rule))) ?? broken[0];
   }
 
   /** An action keeps its session alive, but does not create a session that had no login. */
@@ -446,5 +446,5 @@ function over(rule: OperatorRule, got: number, most: number, what: string): Brok
 }
 
 function alarmOf(rule: OperatorRule, why: string, who: Operator): OperatorAlarm {
-  return { rule, why, freezes: !(who.local && TOLD_LOCALLY.has(rule)) };
+  return { rule, why, freezes: !(who.local && REPORTED_LOCALLY.has(rule)) };
 }

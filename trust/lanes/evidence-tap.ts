@@ -97,7 +97,7 @@ export class EvidenceTap {
       levels.push(this.#bytes.slice(at + 4, at + 4 + length));
       at += 4 + length;
     }
-    const testimony = {
+    const evidenceRecord = {
       thread: words[THREAD],
       index: words[INDEX],
       target: words[TARGET],
@@ -107,7 +107,7 @@ export class EvidenceTap {
       levels,
     };
     Atomics.store(words, STATE, State.IDLE);
-    return testimony;
+    return evidenceRecord;
   }
 }
 

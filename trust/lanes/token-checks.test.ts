@@ -11,7 +11,7 @@ import { TrustMemory } from "./trust-plan.ts";
 
 const SHAPE = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
 const HOLDER = "sector-1/cluster-1/agent-1";
-const WISH = { to: HOLDER, capabilities: ["pay"], audience: "sector-2" };
+const TOKEN_REQUEST = { to: HOLDER, capabilities: ["pay"], audience: "sector-2" };
 const topology = createTopology({ ...SHAPE, spawnCapacity: 0 });
 let nowMs: number;
 let dataDir: string;
@@ -33,27 +33,32 @@ afterAll(() => rmSync(dataDir, { recursive: true, force: true }));
 test("who brings forged tokens has no more verified, and others have", () => {
   const atMs = nowMs + 10;
   for (let i = 0; i < 32; i++) {
-    const forged = trust.grant(WISH, nowMs);
+    const forged = trust.grant(TOKEN_REQUEST, nowMs);
     forged[forged.length - 1] ^= 1;
     expect(checks.check(forged, 1, atMs)).toBe("signature");
   }
-  expect(checks.check(trust.grant(WISH, nowMs), 1, atMs)).toBe("too many forged tokens");
-  expect(checks.check(trust.grant(WISH, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
+  expect(checks.check(trust.grant(TOKEN_REQUEST, nowMs), 1, atMs)).toBe("too many forged tokens");
+  expect(checks.check(trust.grant(TOKEN_REQUEST, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
 });
 
 test("who goes on with tokens that have ended, or that are none, is no forger", () => {
-  const ended = trust.grant({ ...WISH, ttlMs: 1 }, nowMs);
+  const ended = trust.grant({ ...TOKEN_REQUEST, ttlMs: 1 }, nowMs);
   const atMs = nowMs + 10;
   for (let i = 0; i < 200; i++) {
     expect(checks.check(ended, 0, atMs)).toBe("expired");
     expect(checks.check(Uint8Array.of(i), 0, atMs)).toBe("length");
   }
-  expect(checks.check(trust.grant(WISH, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
+  expect(checks.check(trust.grant(TOKEN_REQUEST, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
 });
 
 test("a token is passed on for an agent of the thread that asks only", () => {
   const wish = { to: "sector-2/cluster-1/agent-1", capabilities: ["pay"] };
-  const request = { kind: "pass-on", holder: 0, token: trust.grant(WISH, nowMs), wish } as const;
+  const request = {
+    kind: "pass-on",
+    holder: 0,
+    token: trust.grant(TOKEN_REQUEST, nowMs),
+    wish,
+  } as const;
   expect(() => trust.passOn(request, () => false, nowMs)).toThrow(/one that this agent holds/);
   expect(trust.passOn(request, (row) => row === 0, nowMs)).toBeInstanceOf(Uint8Array);
 });
@@ -70,7 +75,7 @@ test("a token is passed on at a node that has renewed its own copy of the keys, 
       env: {},
       nowMs,
     });
-    const first = { ...WISH, capabilities: ["pay", "look"] };
+    const first = { ...TOKEN_REQUEST, capabilities: ["pay", "look"] };
     const next = { to: "sector-2/cluster-1/agent-1", capabilities: ["pay"] };
     const given = [first, { ...first, audience: "all" }].map((wish) => trust.grant(wish, nowMs));
     const before = trust.narrow(given[0], { ...next, to: HOLDER }, nowMs);
@@ -100,7 +105,7 @@ test("a token is passed on at a node that has renewed its own copy of the keys, 
 });
 
 test("what a revoked agent held, and what a revoked sector granted, is void with their next keys, too", async () => {
-  const token = trust.grant(WISH, nowMs);
+  const token = trust.grant(TOKEN_REQUEST, nowMs);
   expect(checks.check(token, 0, nowMs)).toMatchObject({ issuer: { kind: "sector" } });
   for (const [rows, fault] of [
     [{ from: 2, to: 4 }, "issuer: revoked"],
@@ -109,14 +114,17 @@ test("what a revoked agent held, and what a revoked sector granted, is void with
     store.revoke(rows);
     trust.refresh(nowMs, () => {});
     expect(checks.check(token, 0, nowMs)).toBe(fault);
-    if (fault === "revoked") expect(() => trust.grant(WISH, nowMs)).toThrow(/agent-1 are revoked/);
+    if (fault === "revoked")
+      expect(() => trust.grant(TOKEN_REQUEST, nowMs)).toThrow(/agent-1 are revoked/);
     await store.rotate(rows);
     const laterMs = Math.ceil(systemClock.nowMs());
     trust.refresh(laterMs, () => {});
     expect(checks.check(token, 0, laterMs)).toBe(fault);
-    expect(checks.check(trust.grant(WISH, laterMs), 0, laterMs)).toMatchObject({ holderRow: 0 });
+    expect(checks.check(trust.grant(TOKEN_REQUEST, laterMs), 0, laterMs)).toMatchObject({
+      holderRow: 0,
+    });
     // Nor does the next rotation take away what was given since.
-    const later = trust.grant(WISH, laterMs);
+    const later = trust.grant(TOKEN_REQUEST, laterMs);
     await store.rotate({ from: 0, to: 4 });
     trust.refresh(Math.ceil(systemClock.nowMs()), () => {});
     expect(checks.check(later, 0, laterMs)).toMatchObject({ holderRow: 0 });
