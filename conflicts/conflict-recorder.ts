@@ -1,6 +1,7 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Append, ConflictLog, HeldSums } from "../api/mesh/conflict-log.ts";
 import { whyUnwritable } from "../coordination/written-value.ts";
+import { backOffMs } from "../platform/back-off.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import { recordableEntry } from "./recordable.ts";
 
@@ -11,8 +12,7 @@ const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 /** Maximum entries per group commit. */
 const A_COMMIT = 1000;
 /** First and maximum retry delay while the log cannot be written, ms. Doubles each time. */
-const FIRST_RETRY_MS = 100;
-const LAST_RETRY_MS = 10_000;
+const BACK_OFF = { firstMs: 100, mostMs: 10_000 };
 
 /** Notifications from a {@link ConflictRecorder}. */
 export interface RecorderListener {
@@ -59,7 +59,7 @@ export class ConflictRecorder {
   #flushing: Promise<void> | undefined;
   /** Cancels the scheduled retry. */
   #retry: (() => void) | undefined;
-  #retryMs = 0;
+  #failures = 0;
   #lost = 0;
   #lostReason = "";
   /** Size limit of the next group. Below {@link A_COMMIT} while bisecting for a rejected entry. */
@@ -191,8 +191,8 @@ export class ConflictRecorder {
     this.#lost -= lost;
     for (const { bytes } of members) this.#bytes -= bytes;
     this.#recorded += members.length;
-    if (this.#retryMs > 0) {
-      this.#retryMs = 0;
+    if (this.#failures > 0) {
+      this.#failures = 0;
       this.#listener.onRecovery(lost);
     }
     for (const { done } of members) done();
@@ -237,9 +237,8 @@ export class ConflictRecorder {
 
   #failed(error: Error): void {
     this.#lostReason = error.message;
-    if (this.#retryMs === 0) this.#listener.onTrouble(error);
-    this.#retryMs = Math.min(LAST_RETRY_MS, this.#retryMs * 2 || FIRST_RETRY_MS);
-    this.#retry = this.#later(this.#retryMs, () => {
+    if (this.#failures === 0) this.#listener.onTrouble(error);
+    this.#retry = this.#later(backOffMs(BACK_OFF, ++this.#failures), () => {
       this.#retry = undefined;
       this.#begin();
     });

@@ -7,6 +7,8 @@ test("waits double up to the bound, and chance takes up to half off", () => {
   const waits = [1, 2, 3, 7, 1_000].map((attempt) => backOffMs(BOUNDS, attempt, 0));
   assert.deepEqual(waits, [100, 200, 400, 5_000, 5_000]);
   assert.equal(backOffMs(BOUNDS, 2, 0.5), 150);
+  assert.equal(backOffMs({ ...BOUNDS, factor: 3, jitter: 1 }, 3, 0.5), 450);
+  assert.equal(backOffMs({ ...BOUNDS, firstMs: 0 }, 5_000), 0);
 });
 
 test("Retry-After is seconds or a date, an hour at most; no time at all says nothing, as anything else", () => {

@@ -4,15 +4,21 @@
 export interface BackOff {
   readonly firstMs: number;
   readonly mostMs: number;
+  /** Growth per attempt. Default 2. */
+  readonly factor?: number;
+  /** The largest share of a delay that jitter removes. Default 0.5. */
+  readonly jitter?: number;
 }
 
 /**
- * Delay after failed attempt number `attempt` (from 1), ms. Doubles up to `mostMs`. `chance`, in [0, 1), removes up to
- * half as jitter, so that clients that failed together do not retry together.
+ * Delay after failed attempt number `attempt` (from 1), ms. Grows up to `mostMs`. `chance`, in [0, 1), applies the
+ * jitter, so that clients that failed together do not retry together.
  */
-export function backOffMs({ firstMs, mostMs }: BackOff, attempt: number, chance: number): number {
-  const wholeMs = Math.min(mostMs, firstMs * 2 ** Math.min(attempt - 1, 30));
-  return wholeMs * (1 - chance / 2);
+export function backOffMs(backOff: BackOff, attempt: number, chance = 0): number {
+  const { firstMs, mostMs, factor = 2, jitter = 0.5 } = backOff;
+  // The power can overflow, and 0 * Infinity is NaN.
+  if (firstMs === 0) return 0;
+  return Math.min(mostMs, firstMs * factor ** (attempt - 1)) * (1 - jitter * chance);
 }
 
 /** A shorter Retry-After is ignored: 0, or a date just past, would cause a busy loop. */

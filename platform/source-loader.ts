@@ -20,5 +20,3 @@ async function registerTsx(): Promise<void> {
     register();
   }
 }
-
-export { loaderFlags as sourceLoader } from "./package-files.ts";

@@ -56,7 +56,7 @@ const GROUPS = [
   // Loaded by the import of the package, so the clock and the timers are taken before a test can fake them.
   {
     name: "words",
-    test: /\/(api\/actor|coordination)\/|\/platform\/(clock|real-timers|package-files)\.ts/,
+    test: /\/(api\/actor|coordination)\/|\/platform\/(clock|real-timers|package-files|back-off|pending-requests)\.ts/,
   },
   { name: "thread", test: /\/(runtime\/dispatch\/dispatcher|persistence\/freeze\/cut-file)\.ts/ },
   { name: "adapters", test: /\/adapters\//, minShareCount: 2 },

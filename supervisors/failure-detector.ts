@@ -1,9 +1,9 @@
+import { backOffMs } from "../platform/back-off.ts";
 import { failureClass } from "./failure-classes.ts";
 
 /** Most agents tracked at once. Beyond this, the least recently updated is dropped. */
 const COUNTED = 10_000;
-const FIRST_WAIT_MS = 250;
-const LONGEST_WAIT_MS = 10_000;
+const BACK_OFF = { firstMs: 250, mostMs: 10_000 };
 
 /** The verdict on an unanswered request: `retry` below the threshold, `escalated` at it, `known` above it. */
 export type SilenceVerdict = "retry" | "escalated" | "known";
@@ -42,6 +42,5 @@ export class FailureDetector {
  * half as jitter, so that agents that fell silent together are not probed together.
  */
 export function retryWaitMs(tried: number, chance: number): number {
-  const fullMs = Math.min(LONGEST_WAIT_MS, FIRST_WAIT_MS * 2 ** Math.max(0, tried - 1));
-  return fullMs * (1 - chance / 2);
+  return backOffMs(BACK_OFF, Math.max(1, tried), chance);
 }

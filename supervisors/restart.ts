@@ -14,6 +14,7 @@ import type {
   Supervision,
   SupervisionOptions,
 } from "../api/mesh/supervision.ts";
+import { backOffMs } from "../platform/back-off.ts";
 
 /** How a child ended: it finished, it was told to stop, or it failed (threw, was killed, lost its thread). */
 export type ExitReason = "normal" | "shutdown" | "failed";
@@ -83,8 +84,7 @@ export function wantsRestart(type: RestartType, reason: ExitReason): boolean {
  */
 export function backoffMs(backoff: Backoff, earlier: number, random: Random): number {
   if (earlier === 0) return 0;
-  const fullMs = Math.min(backoff.maxMs, backoff.firstMs * backoff.factor ** (earlier - 1));
-  return fullMs * (1 - backoff.jitter * random.next());
+  return backOffMs({ ...backoff, mostMs: backoff.maxMs }, earlier, random.next());
 }
 
 /** The children, out of `count`, that a strategy restarts when `child` fails, in start order. */

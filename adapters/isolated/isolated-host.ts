@@ -13,6 +13,7 @@ import type { ValueMode } from "../../mailbox/value-rewriter.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { enableSourceMaps, loadErrorText } from "../../platform/load-error.ts";
 import { exportsOf } from "../../platform/module-exports.ts";
+import { PendingRequests } from "../../platform/pending-requests.ts";
 import { catchStrayErrors, reportStrayError } from "../../platform/stray-errors.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import type { Order, Saying } from "./isolated-messages.ts";
@@ -26,7 +27,7 @@ const say = (saying: Saying): void => writer.send(saying);
 /** Encodes snapshots, which only this module's processes decode. */
 let codec = new PayloadCodec();
 const states = new Map<number, unknown>();
-const calls = new Map<number, { resolve(value: never): void; reject(error: Error): void }>();
+const calls = new PendingRequests();
 /** The open turns, each with the controller of its `ctx.signal`. The worker accepts requests only in these. */
 const openTurns = new Map<number, AbortController>();
 /** By agent: lines logged since its last turn, which are sent in its next turn. */
@@ -34,7 +35,6 @@ const lateLines = new Map<number, string[]>();
 /** Limit per agent; further lines are dropped. */
 const MAX_LATE_LINES = 50;
 let behavior: Behavior | undefined;
-let lastCall = 0;
 
 // Exit when the worker is gone.
 pipe.on("close", () => process.exit(0));
@@ -58,9 +58,8 @@ function hear(
     return;
   }
   if (order.kind === "answer" || order.kind === "refusal") {
-    const call = calls.get(order.call);
-    calls.delete(order.call);
-    if (order.kind === "answer") call?.resolve(order.outcome as never);
+    const call = calls.take(order.call);
+    if (order.kind === "answer") call?.resolve(order.outcome);
     else if (order.isByAgent) call?.reject(new RefusalError(order.code, order.text));
     else {
       const options = order.cause && { cause: reviveError(order.cause) };
@@ -168,18 +167,6 @@ async function cleanUp(agent: number, why: CleanupReason, ctx: ActorContext): Pr
   await behavior?.cleanup?.(state, why, ctx);
 }
 
-function awaitAnswer(turn: number, call: number, signal?: AbortSignal): Promise<unknown> {
-  let abort = (): void => {};
-  return new Promise((resolve, reject) => {
-    calls.set(call, { resolve, reject });
-    abort = () => {
-      if (calls.delete(call) && openTurns.has(turn)) say({ kind: "abort", turn, call });
-      reject(signal?.reason);
-    };
-    signal?.addEventListener("abort", abort);
-  }).finally(() => signal?.removeEventListener("abort", abort));
-}
-
 function logLate(agent: number, text: string): void {
   const lines = lateLines.get(agent) ?? [];
   lateLines.set(agent, lines);
@@ -212,9 +199,15 @@ function contextOf(order: TurnOrder): ActorContext {
       const { signal, ...plain } = (options ?? {}) as { readonly signal?: AbortSignal };
       signal?.throwIfAborted();
       codec.check(message, "message");
-      const call = ++lastCall;
-      say({ kind: "ask", turn: number, call, to, message, options: plain });
-      awaitAnswer(number, call, signal).then(resolve, reject);
+      const abort = (): void => {
+        calls.take(call)?.reject(signal?.reason);
+        if (openTurns.has(number)) say({ kind: "abort", turn: number, call });
+      };
+      const cleanUp = (): void => signal?.removeEventListener("abort", abort);
+      const call = calls.add({ resolve, reject, cleanUp }, (id) =>
+        say({ kind: "ask", turn: number, call: id, to, message, options: plain }),
+      );
+      signal?.addEventListener("abort", abort);
     });
   const context = {
     self: who.self,

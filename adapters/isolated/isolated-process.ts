@@ -7,6 +7,8 @@ import type { Duplex } from "node:stream";
 import { describeError, reviveError, withoutInternals } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { ValueMode } from "../../mailbox/value-rewriter.ts";
+import { backOffMs } from "../../platform/back-off.ts";
+import { PendingRequests } from "../../platform/pending-requests.ts";
 import { reportStrayError, STRAYS_PER_WINDOW } from "../../platform/stray-errors.ts";
 import { isolatedCommand, type Reach } from "./isolated-command.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
@@ -37,7 +39,7 @@ export interface TurnEnd {
 }
 
 interface OpenTurn extends TurnEnd {
-  readonly timer: NodeJS.Timeout;
+  cleanUp(): void;
   said: number;
 }
 
@@ -51,16 +53,15 @@ const STRAYS_AT_ONCE = 10 * STRAYS_PER_WINDOW;
 const LOOK_MS = 50;
 /** Timeout for loading the module, ms. */
 const START_MS = 15_000;
-/** Restart delay, ms. Doubles with each crash until a turn completes, up to `LONGEST_PAUSE_MS`. */
-const PAUSE_MS = 50;
-const LONGEST_PAUSE_MS = 5_000;
+/** Restart delay, ms. Doubles with each crash until a turn completes. */
+const BACK_OFF = { firstMs: 50, mostMs: 5_000 };
 
 /** The process of one module on one thread. Started on first use, and restarted after it dies. */
 export class IsolatedProcess {
   readonly #module: string;
   readonly #options: unknown;
   readonly #limits: IsolationLimits;
-  readonly #turns = new Map<number, OpenTurn>();
+  readonly #turns = new PendingRequests<OpenTurn>();
   #child: ChildProcess | undefined;
   #writer: FrameWriter | undefined;
   #ready: Promise<void> | undefined;
@@ -70,7 +71,6 @@ export class IsolatedProcess {
   #deaths = 0;
   /** Why there is no process. */
   #death = new MeshError("MESH_ISOLATED", "its process has not been started");
-  #lastTurn = 0;
   /** Incremented for each new process, which has none of its predecessor's state. */
   generation = 0;
   snapshots = false;
@@ -105,14 +105,14 @@ export class IsolatedProcess {
       end.reject(this.#death);
       return;
     }
-    const turn = ++this.#lastTurn;
     const late = (): void => this.#kill(child, `a turn of more than ${this.#limits.turnMs} ms`);
-    this.#turns.set(turn, { ...end, timer: setTimeout(late, this.#limits.turnMs), said: 0 });
+    const timer = setTimeout(late, this.#limits.turnMs);
+    const turn = this.#turns.add({ ...end, cleanUp: () => clearTimeout(timer), said: 0 });
     this.send(make(turn));
     const { signal } = end;
     const abort = (): void => {
       const reason = withoutInternals(describeError(signal?.reason));
-      if (this.#turns.has(turn)) this.send({ kind: "abort", turn, reason });
+      if (this.#turns.get(turn) !== undefined) this.send({ kind: "abort", turn, reason });
     };
     // The signal is this turn's alone, and the listener goes with it.
     if (signal?.aborted === true) abort();
@@ -131,7 +131,7 @@ export class IsolatedProcess {
 
   async #start(): Promise<void> {
     if (this.#deaths > 0) {
-      const pauseMs = Math.min(LONGEST_PAUSE_MS, PAUSE_MS * 2 ** (this.#deaths - 1));
+      const pauseMs = backOffMs(BACK_OFF, this.#deaths);
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
     this.generation++;
@@ -205,8 +205,7 @@ export class IsolatedProcess {
     }
     // Before the turn is closed: should this throw, the turn fails with the process.
     const error = saying.kind === "failed" ? reviveError(saying.error) : undefined;
-    clearTimeout(turn.timer);
-    this.#turns.delete(saying.turn);
+    this.#turns.take(saying.turn);
     this.#deaths = 0;
     if (saying.kind === "done") turn.resolve(saying);
     else turn.reject(error as Error);
@@ -247,12 +246,7 @@ export class IsolatedProcess {
     clearInterval(this.#look);
     const error = new MeshError("MESH_ISOLATED", `its process has ended: ${why}`);
     this.#death = error;
-    const turns = [...this.#turns.values()];
-    this.#turns.clear();
-    for (const { timer, reject } of turns) {
-      clearTimeout(timer);
-      reject(error);
-    }
+    this.#turns.rejectAll(error);
     this.#failStart?.(error);
   }
 }

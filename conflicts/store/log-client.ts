@@ -2,6 +2,7 @@ import { Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import { type ConflictLog, LOG_VERBS } from "../../api/mesh/conflict-log.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
+import { PendingRequests } from "../../platform/pending-requests.ts";
 import { makeLogSigner } from "../../trust/keys/log-signer.ts";
 import type { StorePlan } from "./store-plan.ts";
 
@@ -48,11 +49,6 @@ export interface LogListener {
 
 const NOBODY: LogListener = { onOpen: () => {}, onLink: () => {} };
 
-interface Waiting {
-  resolve(value: unknown): void;
-  reject(error: Error): void;
-}
-
 /**
  * Opens the conflict log of a data directory or store on a dedicated thread, so that no disk or server blocks the mesh.
  * Rejects like `SqliteLog` and `PostgresLog.open`. If the thread dies, pending calls reject with MESH_CONFLICT_LOG, and
@@ -82,8 +78,8 @@ const EXIT_MS = 2_000;
 class LogClient {
   readonly opened: Promise<unknown>;
   readonly #worker: Worker;
-  readonly #waiting = new Map<number, Waiting>();
-  #lastId = 0;
+  /** Id 0 is the opening of the log, which the thread answers unasked. */
+  readonly #waiting = new PendingRequests(0);
   #gone: Error | undefined;
 
   readonly #listener: LogListener;
@@ -97,7 +93,7 @@ class LogClient {
     this.#worker.on("message", (answer: LogAnswer) => this.#onAnswer(answer));
     this.#worker.on("error", (error) => this.#onEnd(error));
     this.#worker.on("exit", () => this.#onEnd(new Error("its thread has ended")));
-    this.opened = this.#answerTo(0);
+    this.opened = this.#request();
   }
 
   get isGone(): boolean {
@@ -109,9 +105,9 @@ class LogClient {
       if (verb === "close") return undefined;
       throw this.#gone;
     }
-    const id = ++this.#lastId;
-    const answer = this.#answerTo(id);
-    this.#worker.postMessage({ id, verb, args } satisfies LogRequest);
+    const answer = this.#request((id) =>
+      this.#worker.postMessage({ id, verb, args } satisfies LogRequest),
+    );
     return verb === "close" ? answer.finally(() => this.#untilExit()) : answer;
   }
 
@@ -127,10 +123,10 @@ class LogClient {
     });
   }
 
-  #answerTo(id: number): Promise<unknown> {
+  #request(send?: (id: number) => void): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      if (this.#waiting.size === 0) this.#worker.ref();
-      this.#waiting.set(id, { resolve, reject });
+      this.#waiting.add({ resolve, reject }, send);
+      this.#worker.ref();
     });
   }
 
@@ -140,9 +136,8 @@ class LogClient {
       return;
     }
     if (id === 0 && error === undefined) this.#listener.onOpen(value as OpenedLog);
-    const waiting = this.#waiting.get(id);
+    const waiting = this.#waiting.take(id);
     if (waiting === undefined) return;
-    this.#waiting.delete(id);
     if (this.#waiting.size === 0) this.#worker.unref();
     if (error === undefined) waiting.resolve(value);
     else waiting.reject(new MeshError(error.code, error.sentence));
@@ -154,7 +149,6 @@ class LogClient {
       `the log of conflicts cannot be reached: ${(cause as Error).message}`,
       { cause },
     );
-    for (const { reject } of this.#waiting.values()) reject(this.#gone);
-    this.#waiting.clear();
+    this.#waiting.rejectAll(this.#gone);
   }
 }

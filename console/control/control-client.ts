@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { reviveError } from "../../api/actor/error-details.ts";
+import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
 import type { MeshConnection, Size } from "../command/line.ts";
 import { pidPath, socketPath } from "../command/socket-path.ts";
 import type { Role } from "../operator/role.ts";
@@ -19,19 +20,17 @@ import {
 /** Timeout for the greeting. A mesh greets even while its shards hang, so silence means a blocked main thread. */
 const HELLO_MS = 5_000;
 
-interface Pending {
-  readonly onData: (data: unknown) => void;
-  readonly onFailure: (error: unknown) => void;
-  readonly onProgress?: (progress: string) => void;
+/** A call, or a watch, which stays pending and is resolved with every update. */
+interface Pending extends Waiter {
+  readonly onProgress?: ((progress: string) => void) | undefined;
 }
 
 /** A mesh connection over a Unix socket. */
 export class ControlClient implements MeshConnection {
   readonly #socket: Socket;
   readonly #gone = new AbortController();
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new PendingRequests<Pending>();
   #hello: Hello | undefined;
-  #nextId = 1;
 
   private constructor(socket: Socket) {
     this.#socket = socket;
@@ -81,23 +80,18 @@ export class ControlClient implements MeshConnection {
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
-      const id = this.#nextId++;
       const onAbort = (): void => {
-        this.#pending.delete(id);
+        this.#pending.take(id)?.reject(signal?.reason);
         this.#send({ cancel: id });
-        reject(signal?.reason);
       };
-      const settle = <T>(done: (outcome: T) => void): ((outcome: T) => void) => {
-        return (outcome) => {
-          this.#pending.delete(id);
-          signal?.removeEventListener("abort", onAbort);
-          done(outcome);
-        };
-      };
-      this.#pending.set(id, {
-        onData: settle(resolve),
-        onFailure: settle(reject),
-        ...(onProgress && { onProgress }),
+      const id = this.#pending.add({
+        resolve: (data) => {
+          this.#pending.take(id);
+          resolve(data);
+        },
+        reject,
+        onProgress,
+        cleanUp: () => signal?.removeEventListener("abort", onAbort),
       });
       signal?.addEventListener("abort", onAbort, { once: true });
       const more = { ...(onProgress && { progress: true }), ...(order && { order }) };
@@ -112,11 +106,10 @@ export class ControlClient implements MeshConnection {
     onData: (data: unknown) => void,
     onFailure: (error: unknown) => void,
   ): () => void {
-    const id = this.#nextId++;
-    this.#pending.set(id, { onData, onFailure });
+    const id = this.#pending.add({ resolve: onData, reject: onFailure });
     this.#send({ id, command, arguments: args, everyMs });
     return () => {
-      if (this.#pending.delete(id)) this.#send({ cancel: id });
+      if (this.#pending.take(id) !== undefined) this.#send({ cancel: id });
     };
   }
 
@@ -183,14 +176,12 @@ export class ControlClient implements MeshConnection {
     } else if ("error" in response) {
       const error = new RemoteError(response.error.code, response.error.message);
       if (response.error.cause !== undefined) error.cause = reviveError(response.error.cause);
-      const pending = response.id === null ? undefined : this.#pending.get(response.id);
-      if (response.id !== null) this.#pending.delete(response.id);
-      if (pending !== undefined) pending.onFailure(error);
-      else if (response.id === null) this.#lose(error);
+      if (response.id === null) this.#lose(error);
+      else this.#pending.take(response.id)?.reject(error);
     } else if ("progress" in response) {
       this.#pending.get(response.id)?.onProgress?.(response.progress);
     } else {
-      this.#pending.get(response.id)?.onData(response.data);
+      this.#pending.get(response.id)?.resolve(response.data);
     }
   }
 
@@ -198,16 +189,12 @@ export class ControlClient implements MeshConnection {
     if (this.#gone.signal.aborted) return;
     this.#gone.abort(reason);
     this.#socket.destroy();
-    for (const pending of [...this.#pending.values()]) pending.onFailure(reason);
-    this.#pending.clear();
+    this.#pending.rejectAll(reason);
   }
 
   #send(request: Request): void {
     if (this.#gone.signal.aborted) {
-      const id = "id" in request ? request.id : undefined;
-      const pending = id === undefined ? undefined : this.#pending.get(id);
-      if (id !== undefined) this.#pending.delete(id);
-      pending?.onFailure(this.#gone.signal.reason);
+      if ("id" in request) this.#pending.take(request.id)?.reject(this.#gone.signal.reason);
       return;
     }
     this.#socket.write(`${JSON.stringify(request)}\n`);

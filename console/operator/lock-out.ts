@@ -1,4 +1,5 @@
 /** Exponential backoff after repeated login failures. */
+import { backOffMs } from "../../platform/back-off.ts";
 
 /** Failures allowed without delay, since people mistype. */
 const FREE = 4;
@@ -60,6 +61,6 @@ export class LockOut {
 
   #delayOf(failures: number): number {
     if (failures < FREE + 1) return 0;
-    return Math.min(this.#longestMs, FIRST_MS * 2 ** (failures - FREE - 1));
+    return backOffMs({ firstMs: FIRST_MS, mostMs: this.#longestMs }, failures - FREE);
   }
 }

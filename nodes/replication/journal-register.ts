@@ -1,12 +1,12 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { JournalKeeper, SharedConfig } from "../../api/mesh/node-api.ts";
+import { backOffMs } from "../../platform/back-off.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
 import type { SharedConfigStore } from "./shared-config-store.ts";
 
 /** First and maximum retry delay, ms. */
-const AGAIN_MS = 500;
-const LONGEST_MS = 60_000;
+const BACK_OFF = { firstMs: 500, mostMs: 60_000 };
 /** Polling interval while waiting for the lease, ms. */
 const LOOK_MS = 10;
 
@@ -34,7 +34,7 @@ export class JournalRegister {
   /** Logs that this node is about to inherit. */
   readonly #claimed = new Set<string>();
   #againMs = 0;
-  #pauseMs = AGAIN_MS;
+  #failures = 0;
 
   constructor(ports: JournalRegisterPorts) {
     this.#ports = ports;
@@ -96,8 +96,7 @@ export class JournalRegister {
       this.#claimed.add(name);
       this.#inherit(name)
         .catch((error) => {
-          this.#againMs = clock.nowMs() + this.#pauseMs;
-          this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_MS);
+          this.#againMs = clock.nowMs() + backOffMs(BACK_OFF, ++this.#failures);
           log.warn({ log: name, error: String(error) }, "what a lost node has left waits");
         })
         .finally(() => this.#claimed.delete(name));
@@ -125,7 +124,7 @@ export class JournalRegister {
       this.has(log) ? { ...others, ...left } : undefined,
     );
     if (!isTaken) throw new Error("this node's journal cannot be written");
-    this.#pauseMs = AGAIN_MS;
+    this.#failures = 0;
   }
 
   async #change(change: (journals: Journals) => Journals | undefined): Promise<void> {

@@ -4,6 +4,7 @@
 //
 //   sender  ── frame (epoch, sequence, payload) ──▶  receiver ──▶ payloads, in order, once
 //           ◀──────── acknowledgement (epoch, through) ────────
+import { backOffMs } from "../../platform/back-off.ts";
 
 /** A frame on the network. */
 export interface LinkFrame<T> {
@@ -106,7 +107,7 @@ export class LinkSender<T> {
     const due: LinkFrame<T>[] = [];
     for (const entry of this.#unacknowledged) {
       if (entry.dueMs > nowMs) continue;
-      const waitMs = Math.min(this.#maxRetryMs, this.#retryMs * 2 ** entry.tries++);
+      const waitMs = backOffMs({ firstMs: this.#retryMs, mostMs: this.#maxRetryMs }, ++entry.tries);
       entry.dueMs = nowMs + waitMs;
       this.retries++;
       due.push(entry.frame);

@@ -26,7 +26,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
-import { sourceLoader } from "../../platform/source-loader.ts";
+import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { diskError, unsavedError } from "../../thread/journal-error.ts";
 import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
@@ -207,11 +207,9 @@ export class MeshJournal implements Journal {
         inherited,
       },
     };
-    const isSource = import.meta.url.endsWith(".ts");
-    const module = isSource ? "./journal-worker.ts" : "./journal-worker.js";
-    this.#worker = new Worker(new URL(module, import.meta.url), {
+    this.#worker = new Worker(codeUrl("persistence/journal/journal-worker.ts"), {
       workerData: task,
-      execArgv: isSource ? sourceLoader() : [],
+      execArgv: loaderFlags(),
     });
     const alarm = new JournalAlarm(log, onIncident);
     this.#alarm = alarm;

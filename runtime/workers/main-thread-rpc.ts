@@ -5,6 +5,7 @@
 import type { MessagePort } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
+import { PendingRequests } from "../../platform/pending-requests.ts";
 
 /** A request from a worker. */
 interface Call {
@@ -26,16 +27,10 @@ interface Reply {
 /** The module index that addresses the mesh's own service. */
 export const MAIN_DESK = -1;
 
-interface Waiter {
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: Error) => void;
-}
-
 /** The worker's end. Pending calls are bounded by their callers: open turns and their stashes. */
 export class MainThreadRpc {
   readonly #port: MessagePort;
-  readonly #waiting = new Map<number, Waiter>();
-  #lastId = 0;
+  readonly #waiting = new PendingRequests();
 
   constructor(port: MessagePort) {
     this.#port = port;
@@ -48,15 +43,14 @@ export class MainThreadRpc {
 
   call(module: number, request: unknown): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const id = ++this.#lastId;
-      this.#port.postMessage({ kind: "call", id, module, request } satisfies Call);
-      this.#waiting.set(id, { resolve, reject });
+      this.#waiting.add({ resolve, reject }, (id) =>
+        this.#port.postMessage({ kind: "call", id, module, request } satisfies Call),
+      );
     });
   }
 
   #hear({ id, value, error }: Reply): void {
-    const waiter = this.#waiting.get(id);
-    this.#waiting.delete(id);
+    const waiter = this.#waiting.take(id);
     if (error === undefined) waiter?.resolve(value);
     else waiter?.reject(new MeshError(error.code, error.sentence));
   }

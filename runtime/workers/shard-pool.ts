@@ -17,8 +17,10 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
+import { backOffMs } from "../../platform/back-off.ts";
 import { warnOfConversion } from "../../platform/conversion-warning.ts";
 import type { LogOptions } from "../../platform/log.ts";
+import { codeUrl } from "../../platform/package-files.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
@@ -70,8 +72,7 @@ interface Shard {
 /** A worker that dies this often in a row before its agents are ready is retried with back-off from then on. */
 const MAX_BOOT_FAILURES = 5;
 /** The first and the longest back-off delay, ms. The delay doubles each time. */
-const FIRST_RETRY_MS = 2_000;
-const LONGEST_RETRY_MS = 10_000;
+const BACK_OFF = { firstMs: 2_000, mostMs: 10_000 };
 
 /** Handles the requests that a thread's agents make to the mesh itself. */
 export type OwnService = (thread: number, request: unknown) => Promise<unknown>;
@@ -125,10 +126,9 @@ export class ShardPool {
     this.#desks = desks;
     this.#versions = versions;
     this.#practises = agents / (plan.threads - 1) >= PRACTISING_AGENTS;
-    const isSource = import.meta.url.endsWith(".ts");
     const workers = plan.threads - 1;
     this.#pool = new Piscina({
-      filename: new URL(isSource ? "./shard.ts" : "./shard.js", import.meta.url).href,
+      filename: codeUrl("runtime/workers/shard.ts").href,
       execArgv: agentThreadFlags(),
       minThreads: workers,
       maxThreads: workers + 1,
@@ -300,8 +300,7 @@ export class ShardPool {
 
   /** Reports a worker that cannot start, and waits until it is to be retried. */
   #backOff(shard: Shard, error: Error): Promise<void> {
-    const doublings = shard.failures - MAX_BOOT_FAILURES;
-    const retryMs = Math.min(LONGEST_RETRY_MS, FIRST_RETRY_MS * 2 ** doublings);
+    const retryMs = backOffMs(BACK_OFF, shard.failures - MAX_BOOT_FAILURES + 1);
     Atomics.store(shard.control, CONTROL_STATE, ThreadState.STOPPED);
     return new Promise((resolve) => {
       const retry = (): void => {
