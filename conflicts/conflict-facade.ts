@@ -9,7 +9,6 @@ import {
   type RecordedOperation,
 } from "../api/mesh/conflict-log.ts";
 import type { AuditStore, StoreStatus } from "../api/mesh/store-api.ts";
-import type { Traces } from "../api/mesh/trace-api.ts";
 import type { OperationEntry } from "../coordination/conflict-entry.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
@@ -50,8 +49,6 @@ export class ConflictFacade {
   readonly conflicts: Conflicts;
   readonly quarantine: Quarantine;
   readonly inbox: HumanInbox;
-  /** Mesh-wide message traces; set only in a multi-node mesh. */
-  tracesOfNodes: Traces | undefined;
   readonly #ports: ConflictPorts;
   readonly #desk: ConflictService;
   readonly #questions: QuestionInbox;
@@ -83,11 +80,7 @@ export class ConflictFacade {
     const recorder = this.#recorder;
     this.#questions = new QuestionInbox({ log, recorder, nowMs, newId });
     this.#store = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
-    const resolver = new ConflictResolver({
-      ...ports,
-      log,
-      traceOverNodes: (messageId) => this.tracesOfNodes?.of(messageId),
-    });
+    const resolver = new ConflictResolver({ ...ports, log });
     this.#desk = new ConflictService({
       ...ports,
       topology: ports.view.topology,

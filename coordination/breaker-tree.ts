@@ -57,6 +57,8 @@ export interface BreakerPorts {
   readonly probe: (place: CircuitPlace, probe: number) => void;
   /** Which agents are failing. Without it the counts decide alone. */
   readonly agents?: FailingAgents;
+  /** Whether this node controls the global breaker. In a multi-node mesh only one does. Default: true. */
+  readonly isLeader?: () => boolean;
 }
 
 /** Most agents whose failures are tracked individually. Beyond this, the oldest is dropped. */
@@ -90,8 +92,6 @@ export class BreakerTree {
   #openSectors = 0;
   /** Sectors that are OPEN at other nodes. */
   #elsewhere = 0;
-  /** Whether this node controls the global breaker. In a multi-node mesh only one does. */
-  leads: () => boolean = () => true;
   #probing = 0;
 
   /** RangeError when a threshold is not a whole number. */
@@ -269,7 +269,7 @@ export class BreakerTree {
 
   /** Re-evaluates the global breaker after more sectors have opened. */
   #judge(nowMs: number): void {
-    if (!this.leads()) return;
+    if (this.#ports.isLeader?.() === false) return;
     const open = this.#openSectors + this.#elsewhere;
     const reason = `${open} sectors are open`;
     // While the global breaker is HALF_OPEN, each sector that opens counts as a failure.

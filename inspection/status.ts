@@ -1,6 +1,7 @@
 import type { Clock } from "../api/actor/ports.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
 import type { AgentFilter, Inspection, MeshStatus, WorkerStatus } from "../api/mesh/mesh-api.ts";
+import type { Peers } from "../api/mesh/peers.ts";
 import { addressOf } from "../coordination/address.ts";
 import { type AgentImpedance, readRow, totalDelayOf } from "../coordination/agent-impedance.ts";
 import { ACTIVE, DEGRADED, operationalState } from "../coordination/agent-state.ts";
@@ -45,14 +46,20 @@ export class StatusReader {
   readonly #clock: Clock;
   readonly #startedMs: number;
   readonly #lasting: LastingScores;
-  /** The name of the node that runs a sector; set only with several nodes. */
-  nodeOf: ((sector: number) => string | undefined) | undefined;
+  readonly #peers: Peers;
   readonly #counts = new Float64Array(COUNT_COUNT);
   readonly #sums = new Float64Array(COUNT_COUNT);
   /** Agents by thread, as last counted. */
   readonly #members: Int32Array;
 
-  constructor(plan: MeshPlan, view: ThreadView, workers: WorkerRestarts, clock: Clock) {
+  constructor(
+    plan: MeshPlan,
+    view: ThreadView,
+    workers: WorkerRestarts,
+    clock: Clock,
+    peers: Peers,
+  ) {
+    this.#peers = peers;
     this.#plan = plan;
     this.#view = view;
     this.#workers = workers;
@@ -176,8 +183,8 @@ export class StatusReader {
     const thread = placement[index];
     if (thread !== 0) return `worker-${thread}`;
     const sector = sectorOf(topology, index);
-    if (sector < 0 || this.nodeOf === undefined) return "main";
-    return `node ${this.nodeOf(sector) ?? "unknown"}`;
+    const node = sector < 0 ? undefined : this.#peers.hostOfSector(sector);
+    return node === undefined ? "main" : `node ${node}`;
   }
 
   /** An inspection without the agent's own state. */

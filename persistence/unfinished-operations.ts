@@ -1,4 +1,5 @@
 import type { Cut, CutGather } from "../api/mesh/cut.ts";
+import type { Peers } from "../api/mesh/peers.ts";
 import type { SectorShare } from "../operations/orchestrator/gather.ts";
 import type {
   OperationJournal,
@@ -13,14 +14,15 @@ export class UnfinishedOperations {
   readonly #dispatcher: Dispatcher;
   readonly #orchestrator: Orchestrator;
   readonly #journal: OperationJournal | undefined;
-  /** Whether another node has the operation with this id; undefined on a single node. */
-  isElsewhere: ((messageId: string) => Promise<boolean>) | undefined;
+  readonly #peers: Peers;
 
   constructor(
     dispatcher: Dispatcher,
     orchestrator: Orchestrator,
     journal: OperationJournal | undefined,
+    peers: Peers,
   ) {
+    this.#peers = peers;
     this.#dispatcher = dispatcher;
     this.#orchestrator = orchestrator;
     this.#journal = journal;
@@ -37,7 +39,7 @@ export class UnfinishedOperations {
 
   /** Resumes a journaled operation, unless another node has already done so. */
   async #goOnWith(journaled: UnfinishedOperation): Promise<void> {
-    if ((await this.isElsewhere?.(journaled.messageId)) === true)
+    if (await this.#peers.hasOperation(journaled.messageId))
       this.#journal?.forget(journaled.operation);
     else await this.#orchestrator.goOn(journaled);
   }

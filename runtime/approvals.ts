@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import type { HumanInbox } from "../api/mesh/conflict-api.ts";
+import type { MeshFreezer } from "../api/mesh/mesh-services.ts";
 import type { ApprovalRequest } from "../api/mesh/mode-api.ts";
 import { frozenFile, writeCut } from "../persistence/freeze/cut-file.ts";
-import type { Freezer } from "../persistence/freeze/freezer.ts";
 
 /** Time that a person has to approve an operation before it is refused, ms. */
 const APPROVAL_MS = 600_000;
@@ -51,21 +51,16 @@ function withdraw(inbox: HumanInbox, itemId: string): void {
   inbox.close(itemId, decision).catch(() => {});
 }
 
-/** A mesh whose state can be saved. */
-export interface Preservable {
-  readonly freezeBarrier: Pick<Freezer, "isFrozen" | "liveCut">;
-}
-
 /**
  * Returns a function that saves the mesh's state to the data directory. The mesh resumes before the file is written, so
  * that operators can intervene meanwhile.
  */
-export function preserverIn(dataDir: string, mesh: Preservable): () => Promise<void> {
+export function preserverIn(dataDir: string, freezerOf: () => MeshFreezer): () => Promise<void> {
   return async () => {
-    const { freezeBarrier } = mesh;
+    const freezer = freezerOf();
     // A frozen mesh has already been saved.
-    if (freezeBarrier.isFrozen) return;
-    const { cut } = await freezeBarrier.liveCut();
+    if (freezer.isFrozen) return;
+    const { cut } = await freezer.liveCut();
     await writeCut(frozenFile(dataDir, cut.takenMs), cut);
   };
 }

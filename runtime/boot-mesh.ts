@@ -20,6 +20,9 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
   const capabilities = createCapabilityTable(
     behaviors.flatMap((behavior) => behavior.capabilities ?? []),
   );
+  // On demand, so that a single-node mesh does not load the multi-node code.
+  const multiNode =
+    options.nodes === undefined ? undefined : await import("../nodes/node-layer.ts");
   const journal = openJournal(settings, options, behaviors);
   const from = journal?.cut ?? options.from;
   const all = from === undefined ? options : { ...options, from };
@@ -28,7 +31,12 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
     // After opening the journal, whose lock guarantees that no other mesh is using the keys.
     if (settings.trust !== "off" && settings.dataDir !== undefined)
       await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
-    mesh = new ThreadedMesh(settings, all, { modules, capabilities: capabilities.names, journal });
+    mesh = new ThreadedMesh(settings, all, {
+      modules,
+      capabilities: capabilities.names,
+      journal,
+      multiNode,
+    });
   } catch (error) {
     await journal?.stop();
     throw error;

@@ -10,7 +10,9 @@ import type { ConflictLog } from "../api/mesh/conflict-log.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
+import type { MeshFreezer } from "../api/mesh/mesh-services.ts";
 import type { OperatorOptions } from "../api/mesh/mode-api.ts";
+import { NO_PEERS, type Peers } from "../api/mesh/peers.ts";
 import { ConflictFacade } from "../conflicts/conflict-facade.ts";
 import type { StorePlan } from "../conflicts/store/store-plan.ts";
 import type { BreakerSettings } from "../coordination/breaker-tree.ts";
@@ -27,8 +29,7 @@ import { MessageTraces } from "../inspection/message-traces.ts";
 import { StatusReader } from "../inspection/status.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
-import { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
-import { isolatedIn } from "../nodes/services/handover.ts";
+import type { NodeEndpoint, NodeSidePorts } from "../nodes/node-layer.ts";
 import { LiveMesh } from "../operations/history/live.ts";
 import { OperationHistory } from "../operations/history/operation-history.ts";
 import { OperationSpans } from "../operations/history/operation-spans.ts";
@@ -48,6 +49,7 @@ import { MeshTasks } from "../operations/tasks/mesh-tasks.ts";
 import { TaskForecaster } from "../operations/tasks/task-forecaster.ts";
 import { restoreCut } from "../persistence/freeze/cut-restorer.ts";
 import { Freezer } from "../persistence/freeze/freezer.ts";
+import { isolatedIn } from "../persistence/freeze/isolated-parts.ts";
 import type { RunningJournal } from "../persistence/journal/journal.ts";
 import { UnfinishedOperations } from "../persistence/unfinished-operations.ts";
 import { seededRandom } from "../platform/clock.ts";
@@ -108,8 +110,10 @@ export interface MainServicesPorts {
   readonly behaviors?: readonly Behavior[];
   /** A cut to resume from. */
   readonly from?: Cut | undefined;
-  /** The mesh shares its sectors with other nodes, and starts with none of them. */
-  readonly hasNodes?: boolean;
+  /** Set if the mesh shares its sectors with other nodes. It then starts with none of them. */
+  readonly openEndpoint?: ((ports: NodeSidePorts) => NodeEndpoint) | undefined;
+  /** The other nodes. Default: none. */
+  readonly peers?: Peers;
 }
 
 /**
@@ -134,8 +138,6 @@ export class MainServices {
   readonly reader: MeshReader;
   readonly interventions: AdminActions;
   readonly freezer: Freezer;
-  /** Freezes the whole mesh, on all nodes if there are several. */
-  freezeBarrier: Pick<Freezer, "freeze" | "thaw" | "cut" | "liveCut" | "isFrozen">;
   readonly scale: Scaling;
   readonly tasks: MeshTasks;
   readonly conflicts: ConflictFacade;
@@ -149,6 +151,7 @@ export class MainServices {
   /** True once main's duty cycle has stopped. */
   halted = false;
   readonly #clock: Clock;
+  readonly #peers: Peers;
   readonly requests: ControlSender;
   readonly #resends: Resends;
   #state: MeshStatus["state"] = "starting";
@@ -160,8 +163,9 @@ export class MainServices {
   constructor(outside: MainServicesPorts) {
     const { plan, capabilities, clock, later, log, workers, from, journal } = outside;
     this.#clock = clock;
+    this.#peers = outside.peers ?? NO_PEERS;
     this.#from = from;
-    const isShared = outside.hasNodes === true && journal?.cut === undefined;
+    const isShared = outside.openEndpoint !== undefined && journal?.cut === undefined;
     if (isShared) this.sharedCut = from;
     if (from !== undefined) restoreCut(plan, from, clock.nowMs(), isShared);
     // Main has a single incarnation. Ids start with the epoch, and 0 is not a valid id.
@@ -175,7 +179,7 @@ export class MainServices {
     this.dispatcher = dispatcher;
     this.requests = new ControlSender(dispatcher, () => this.halted);
     this.gathers = new ScatterGather(dispatcher);
-    this.nodes = outside.hasNodes === true ? this.#nodeSide(outside) : undefined;
+    this.nodes = this.#openEndpoint(outside);
     this.#resends = new Resends(dispatcher, this.gathers);
     this.selector = new Selector(view.topology, view.registry, capabilities, view.routes);
     const routes = new RouteTable(view.routes, view.topology);
@@ -216,11 +220,16 @@ export class MainServices {
       score: (kind, attempts, othersSkipped) => this.#score(kind, attempts, othersSkipped),
       scoreAnswers,
     });
-    this.unfinished = new UnfinishedOperations(dispatcher, this.orchestrator, operations);
+    this.unfinished = new UnfinishedOperations(
+      dispatcher,
+      this.orchestrator,
+      operations,
+      this.#peers,
+    );
     this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
     this.office = new DeadLetterStore(new MainDeadLetterHost(this));
     if (!isShared) this.office.restore(from?.deadLetters ?? [], false);
-    this.statusReader = new StatusReader(plan, view, workers, clock);
+    this.statusReader = new StatusReader(plan, view, workers, clock, this.#peers);
     this.losses = new WorkerSupervisor({
       dispatcher,
       incidents: this.incidents,
@@ -231,7 +240,6 @@ export class MainServices {
     this.reader = new MeshReader(view, capabilities, this.selector, this.statusReader);
     this.interventions = this.#intervene(outside);
     this.freezer = this.#freezing(outside);
-    this.freezeBarrier = this.freezer;
     this.scale = this.#scaling(outside, routes);
     this.tasks = this.#meshTasks(outside, ports.forecasts);
     this.conflicts = this.#facetsOfConflicts(outside);
@@ -258,10 +266,10 @@ export class MainServices {
     return past;
   }
 
-  #nodeSide(outside: MainServicesPorts): NodeEndpoint {
+  #openEndpoint(outside: MainServicesPorts): NodeEndpoint | undefined {
     const { dispatcher, gathers, requests } = this;
     const onPopulation = (): void => this.scale.population.learned();
-    return new NodeEndpoint({ ...outside, dispatcher, gathers, requests, onPopulation });
+    return outside.openEndpoint?.({ ...outside, dispatcher, gathers, requests, onPopulation });
   }
 
   #meshTasks({ capabilities, later }: MainServicesPorts, forecasts: Forecasts): MeshTasks {
@@ -270,7 +278,15 @@ export class MainServices {
     const { book } = delegations;
     const outAt = (agent: number): number => delegations.outAt(agent);
     const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, outAt });
-    return new MeshTasks({ dispatcher, book, outlook, capabilities, requests, later });
+    return new MeshTasks({
+      peers: this.#peers,
+      dispatcher,
+      book,
+      outlook,
+      capabilities,
+      requests,
+      later,
+    });
   }
 
   #freezing({ dataDir, later }: MainServicesPorts): Freezer {
@@ -334,7 +350,9 @@ export class MainServices {
   }
 
   #safeguards(outside: MainServicesPorts, routes: RouteTable): Safeguards {
+    const meshFreezer = (): MeshFreezer => this.#peers.freezer() ?? this.freezer;
     return new Safeguards({
+      peers: this.#peers,
       dispatcher: this.dispatcher,
       routes,
       log: outside.log,
@@ -342,15 +360,17 @@ export class MainServices {
       onIncident: (incident) => this.incidents.add(incident),
       breakers: outside.breakers ?? {},
       later: outside.later,
-      freeze: () => this.freezeBarrier.freeze(),
-      standsStill: () => this.freezeBarrier.isFrozen,
+      freeze: () => meshFreezer().freeze(),
+      standsStill: () => meshFreezer().isFrozen,
       isRunning: () => this.isRunning,
       replace: (thread, reason) => outside.workers.kill(thread, reason),
       usual: outside.dataDir === undefined ? undefined : new OperatorBaselineFile(outside.dataDir),
       operators: {
         approve: (request) => approvalFrom(this.conflicts.inbox, request),
         // Without a data directory the state cannot be preserved, and the mode reports that.
-        ...(outside.dataDir !== undefined && { preserve: preserverIn(outside.dataDir, this) }),
+        ...(outside.dataDir !== undefined && {
+          preserve: preserverIn(outside.dataDir, meshFreezer),
+        }),
         ...outside.operators,
       },
     });
@@ -360,6 +380,7 @@ export class MainServices {
     const { dataDir, store, clock, later, log, capabilities, openConflictLog: openLog } = outside;
     const { dispatcher, interventions } = this;
     return new ConflictFacade({
+      traceOverNodes: (messageId) => this.#peers.trace(messageId),
       dataDir,
       store,
       later,
@@ -415,7 +436,7 @@ export class MainServices {
   goOn(): void {
     const from = this.#from;
     this.#from = undefined;
-    const isFirst = this.sharedCut === undefined || this.guards.modes.leads();
+    const isFirst = this.sharedCut === undefined || this.#peers.isLeader();
     this.unfinished.goOn(isFirst ? from : undefined, this.#clock.nowMs());
     if (this.sharedCut === undefined) return;
     this.#guardAsIn(this.sharedCut);
@@ -430,7 +451,7 @@ export class MainServices {
   #guardAsIn(cut: Cut): void {
     const { guards } = cut;
     if (guards === undefined) return;
-    const leads = this.guards.modes.leads();
+    const leads = this.#peers.isLeader();
     const isOurs = (target: string): boolean => {
       const sector = this.nodes?.sectorOf(target) ?? -1;
       return sector < 0 ? leads : this.nodes?.isHere(sector) === true;

@@ -23,6 +23,7 @@ import type {
   MeshOptions,
   MeshStatus,
 } from "../api/mesh/mesh-api.ts";
+import type { MeshServices } from "../api/mesh/mesh-services.ts";
 import type { Modes } from "../api/mesh/mode-api.ts";
 import type {
   AskGroups,
@@ -58,7 +59,7 @@ import type { Kpis } from "../coordination/kpis.ts";
 import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
-import { NodeLayer } from "../nodes/node-layer.ts";
+import type * as MultiNode from "../nodes/node-layer.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
 import { systemClock } from "../platform/clock.ts";
@@ -67,7 +68,6 @@ import { RecentLog, recentLogMemory } from "../platform/recent-log.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import { openTelemetry } from "../platform/telemetry.ts";
 import { systemDebugger } from "../platform/worker-stack.ts";
-import { WhyReader } from "../supervisors/healing/why.ts";
 import { Watchdog } from "../supervisors/watchdog.ts";
 import type { MeshPlan } from "../thread/memory.ts";
 import { passOn, TrustService } from "../trust/authority/trust-service.ts";
@@ -75,6 +75,7 @@ import { withdrawConsents } from "./approvals.ts";
 import { planMesh } from "./config/mesh-plan.ts";
 import type { Settings } from "./config/options.ts";
 import { drain, haltMain } from "./drain.ts";
+import { localServices } from "./local-services.ts";
 import { MainServices } from "./main-services.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
 import { ModuleVersions } from "./modules/module-versions.ts";
@@ -95,6 +96,8 @@ export interface MeshParts {
   readonly modules: readonly MainModule[];
   readonly capabilities: readonly string[];
   readonly journal: MeshJournal | undefined;
+  /** The multi-node code; loaded only if `options.nodes` is set. */
+  readonly multiNode: typeof MultiNode | undefined;
 }
 
 /** The `Mesh` implementation on worker threads, created by `createMesh`. */
@@ -104,7 +107,6 @@ export class ThreadedMesh implements Mesh {
   readonly modules: readonly string[];
   readonly agentOptions: unknown;
   readonly audits: AuditStore | undefined;
-  readonly traces: Traces;
   readonly journal: MeshJournal | undefined;
   readonly #plan: MeshPlan;
   readonly #recentLog = recentLogMemory();
@@ -113,9 +115,10 @@ export class ThreadedMesh implements Mesh {
   readonly #reloads: Reloads;
   readonly #pool: ShardPool;
   readonly #watchdog: Watchdog;
-  readonly #why: WhyReader;
+  /** The local services, or their distributed counterparts on several nodes. */
+  readonly #services: MeshServices;
   readonly #trust: TrustService | undefined;
-  readonly nodes: NodeLayer | undefined;
+  readonly nodes: MultiNode.NodeLayer | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #watch: ReloadOptions | undefined;
   /** The agents that had a snapshot at the start; emptied once their restore has been checked. */
@@ -130,7 +133,7 @@ export class ThreadedMesh implements Mesh {
   constructor(
     settings: Settings,
     options: MeshOptions,
-    { modules, capabilities, journal }: MeshParts,
+    { modules, capabilities, journal, multiNode }: MeshParts,
   ) {
     this.journal = journal;
     this.topology = settings.topology;
@@ -149,6 +152,7 @@ export class ThreadedMesh implements Mesh {
     const logOptions = { level, file: options.logFile, bodies, ...shared };
     const log = createLog({ ...logOptions, thread: "main" });
     this.#desks = new AdapterServices(modules, settings.moduleOptions, log, systemClock);
+    const seam = multiNode?.createSeam();
     this.#mainServices = new MainServices({
       plan: this.#plan,
       capabilities: createCapabilityTable(capabilities),
@@ -159,7 +163,7 @@ export class ThreadedMesh implements Mesh {
       from: options.from,
       journal,
       behaviors: modules.map(({ behavior }) => behavior),
-      hasNodes: options.nodes !== undefined,
+      ...seam,
       breakers: settings.breakers,
       operators: options.operators,
       openSession: trust && ((epoch) => trust.openSession(0, epoch)),
@@ -172,22 +176,8 @@ export class ThreadedMesh implements Mesh {
       },
     });
     trust?.nodes.revoked.lead(this.#mainServices.dispatcher.view.routes);
-    if (options.nodes !== undefined)
-      this.nodes = new NodeLayer({
-        options: options.nodes,
-        mainServices: this.#mainServices,
-        journal,
-        maxPayloadBytes: settings.maxPayloadBytes,
-        dataDir: settings.dataDir,
-        isFresh: settings.fresh,
-        trust: trust?.nodes,
-        clock: systemClock,
-        log,
-      });
-    const { losses, dispatcher, statusReader, interventions, conflicts } = this.#mainServices;
+    const { losses, conflicts, nodes: endpoint } = this.#mainServices;
     this.audits = conflicts.audits;
-    this.traces = this.nodes?.traces ?? this.#mainServices.traces();
-    this.#why = new WhyReader(this.#plan, dispatcher.view, statusReader, interventions);
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
     this.#pool = new ShardPool(
       this.#plan,
@@ -215,7 +205,22 @@ export class ThreadedMesh implements Mesh {
       },
       versions,
     );
-    this.nodes?.reload(this.#reloads);
+    const local = { ...localServices(this.#mainServices), reloads: this.#reloads };
+    if (multiNode && seam && endpoint && options.nodes !== undefined)
+      this.nodes = new multiNode.NodeLayer({
+        options: options.nodes,
+        local,
+        peers: seam.peers,
+        endpoint,
+        journal,
+        maxPayloadBytes: settings.maxPayloadBytes,
+        dataDir: settings.dataDir,
+        isFresh: settings.fresh,
+        trust: trust?.nodes,
+        clock: systemClock,
+        log,
+      });
+    this.#services = this.nodes?.services ?? local;
     this.#watchdog = this.#newWatchdog(settings.watchdogMs);
   }
 
@@ -251,19 +256,19 @@ export class ThreadedMesh implements Mesh {
   }
 
   get conflicts(): Conflicts {
-    return this.nodes?.conflicts ?? this.#mainServices.conflicts.conflicts;
+    return this.#services.conflicts;
   }
 
   get quarantine(): Quarantine {
-    return this.nodes?.quarantine ?? this.#mainServices.conflicts.quarantine;
+    return this.#services.quarantine;
   }
 
   get inbox(): HumanInbox {
-    return this.nodes?.inbox ?? this.#mainServices.conflicts.inbox;
+    return this.#services.inbox;
   }
 
   get circuits(): Circuits {
-    return this.nodes?.circuits ?? this.#mainServices.guards.circuits;
+    return this.#services.circuits;
   }
 
   get mode(): Modes {
@@ -275,27 +280,31 @@ export class ThreadedMesh implements Mesh {
   }
 
   get threats(): Threats {
-    return this.nodes?.threats ?? this.#mainServices.guards.threats;
+    return this.#services.threats;
   }
 
   get roles(): Roles {
-    return (this.nodes?.inspections ?? this.#mainServices.interventions).roles;
+    return this.#services.roles;
   }
 
   get scale(): Scale {
-    return this.nodes?.scale ?? this.#mainServices.scale;
+    return this.#services.scale;
   }
 
   get tasks(): Tasks {
-    return this.nodes?.tasks ?? this.#mainServices.tasks;
+    return this.#services.tasks;
   }
 
   get deadLetters(): DeadLetters {
-    return this.nodes?.deadLetters ?? this.#mainServices.office;
+    return this.#services.deadLetters;
+  }
+
+  get traces(): Traces {
+    return this.#services.traces;
   }
 
   get route(): Routes {
-    return this.nodes?.route ?? this.#mainServices.route;
+    return this.#services.route;
   }
 
   /** Starts main's duty cycle and all shards; resolves when every agent is ready. */
@@ -354,7 +363,7 @@ export class ThreadedMesh implements Mesh {
       droppedLogLines: Atomics.load(this.#droppedLines, 0) >>> 0,
     };
     if (of === "node") return withOpenCircuits(own, this.#mainServices.guards.circuits);
-    return withOpenCircuits(this.nodes?.statusOf(own) ?? own, this.circuits);
+    return withOpenCircuits(this.#services.reports.meshStatus(own), this.circuits);
   }
 
   stats(): GlobalStats {
@@ -362,8 +371,7 @@ export class ThreadedMesh implements Mesh {
   }
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
-    const child = this.nodes?.children.tell(target, message, options);
-    return child ?? this.#mainServices.tell(target, message, options);
+    return this.#services.actors.tell(target, message, options);
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
@@ -377,8 +385,7 @@ export class ThreadedMesh implements Mesh {
     message: unknown,
     options?: AskOptions,
   ): Promise<Answer | AskGroups> {
-    const child = this.nodes?.children.ask(target, message, options);
-    return child ?? this.#mainServices.ingress.ask(target, message, options);
+    return this.#services.actors.ask(target, message, options);
   }
 
   forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
@@ -414,7 +421,7 @@ export class ThreadedMesh implements Mesh {
   }
 
   kpis(): Kpis {
-    return this.nodes?.kpis() ?? this.#mainServices.kpis();
+    return this.#services.reports.kpis();
   }
 
   select(selection: string): readonly ActorRef[] {
@@ -433,13 +440,11 @@ export class ThreadedMesh implements Mesh {
   }
 
   inspect(address: string): Promise<Inspection> {
-    const { interventions, incidents } = this.#mainServices;
-    if (this.nodes === undefined) return interventions.inspect(address, incidents.of(address));
-    return this.nodes.children.inspect(address) ?? this.nodes.inspections.inspect(address);
+    return this.#services.actors.inspect(address);
   }
 
   why(address: string): Promise<Why> {
-    return this.nodes?.inspections.why(address) ?? this.#why.read(address);
+    return this.#services.actors.why(address);
   }
 
   agents(filter?: AgentFilter): readonly AgentImpedance[] {
@@ -463,47 +468,46 @@ export class ThreadedMesh implements Mesh {
   }
 
   incidents(): readonly Incident[] {
-    return this.nodes?.incidents() ?? this.#mainServices.incidents.list();
+    return this.#services.reports.incidents();
   }
 
   async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
-    const { interventions, listeners } = this.#mainServices;
-    const child = this.nodes?.children.restart(address, options);
-    const result = await (child ?? interventions.restart(address, options));
+    const { listeners } = this.#mainServices;
+    const result = await this.#services.actors.restart(address, options);
     if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
     return result;
   }
 
   async reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]> {
-    return (this.nodes?.reloads ?? this.#reloads).reload(module, options);
+    return this.#services.reloads.reload(module, options);
   }
 
   async kill(target: string): Promise<void> {
-    await (this.nodes?.kill(target) ?? this.#mainServices.interventions.kill(target));
+    await this.#services.actors.kill(target);
   }
 
-  heal(target = "auto", options?: HealOptions): Promise<HealResult> {
-    return (this.nodes?.healer ?? this.#mainServices.interventions).heal(target, options);
+  heal(target?: string, options?: HealOptions): Promise<HealResult> {
+    return this.#services.healer.heal(target, options);
   }
 
   freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
-    return this.#mainServices.freezeBarrier.freeze(scope, options);
+    return this.#services.freezer.freeze(scope, options);
   }
 
   thaw(scope?: string): Promise<ThawResult> {
-    return this.#mainServices.freezeBarrier.thaw(scope);
+    return this.#services.freezer.thaw(scope);
   }
 
   cut(): Cut {
-    return this.#mainServices.freezeBarrier.cut();
+    return this.#services.freezer.cut();
   }
 
   liveCut(): Promise<LiveCut> {
-    return this.#mainServices.freezeBarrier.liveCut();
+    return this.#services.freezer.liveCut();
   }
 
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
-    return (this.nodes?.events ?? this.#mainServices.listeners).on(event, listener);
+    return this.#services.events.on(event, listener);
   }
 
   stop(options: { readonly deadlineMs?: number } = {}): Promise<void> {

@@ -2,6 +2,7 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { placeSectors } from "../coordination/placement.ts";
 import { createTopology, sectorOf, type TopologyOptions } from "../coordination/topology.ts";
+import { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import { MainServices } from "../runtime/main-services.ts";
 import type { MeshPlan } from "../thread/memory.ts";
@@ -88,7 +89,7 @@ export class SimulatedMesh {
       later: this.later,
       log: SILENT,
       workers: this.threads,
-      hasNodes,
+      openEndpoint: hasNodes ? (ports) => new NodeEndpoint(ports) : undefined,
       journal,
       ...(journal?.cut !== undefined && { from: journal.cut }),
     });

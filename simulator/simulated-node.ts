@@ -1,8 +1,9 @@
 import type { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
 import { Membership } from "../nodes/membership.ts";
 import { DistributedEvents } from "../nodes/services/events.ts";
-import { openGossip } from "../nodes/services/news.ts";
+import { openGossip } from "../nodes/services/gossip-sources.ts";
 import type { NodeBus } from "../nodes/transport/node-bus.ts";
+import { localServices } from "../runtime/local-services.ts";
 import type { NodeLine, NodeServer } from "./node-network.ts";
 import { type MeshWorld, SimulatedMesh, type SimulatedMeshOptions } from "./simulated-mesh.ts";
 import { SILENT } from "./simulation.ts";
@@ -36,16 +37,18 @@ export class SimulatedNode {
     const mesh = new SimulatedMesh(world, { ...options, hasNodes: true });
     this.mesh = mesh;
     const { mainServices } = mesh;
-    const events = new DistributedEvents(mainServices.listeners);
+    const local = localServices(mainServices);
+    const endpoint = mainServices.nodes as NodeEndpoint;
+    const events = new DistributedEvents(local.events);
     const origin = `i${number}`;
-    openGossip({ mainServices, events, clock: world.time, name: () => name, origin });
+    openGossip({ local, endpoint, events, clock: world.time, name: () => name, origin });
     this.line = server.line((act) => mesh.inside(act));
     this.member = new Membership({
       options: { leaseMs, expected, patienceMs: PATIENCE_MS, drainMs: DRAIN_MS, frames: "core" },
       name,
       incarnation: origin,
       bus: guard?.(this.line) ?? this.line,
-      side: mainServices.nodes as NodeEndpoint,
+      side: endpoint,
       cut: undefined,
       isFresh: false,
       tail: mesh.journal?.tail,

@@ -1,79 +1,72 @@
 import type { CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
-import type { Nodes } from "../../api/mesh/node-api.ts";
+import type { CircuitFailure } from "../../api/mesh/circuit-failure.ts";
 import { sectorAddress } from "../../coordination/address.ts";
-import type { CircuitFailure, MeshCircuits } from "../../supervisors/safeguards/circuits.ts";
+import type { MeshCircuits } from "../../supervisors/safeguards/circuits.ts";
 import type { Gossip } from "../gateway/gossip.ts";
-import { type OtherNodes, otherHostOf, type RpcHandlers } from "../transport/node-rpc.ts";
+import type { Args } from "./calls.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /**
  * The circuit breakers of all nodes. A sector's breaker is on the node that runs it, and the global breaker is on the
  * orchestrator's node. Their states are gossiped, so that every node blocks traffic to open ones.
  */
 export class DistributedCircuits implements Circuits {
-  readonly #own: MeshCircuits;
-  readonly #news: Gossip;
-  readonly #nodes: OtherNodes;
+  readonly #local: MeshCircuits;
+  readonly #gossip: Gossip;
+  readonly #nodes: NodeClient;
 
-  constructor(own: MeshCircuits, news: Gossip, nodes: OtherNodes & Pick<Nodes, "status">) {
-    this.#own = own;
-    this.#news = news;
+  constructor(own: MeshCircuits, nodes: NodeClient, news: Gossip) {
+    this.#local = own;
+    this.#gossip = news;
     this.#nodes = nodes;
-    // If the sector has no host or the host is unreachable, the failure is not the agents' fault.
-    own.onElsewhere = (sector, failure) => {
-      const host = otherHostOf(nodes, sectorAddress(sector));
-      if (host === undefined || !nodes.status().connected) return;
-      nodes.ask(host, "circuits.fail", [failure]).catch(() => {});
-    };
+    nodes.handle({
+      "circuits.trip": (address, reason) => own.trip(address, reason),
+      "circuits.fail": (failure) => own.take(failure),
+      "circuits.reset": (address) => own.reset(address),
+    });
   }
 
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    return {
-      "circuits.trip": (address: string, reason?: string) => this.#own.trip(address, reason),
-      "circuits.fail": async (failure: CircuitFailure) => this.#own.take(failure),
-      "circuits.reset": (address: string) => this.#own.reset(address),
-    };
+  /** See `Peers.reportFailure`. If the sector's host is missing or unreachable, the failure is not the agents' fault. */
+  forward(sector: number, failure: CircuitFailure): void {
+    const host = this.#nodes.remoteHostOf(sectorAddress(sector));
+    if (host === undefined || !this.#nodes.joined.status().connected) return;
+    this.#nodes.ask(host, "circuits.fail", [failure]).catch(() => {});
   }
 
   /** Applies the other nodes' breaker states, about once a second. `leads`: this node controls the global breaker. */
   tick(leads: boolean): void {
-    const others = this.#news.circuits();
+    const others = this.#gossip.circuits();
     const open = others.filter(({ level, state }) => level === "sector" && state === "OPEN");
-    this.#own.setElsewhere(open.length);
-    this.#own.follow(leads ? undefined : others.find(({ level }) => level === "global"));
+    this.#local.setElsewhere(open.length);
+    this.#local.follow(leads ? undefined : others.find(({ level }) => level === "global"));
   }
 
   list(): readonly CircuitStatus[] {
-    return [...this.#own.list(), ...this.#news.circuits()];
+    return [...this.#local.list(), ...this.#gossip.circuits()];
   }
 
   state(address: string): CircuitStatus {
-    const own = this.#own.state(address);
-    return this.#news.circuits().find(({ target }) => target === own.target) ?? own;
+    const own = this.#local.state(address);
+    return this.#gossip.circuits().find(({ target }) => target === own.target) ?? own;
   }
 
-  async trip(address: string, reason?: string): Promise<CircuitStatus> {
-    return this.#at(address, "circuits.trip", [address, reason]) ?? this.#own.trip(address, reason);
+  trip(address: string, reason?: string): Promise<CircuitStatus> {
+    return this.#change("circuits.trip", [address, reason]);
   }
 
-  async reset(address: string): Promise<CircuitStatus> {
-    return this.#at(address, "circuits.reset", [address]) ?? this.#own.reset(address);
+  reset(address: string): Promise<CircuitStatus> {
+    return this.#change("circuits.reset", [address]);
   }
 
-  /** Forwards a request to the node that owns the breaker; undefined if that is this node. */
-  #at(
-    address: string,
-    question: string,
-    words: readonly unknown[],
-  ): Promise<CircuitStatus> | undefined {
-    const host = otherHostOf(this.#nodes, address);
-    return host === undefined ? undefined : this.#asked(host, question, words);
-  }
-
-  async #asked(host: string, question: string, words: readonly unknown[]): Promise<CircuitStatus> {
-    const circuit = (await this.#nodes.ask(host, question, words)) as CircuitStatus;
+  /** Changes a breaker on the node that owns it. */
+  async #change<C extends "circuits.trip" | "circuits.reset">(
+    call: C,
+    args: Args<C>,
+  ): Promise<CircuitStatus> {
+    const host = this.#nodes.remoteHostOf(args[0]);
+    const circuit = await this.#nodes.askOwner(host, call, args);
     // Cache the result, so that the caller sees its change before the next gossip.
-    this.#news.noteCircuit(host, circuit);
+    if (host !== undefined) this.#gossip.noteCircuit(host, circuit);
     return circuit;
   }
 }

@@ -9,7 +9,7 @@ import type {
   ResolveOptions,
   Verification,
 } from "../../api/mesh/conflict-api.ts";
-import { askOthers, type OtherNodes, type RpcHandlers } from "../transport/node-rpc.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /** Default list limit. */
 const LISTED = 100;
@@ -19,36 +19,28 @@ const LISTED = 100;
  * node that recorded it, which has its review, runs its strategies and holds its source.
  */
 export class DistributedConflicts implements Conflicts {
-  readonly #own: Conflicts;
-  readonly #nodes: OtherNodes;
+  readonly #local: Conflicts;
+  readonly #nodes: NodeClient;
   readonly #isShared: boolean;
 
   /** `isShared`: this node's log also has the conflicts of all other nodes. */
-  constructor(own: Conflicts, nodes: OtherNodes, isShared: boolean) {
+  constructor(own: Conflicts, nodes: NodeClient, isShared: boolean) {
     this.#isShared = isShared;
-    this.#own = own;
+    this.#local = own;
     this.#nodes = nodes;
-  }
-
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    const own = this.#own;
-    return {
+    nodes.handle({
       "conflicts.list": (filter) => own.list(filter),
       "conflicts.get": (conflictId) => own.get(conflictId),
       "conflicts.verify": (expected) => own.verify(expected),
       "conflicts.resolve": (conflictId, options) => own.resolve(conflictId, options),
-    };
+    });
   }
 
   async list(filter: ConflictFilter = {}): Promise<readonly RecordedConflict[]> {
-    const own = this.#own.list(filter);
-    if (filter.own === true || this.#isShared) return own;
-    const others = await askOthers<readonly RecordedConflict[]>(this.#nodes, "conflicts.list", [
-      filter,
-    ]);
+    if (filter.own === true || this.#isShared) return this.#local.list(filter);
+    const [local, ...others] = await this.#nodes.askAll("conflicts.list", [filter]);
     return [
-      ...(await own),
+      ...local.value,
       ...others.flatMap(({ node, value }) => value.map((one) => ({ ...one, elsewhere: node }))),
     ]
       .sort((one, other) => other.record.atMs - one.record.atMs)
@@ -56,24 +48,25 @@ export class DistributedConflicts implements Conflicts {
   }
 
   async get(conflictId: string): Promise<ConflictHistory | undefined> {
-    const own = await this.#own.get(conflictId);
+    const own = await this.#local.get(conflictId);
     return own ?? (await this.#find(conflictId));
   }
 
   async resolve(conflictId: string, options: ResolveOptions = {}): Promise<Resolution> {
-    const own = await this.#own.get(conflictId);
+    const own = await this.#local.get(conflictId);
     const isHere = own !== undefined && own.elsewhere === undefined;
     const recorder = isHere ? undefined : (await this.#find(conflictId))?.elsewhere;
-    if (recorder === undefined) return this.#own.resolve(conflictId, options);
-    const words = [conflictId, options];
-    return (await this.#nodes.ask(recorder, "conflicts.resolve", words)) as Resolution;
+    return this.#nodes.askOwner(recorder, "conflicts.resolve", [conflictId, options]);
   }
 
   /** Fetches a conflict from the node that recorded it, if that node is alive. */
   async #find(conflictId: string): Promise<ConflictHistory | undefined> {
-    const found = await askOthers<ConflictHistory>(this.#nodes, "conflicts.get", [conflictId]);
-    const [first] = found.filter(({ value }) => value != null && value.elsewhere === undefined);
-    return first && { ...first.value, elsewhere: first.node };
+    const first = await this.#nodes.askHolder(
+      "conflicts.get",
+      [conflictId],
+      (found) => found != null && found.elsewhere === undefined,
+    );
+    return first?.value && { ...first.value, elsewhere: first.node };
   }
 
   /**
@@ -81,47 +74,38 @@ export class DistributedConflicts implements Conflicts {
    * only to this node.
    */
   async verify(expected: LogExpectation = {}): Promise<Verification> {
-    const own = await this.#own.verify(expected);
+    const own = await this.#local.verify(expected);
     if (this.#isShared) return own;
     const ofOthers = expected.signers === undefined ? {} : { signers: expected.signers };
-    const others = this.#nodes.others.map(async (node) => {
-      try {
-        return {
-          node,
-          found: (await this.#nodes.ask(node, "conflicts.verify", [ofOthers])) as Verification,
-        };
-      } catch (error) {
-        return { node, fault: (error as Error).message };
-      }
+    const others = await this.#nodes.askOthers("conflicts.verify", [ofOthers]);
+    const all = [{ node: this.#nodes.name, value: own, error: undefined }, ...others];
+    const faults = all.flatMap(({ node, value, error }) => {
+      const fault = error?.message ?? value?.fault;
+      return fault === undefined ? [] : [`${node}: ${fault}`];
     });
-    const first = { node: this.#nodes.name, found: own, fault: undefined };
-    const all = [first, ...(await Promise.all(others))];
-    const faults = all.flatMap(({ node, found, fault = found?.fault }) =>
-      fault === undefined ? [] : [`${node}: ${fault}`],
-    );
     return {
       ...own,
-      ok: faults.length === 0 && all.every(({ found }) => found?.ok === true),
-      entries: all.reduce((sum, { found }) => sum + (found?.entries ?? 0), 0),
-      chains: all.flatMap(({ node, found }) =>
-        found === undefined ? [] : [{ node, ...found.head, signer: found.signer }],
+      ok: faults.length === 0 && all.every(({ value }) => value?.ok === true),
+      entries: all.reduce((sum, { value }) => sum + (value?.entries ?? 0), 0),
+      chains: all.flatMap(({ node, value }) =>
+        value === undefined ? [] : [{ node, ...value.head, signer: value.signer }],
       ),
       ...(faults.length > 0 && { fault: faults.join("; ") }),
     };
   }
 
   counts(): ReturnType<Conflicts["counts"]> {
-    return this.#own.counts();
+    return this.#local.counts();
   }
 
   settled(): Promise<void> {
-    return this.#own.settled();
+    return this.#local.settled();
   }
 
   on<E extends keyof ConflictEvents>(
     event: E,
     listener: (detail: ConflictEvents[E]) => void,
   ): () => void {
-    return this.#own.on(event, listener);
+    return this.#local.on(event, listener);
   }
 }

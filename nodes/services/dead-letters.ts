@@ -1,25 +1,26 @@
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import type { DeadLetterStore } from "../../inspection/dead-letters.ts";
 import type { Gossip } from "../gateway/gossip.ts";
-import type { OtherNodes } from "../transport/node-rpc.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /** The dead letters of all nodes, each labelled with its node. */
 export class DistributedDeadLetters implements DeadLetters {
-  readonly #nodes: OtherNodes;
-  readonly #own: DeadLetterStore;
-  readonly #news: Gossip;
+  readonly #nodes: NodeClient;
+  readonly #local: DeadLetterStore;
+  readonly #gossip: Gossip;
 
-  constructor(nodes: OtherNodes, own: DeadLetterStore, news: Gossip) {
+  constructor(own: DeadLetterStore, nodes: NodeClient, news: Gossip) {
     this.#nodes = nodes;
-    this.#own = own;
-    this.#news = news;
+    this.#local = own;
+    this.#gossip = news;
+    nodes.handle({ replay: (id) => own.replay(id) });
   }
 
   list(options: Parameters<DeadLetters["list"]>[0] = {}): readonly DeadLetter[] {
     const { reason, target, limit = 100 } = options;
     const node = this.#nodes.name;
-    const own = this.#own.list(options).map((letter) => ({ ...letter, node }));
-    const others = this.#news
+    const own = this.#local.list(options).map((letter) => ({ ...letter, node }));
+    const others = this.#gossip
       .letters()
       .filter((letter) => reason === undefined || letter.reason === reason)
       .filter((letter) => target === undefined || letter.target === target);
@@ -27,9 +28,9 @@ export class DistributedDeadLetters implements DeadLetters {
   }
 
   summary(of: "mesh" | "node" = "mesh"): ReturnType<DeadLetters["summary"]> {
-    const own = this.#own.summary();
+    const own = this.#local.summary();
     if (of === "node") return own;
-    const all = [own, ...this.#news.letterCounts()];
+    const all = [own, ...this.#gossip.letterCounts()];
     return {
       total: sum(all.map(({ total }) => total)),
       window: sum(all.map(({ window }) => window)),
@@ -37,9 +38,8 @@ export class DistributedDeadLetters implements DeadLetters {
     };
   }
 
-  async replay(id: number, node: string = this.#nodes.name): Promise<boolean> {
-    if (node === this.#nodes.name) return this.#own.replay(id);
-    return (await this.#nodes.ask(node, "replay", [id])) === true;
+  replay(id: number, node?: string): Promise<boolean> {
+    return this.#nodes.askOwner(node, "replay", [id]);
   }
 }
 

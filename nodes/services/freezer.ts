@@ -4,11 +4,11 @@ import type { Cut, LiveCut } from "../../api/mesh/cut.ts";
 import type {
   FreezeOptions,
   FreezeResult,
-  Frozen,
   LateWorker,
   ThawResult,
 } from "../../api/mesh/freeze-api.ts";
-import type { JoinedNode, SharedConfig } from "../../api/mesh/node-api.ts";
+import type { MeshFreezer } from "../../api/mesh/mesh-services.ts";
+import type { SharedConfig } from "../../api/mesh/node-api.ts";
 import { decodeCut, encodeCut } from "../../persistence/freeze/cut-codec.ts";
 import { frozenFile, mustBeFree, writeCut } from "../../persistence/freeze/cut-file.ts";
 import { type CutPart, joinCuts } from "../../persistence/freeze/cut-join.ts";
@@ -16,7 +16,7 @@ import { type Freezer, mustBeWhole, sentenceOf } from "../../persistence/freeze/
 import { thawedTogether } from "../../persistence/freeze/paused-parts.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
-import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
+import { answered, type NodeClient, type Reply } from "./node-client.ts";
 
 const ALL = "all";
 /** How long a freeze or thaw waits for the workers of all nodes, ms. */
@@ -30,10 +30,10 @@ const LOOK_MS = 5;
 const PIECE_BYTES = 256 * 1024;
 
 /** Dependencies of {@link DistributedFreezer}. */
-export interface NodesFreezerPorts {
+export interface DistributedFreezerPorts {
   readonly freezer: Freezer;
-  readonly side: NodeEndpoint;
-  readonly nodes: OtherNodes & { readonly joined: JoinedNode };
+  readonly endpoint: NodeEndpoint;
+  readonly nodes: NodeClient;
   readonly dataDir: string | undefined;
   readonly later: Scheduler;
   readonly log: Log;
@@ -43,8 +43,8 @@ export interface NodesFreezerPorts {
  * Freezes and thaws all nodes together. Each node pauses and resumes according to the shared configuration, whichever
  * node changed it. Once all are paused with nothing in flight between them, their cuts form a consistent mesh snapshot.
  */
-export class DistributedFreezer {
-  readonly #ports: NodesFreezerPorts;
+export class DistributedFreezer implements MeshFreezer {
+  readonly #ports: DistributedFreezerPorts;
   /** This node's freeze, with the configuration number that requested it. */
   #standing: { readonly number: number; readonly result: Promise<FreezeResult> } | undefined;
   #going: Promise<unknown> = Promise.resolve();
@@ -54,25 +54,21 @@ export class DistributedFreezer {
   #bytes: Buffer = Buffer.alloc(0);
   #cut: Cut | undefined;
 
-  constructor(ports: NodesFreezerPorts) {
+  constructor(ports: DistributedFreezerPorts) {
     this.#ports = ports;
-  }
-
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    return {
-      "freeze.stands": (number: number) => this.#stands(number),
+    ports.nodes.handle({
+      "freeze.stands": (number) => this.#stands(number),
       "freeze.settled": () => this.#settled(),
       "freeze.cut": () => this.#encode(),
-      "freeze.piece": async (piece: number) => this.#piece(piece),
-      "freeze.may-thaw": async () => this.#ports.freezer.mayThaw(),
+      "freeze.piece": (piece) => this.#piece(piece),
+      "freeze.may-thaw": () => ports.freezer.mayThaw(),
       // Route again, because the sector may have moved to another node.
-      "freeze.part": (scope: string, options: FreezeOptions) => this.freeze(scope, options),
-      "freeze.thaw-part": (scope: string) => this.thaw(scope),
-      "freeze.thaw-parts": () => this.#ports.freezer.thaw(),
-      "freeze.goes": (number: number) => this.#goes(number),
-      "freeze.frozen": async () => this.#ports.freezer.frozen,
-    };
+      "freeze.part": (scope, options) => this.freeze(scope, options),
+      "freeze.thaw-part": (scope) => this.thaw(scope),
+      "freeze.thaw-parts": () => ports.freezer.thaw(),
+      "freeze.goes": (number) => this.#goes(number),
+      "freeze.frozen": () => ports.freezer.frozen,
+    });
   }
 
   get isFrozen(): boolean {
@@ -138,7 +134,7 @@ export class DistributedFreezer {
       const host = await this.#hostOf(scope);
       if (host === undefined) return freezer.freeze(scope, options);
       const waitsMs = (options.timeoutMs ?? PATIENCE_MS) + MORE_MS;
-      return (await nodes.ask(host, "freeze.part", [scope, options], waitsMs)) as FreezeResult;
+      return await nodes.ask(host, "freeze.part", [scope, options], waitsMs);
     }
     if (typeof options.file === "string") await mustBeFree(options.file);
     if (this.isFrozen) freezer.mustGo("freeze");
@@ -154,7 +150,7 @@ export class DistributedFreezer {
     const cut = await this.#joined();
     this.#cut = cut;
     const wanted = options.file ?? (dataDir && frozenFile(dataDir, result.sinceMs));
-    const { agents } = this.#ports.side.topology;
+    const { agents } = this.#ports.endpoint.topology;
     const preserved = {
       snapshots: cut.snapshots.length,
       withoutSnapshot: Math.max(
@@ -179,7 +175,7 @@ export class DistributedFreezer {
       const host = await this.#hostOf(scope);
       if (host === undefined) return freezer.thaw(scope);
       const waitsMs = PATIENCE_MS + MORE_MS;
-      return (await nodes.ask(host, "freeze.thaw-part", [scope], waitsMs)) as ThawResult;
+      return await nodes.ask(host, "freeze.thaw-part", [scope], waitsMs);
     }
     if (nodes.joined.orders.frozen === null) return this.#thawParts();
     await this.#mayThaw();
@@ -194,9 +190,9 @@ export class DistributedFreezer {
     await this.#passed();
     if (nodes.joined.orders.frozen !== null)
       return { cut: this.#cut ?? (await this.#joined()), stoodMs: 0 };
-    const told = await this.#askAll("freeze.frozen", []);
-    const elsewhere = told.flatMap(({ value = [] }) => value as readonly Frozen[]);
-    mustBeWhole([...freezer.frozen, ...elsewhere]);
+    const replies = await this.#ports.nodes.askOthers("freeze.frozen", []);
+    const remote = replies.flatMap(({ value = [] }) => value);
+    mustBeWhole([...freezer.frozen, ...remote]);
     let isFirst = false;
     this.#passing++;
     try {
@@ -251,7 +247,7 @@ export class DistributedFreezer {
   async #mayThaw(): Promise<void> {
     const { freezer, nodes } = this.#ports;
     freezer.mayThaw();
-    for (const { node: name, error } of await this.#askAll("freeze.may-thaw", []))
+    for (const { node: name, error } of await this.#ports.nodes.askOthers("freeze.may-thaw", []))
       if (error !== undefined && nodes.others.includes(name))
         throw new MeshError(error.code, `${name}: ${error.message}`);
   }
@@ -264,15 +260,19 @@ export class DistributedFreezer {
 
   async #allStand(frozen: number, timeoutMs: number): Promise<FreezeResult> {
     const own = await this.#stands(frozen);
-    const told = await this.#askAll("freeze.stands", [frozen], timeoutMs + MORE_MS);
+    const replies = await this.#ports.nodes.askOthers(
+      "freeze.stands",
+      [frozen],
+      timeoutMs + MORE_MS,
+    );
     // A node that has left in the meantime, and had nothing to freeze, is not late.
     const { nodes, unhosted } = this.#ports.nodes.joined.status();
     const hasSome = (name: string): boolean =>
       unhosted > 0 || nodes.some((one) => one.name === name && one.sectors > 0);
-    const others = told.filter(({ node, error }) => error === undefined || hasSome(node));
+    const others = replies.filter(({ node, error }) => error === undefined || hasSome(node));
     const late = [...own.late, ...others.flatMap(lateOf)];
     const suspended = others.reduce(
-      (sum, { value }) => sum + ((value as FreezeResult | undefined)?.suspended ?? 0),
+      (sum, { value }) => sum + (value?.suspended ?? 0),
       own.suspended,
     );
     return { ...own, late, suspended };
@@ -280,7 +280,7 @@ export class DistributedFreezer {
 
   async #allGo({ number }: SharedConfig): Promise<ThawResult> {
     const own = (await this.#goes(number)) as ThawResult;
-    await this.#askAll("freeze.goes", [number], PATIENCE_MS + MORE_MS);
+    await this.#ports.nodes.askOthers("freeze.goes", [number], PATIENCE_MS + MORE_MS);
     return own;
   }
 
@@ -291,16 +291,15 @@ export class DistributedFreezer {
   async #hostOf(scope: string): Promise<string | undefined> {
     const { nodes } = this.#ports;
     await this.#until(() => this.#isRun(scope), PATIENCE_MS, `${scope} is run by no node`);
-    const host = nodes.hostOf(scope);
-    return host === nodes.name ? undefined : host;
+    return nodes.remoteHostOf(scope);
   }
 
   /** Whether some node runs a part, as far as this one knows. True for a scope outside any sector. */
   #isRun(scope: string): boolean {
-    const { nodes, side } = this.#ports;
-    const sector = side.sectorOf(scope);
+    const { nodes, endpoint } = this.#ports;
+    const sector = endpoint.sectorOf(scope);
     const host = nodes.joined.hostOf(scope);
-    return sector < 0 || (host === nodes.name ? side.isHere(sector) : host !== undefined);
+    return sector < 0 || (host === nodes.name ? endpoint.isHere(sector) : host !== undefined);
   }
 
   /** Thaws all partial freezes on all nodes. Rejects with MESH_NOT_FROZEN if there are none. */
@@ -309,8 +308,12 @@ export class DistributedFreezer {
     // Wait for moving sectors: the next holder starts them frozen, and only then can thaw them.
     const areRun = (): boolean => paused.every(({ subject }) => this.#isRun(subject));
     await this.#until(areRun, PATIENCE_MS, "not all that is frozen is run by some node");
-    const told = await this.#askAll("freeze.thaw-parts", [], PATIENCE_MS + MORE_MS);
-    const thawed = told.flatMap(({ value }) => (value === undefined ? [] : [value as ThawResult]));
+    const replies = await this.#ports.nodes.askOthers(
+      "freeze.thaw-parts",
+      [],
+      PATIENCE_MS + MORE_MS,
+    );
+    const thawed = answered(replies).map(({ value }) => value);
     const own = this.#ports.freezer.thaw();
     if (thawed.length === 0) return own;
     await own.then(
@@ -344,8 +347,8 @@ export class DistributedFreezer {
 
   /** Resolves when everything that this node sent has arrived, and every held message is with a node. */
   async #settled(): Promise<void> {
-    const { nodes, side } = this.#ports;
-    await this.#until(() => !nodes.joined.isTalking && side.isSettled, SETTLE_MS);
+    const { nodes, endpoint } = this.#ports;
+    await this.#until(() => !nodes.joined.isTalking && endpoint.isSettled, SETTLE_MS);
   }
 
   async #joined(): Promise<Cut> {
@@ -355,7 +358,7 @@ export class DistributedFreezer {
       const settled = names.map((name) => nodes.ask(name, "freeze.settled", []));
       await Promise.all([this.#settled(), ...settled]);
       const parts = await Promise.all(names.map((name) => this.#fetch(name)));
-      return joinCuts([await this.#own(), ...parts]);
+      return joinCuts([await this.#localCut(), ...parts]);
     } catch (cause) {
       const reason = (cause as Error).message;
       throw new MeshError(
@@ -366,17 +369,17 @@ export class DistributedFreezer {
     }
   }
 
-  async #own(): Promise<CutPart> {
-    const { freezer, side } = this.#ports;
+  async #localCut(): Promise<CutPart> {
+    const { freezer, endpoint } = this.#ports;
     // Other nodes may have sent messages since this one settled.
-    await this.#until(() => side.isSettled, SETTLE_MS);
+    await this.#until(() => endpoint.isSettled, SETTLE_MS);
     const cut = await freezer.settledCut();
-    const all = Array.from({ length: side.topology.sectors }, (_, sector) => sector);
-    return { cut, sectors: all.filter((sector) => side.isHere(sector)) };
+    const all = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
+    return { cut, sectors: all.filter((sector) => endpoint.isHere(sector)) };
   }
 
   async #encode(): Promise<{ readonly bytes: number; readonly sectors: readonly number[] }> {
-    const { cut, sectors } = await this.#own();
+    const { cut, sectors } = await this.#localCut();
     this.#bytes = Buffer.concat(encodeCut(cut));
     return { bytes: this.#bytes.length, sectors };
   }
@@ -387,28 +390,11 @@ export class DistributedFreezer {
 
   async #fetch(node: string): Promise<CutPart> {
     const { nodes } = this.#ports;
-    const { bytes, sectors } = (await nodes.ask(node, "freeze.cut", [])) as {
-      bytes: number;
-      sectors: readonly number[];
-    };
+    const { bytes, sectors } = await nodes.ask(node, "freeze.cut", []);
     const pieces: Uint8Array[] = [];
     for (let piece = 0; piece * PIECE_BYTES < bytes; piece++)
-      pieces.push((await nodes.ask(node, "freeze.piece", [piece])) as Uint8Array);
+      pieces.push(await nodes.ask(node, "freeze.piece", [piece]));
     return { cut: decodeCut(Buffer.concat(pieces)), sectors };
-  }
-
-  /** Asks every other node, and returns each answer or error. */
-  async #askAll(question: string, words: readonly unknown[], timeoutMs?: number): Promise<Told[]> {
-    const { nodes } = this.#ports;
-    return Promise.all(
-      nodes.others.map(async (name) => {
-        const told = nodes.ask(name, question, words, timeoutMs);
-        return told.then(
-          (value) => ({ node: name, value }),
-          (error: MeshError) => ({ node: name, error }),
-        );
-      }),
-    );
   }
 
   async #until(
@@ -424,16 +410,10 @@ export class DistributedFreezer {
   }
 }
 
-interface Told {
-  readonly node: string;
-  readonly value?: unknown;
-  readonly error?: MeshError;
-}
-
 /** The workers of another node that have not paused, or the node itself if it did not answer. */
-function lateOf({ node, value, error }: Told): readonly LateWorker[] {
+function lateOf({ node, value, error }: Reply<FreezeResult>): readonly LateWorker[] {
   if (error !== undefined) return [{ worker: node, sinceMs: PATIENCE_MS }];
-  return (value as FreezeResult).late.map((late) => ({
+  return value.late.map((late) => ({
     ...late,
     worker: `${node}/${late.worker}`,
   }));

@@ -1,9 +1,8 @@
 import type { HealFinding, HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
-import type { Nodes } from "../../api/mesh/node-api.ts";
-import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
+import type { MeshServices } from "../../api/mesh/mesh-services.ts";
 import { WHOLE_MESH } from "../../supervisors/healing/diagnostics.ts";
 import { MAX_LISTED } from "../../supervisors/healing/healer.ts";
-import { type OtherNodes, otherHostOf, type RpcHandlers } from "../transport/node-rpc.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /** Timeouts for a node to diagnose, and to repair (which may wait for its workers), ms. */
 const PLAN_MS = 3_000;
@@ -14,25 +13,21 @@ const WORKER_ELSEWHERE = /^([^/]+)\/(worker-\d+)$/;
 
 /** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
 export class DistributedHealer {
-  readonly #own: Pick<AdminActions, "heal">;
-  readonly #nodes: OtherNodes & Pick<Nodes, "status">;
+  readonly #local: MeshServices["healer"];
+  readonly #nodes: NodeClient;
 
-  constructor(own: Pick<AdminActions, "heal">, nodes: OtherNodes & Pick<Nodes, "status">) {
-    this.#own = own;
+  constructor(own: MeshServices["healer"], nodes: NodeClient) {
+    this.#local = own;
     this.#nodes = nodes;
+    nodes.handle({ heal: (target, dryRun) => own.heal(target, { dryRun }) });
   }
 
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    return { heal: (target: string, dryRun: boolean) => this.#own.heal(target, { dryRun }) };
-  }
-
-  async heal(given: string, { dryRun, onPlan }: HealOptions = {}): Promise<HealResult> {
+  async heal(given = "auto", { dryRun, onPlan }: HealOptions = {}): Promise<HealResult> {
     const { name, others } = this.#nodes;
     const [, named, worker] = WORKER_ELSEWHERE.exec(given) ?? [];
     const target = worker ?? given.toLowerCase();
     const isWhole = WHOLE_MESH.has(target);
-    const nodes = isWhole ? [name, ...others] : [named ?? otherHostOf(this.#nodes, target) ?? name];
+    const nodes = isWhole ? [name, ...others] : [named ?? this.#nodes.remoteHostOf(target) ?? name];
     const plans = await Promise.all(nodes.map((node) => this.#at(node, target, true)));
     const unhosted = isWhole ? this.#unhosted() : [];
     const planned = together([...plans, ...unhosted], true);
@@ -46,15 +41,10 @@ export class DistributedHealer {
   }
 
   async #at(node: string, target: string, dryRun: boolean): Promise<HealResult> {
-    if (node === this.#nodes.name) return this.#own.heal(target, { dryRun });
+    if (node === this.#nodes.name) return this.#local.heal(target, { dryRun });
     try {
-      const told = await this.#nodes.ask(
-        node,
-        "heal",
-        [target, dryRun],
-        dryRun ? PLAN_MS : HEAL_MS,
-      );
-      return inNameOf(node, told as HealResult);
+      const timeoutMs = dryRun ? PLAN_MS : HEAL_MS;
+      return inNameOf(node, await this.#nodes.ask(node, "heal", [target, dryRun], timeoutMs));
     } catch (error) {
       const { code, message } = error as { readonly code?: string; readonly message: string };
       if (code !== "MESH_NODE_SILENT") throw error;
@@ -67,7 +57,7 @@ export class DistributedHealer {
   }
 
   #unhosted(): HealResult[] {
-    const { unhosted } = this.#nodes.status();
+    const { unhosted } = this.#nodes.joined.status();
     const subject = unhosted === 1 ? "1 sector" : `each of ${unhosted} sectors`;
     return unhosted === 0 ? [] : [awaited("mesh", subject, "is run by no node yet")];
   }

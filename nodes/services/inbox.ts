@@ -7,7 +7,8 @@ import {
   type Question,
 } from "../../api/mesh/conflict-api.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { askOthers, type OtherNodes, type RpcHandlers } from "../transport/node-rpc.ts";
+import type { InboxEnding } from "./calls.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /** Polling interval while waiting for the decision on a remote item, ms. */
 const LOOK_MS = 1_000;
@@ -20,12 +21,6 @@ interface Copy {
   readonly item: InboxItem;
 }
 
-/** How an item was decided. */
-interface Ending extends Decision {
-  readonly itemId: string;
-  readonly state: Exclude<InboxItem["state"], "open">;
-}
-
 /** The request that applies each decision to a copy. */
 const DECIDE = { approved: "inbox.approve", denied: "inbox.deny", closed: "inbox.close" } as const;
 
@@ -35,22 +30,17 @@ const DECIDE = { approved: "inbox.approve", denied: "inbox.deny", closed: "inbox
  * copy is authoritative, and all copies get the same decision.
  */
 export class DistributedInbox implements HumanInbox {
-  readonly #own: HumanInbox;
-  readonly #nodes: OtherNodes;
+  readonly #local: HumanInbox;
+  readonly #nodes: NodeClient;
   readonly #later: Scheduler;
   /** Keys of the nodes already asked for decisions on the items that are open here. */
   readonly #met = new Set<string>();
 
-  constructor(own: HumanInbox, nodes: OtherNodes, later: Scheduler) {
-    this.#own = own;
+  constructor(own: HumanInbox, nodes: NodeClient, later: Scheduler) {
+    this.#local = own;
     this.#nodes = nodes;
     this.#later = later;
-  }
-
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    const own = this.#own;
-    return {
+    nodes.handle({
       "inbox.list": (options) => own.list(options),
       "inbox.show": (itemId) => own.show(itemId),
       "inbox.approve": (itemId, decision) => own.approve(itemId, decision),
@@ -58,15 +48,14 @@ export class DistributedInbox implements HumanInbox {
       "inbox.close": (itemId, decision) => own.close(itemId, decision),
       "inbox.comment": (itemId, text, options) => own.comment(itemId, text, options),
       "inbox.endings": (itemIds) => this.#endings(itemIds),
-    };
+    });
   }
 
   async list(
     options: { readonly all?: boolean; readonly here?: boolean } = {},
   ): Promise<readonly InboxItem[]> {
     const { name } = this.#nodes;
-    const others = askOthers<readonly InboxItem[]>(this.#nodes, "inbox.list", [options]);
-    const lists = [{ node: name, value: await this.#own.list(options) }, ...(await others)];
+    const lists = await this.#nodes.askAll("inbox.list", [options]);
     const firsts = new Map<string, Copy>();
     for (const { node, value } of lists) {
       for (const item of value) {
@@ -89,11 +78,11 @@ export class DistributedInbox implements HumanInbox {
   async open(question: Question): Promise<InboxItem> {
     const { itemId } = question;
     // An agent that has moved here may repeat a question that is still open on its previous node.
-    if (itemId !== undefined && (await this.#own.show(itemId)) === undefined) {
+    if (itemId !== undefined && (await this.#local.show(itemId)) === undefined) {
       const [first] = await this.#copies(itemId);
       if (first !== undefined) return first.item;
     }
-    return this.#own.open(question);
+    return this.#local.open(question);
   }
 
   approve(itemId: string, decision: Decision = {}): Promise<InboxItem> {
@@ -114,11 +103,11 @@ export class DistributedInbox implements HumanInbox {
     options: { readonly by?: string } = {},
   ): Promise<InboxItem> {
     const [first] = await this.#copies(itemId);
-    return this.#at(first?.node, "inbox.comment", [itemId, text, options]);
+    return this.#nodes.askOwner(first?.node, "inbox.comment", [itemId, text, options]);
   }
 
   async decision(itemId: string): Promise<InboxItem> {
-    if ((await this.#own.show(itemId)) !== undefined) return this.#own.decision(itemId);
+    if ((await this.#local.show(itemId)) !== undefined) return this.#local.decision(itemId);
     let [first] = await this.#copies(itemId);
     while (first !== undefined) {
       if (first.item.state !== "open") return first.item;
@@ -130,14 +119,14 @@ export class DistributedInbox implements HumanInbox {
         return undefined;
       });
       if (item == null) [first] = await this.#copies(itemId);
-      else first = { node, item: item as InboxItem };
+      else first = { node, item };
     }
     // The local inbox reports that there is no such item.
-    return this.#own.decision(itemId);
+    return this.#local.decision(itemId);
   }
 
   on<E extends keyof InboxEvents>(event: E, listener: (item: InboxEvents[E]) => void): () => void {
-    return this.#own.on(event, listener);
+    return this.#local.on(event, listener);
   }
 
   /** Asks new nodes for decisions on items that are open here. `nodes` maps live nodes' names to per-start keys. */
@@ -156,28 +145,29 @@ export class DistributedInbox implements HumanInbox {
   }
 
   async #catchUp(node: string): Promise<void> {
-    const open = (await this.#own.list()).map(({ itemId }) => itemId);
+    const open = (await this.#local.list()).map(({ itemId }) => itemId);
     for (let i = 0; i < open.length; i += MAX_IDS) {
       const ids = open.slice(i, i + MAX_IDS);
-      const endings = (await this.#nodes.ask(node, "inbox.endings", [ids])) as readonly Ending[];
+      const endings = await this.#nodes.ask(node, "inbox.endings", [ids]);
       await Promise.all(endings.map((ending) => this.#follow(this.#nodes.name, ending)));
     }
   }
 
-  async #endings(itemIds: readonly string[]): Promise<readonly Ending[]> {
+  async #endings(itemIds: readonly string[]): Promise<readonly InboxEnding[]> {
     const wanted = new Set(itemIds);
-    const items = await this.#own.list({ all: true });
+    const items = await this.#local.list({ all: true });
     return items.filter(({ itemId }) => wanted.has(itemId)).flatMap(endingOf);
   }
 
   /** Decides the first copy, so that only one of two concurrent decisions wins. The other copies follow it. */
   async #decide(
-    question: (typeof DECIDE)[keyof typeof DECIDE],
+    call: (typeof DECIDE)[keyof typeof DECIDE],
     itemId: string,
     decision: Decision,
   ): Promise<InboxItem> {
     const [first, ...others] = await this.#copies(itemId);
-    const decide = (): Promise<InboxItem> => this.#at(first?.node, question, [itemId, decision]);
+    const decide = (): Promise<InboxItem> =>
+      this.#nodes.askOwner(first?.node, call, [itemId, decision]);
     // The local inbox reports that there is no such item.
     if (first === undefined) return decide();
     const isOpen = first.item.state === "open";
@@ -190,34 +180,23 @@ export class DistributedInbox implements HumanInbox {
   }
 
   /** Applies a decision to one node's copy. */
-  async #follow(node: string, { itemId, state, by, comment }: Ending): Promise<void> {
+  async #follow(node: string, { itemId, state, by, comment }: InboxEnding): Promise<void> {
     // Another node may have done so already. An unreachable node catches up when it returns.
-    await this.#at(node, DECIDE[state], [itemId, { by, comment }]).catch(() => {});
-  }
-
-  /** Runs a request on `node`. Without a node it runs locally, which reports that there is no such item. */
-  async #at(
-    node: string | undefined,
-    question: string,
-    words: readonly unknown[],
-  ): Promise<InboxItem> {
-    if (node !== undefined && node !== this.#nodes.name)
-      return (await this.#nodes.ask(node, question, words)) as InboxItem;
-    return (await this.answers[question](...(words as never[]))) as InboxItem;
+    await this.#nodes
+      .askOwner(node, DECIDE[state], [itemId, { by, comment } as Decision])
+      .catch(() => {});
   }
 
   /** All copies of an item, the authoritative one first. */
   async #copies(itemId: string): Promise<readonly Copy[]> {
-    const others = askOthers<InboxItem | undefined>(this.#nodes, "inbox.show", [itemId]);
-    const own = { node: this.#nodes.name, value: await this.#own.show(itemId) };
-    return [own, ...(await others)]
+    return (await this.#nodes.askAll("inbox.show", [itemId]))
       .flatMap(({ node, value }) => (value == null ? [] : [{ node, item: value }]))
       .sort(inOrder);
   }
 }
 
 /** An item's decision; empty while it is open. */
-function endingOf(item: InboxItem): Ending[] {
+function endingOf(item: InboxItem): InboxEnding[] {
   const { itemId, state, decidedBy } = item;
   if (state === "open") return [];
   return [{ itemId, state, by: decidedBy ?? "", comment: decidingComment(item) }];

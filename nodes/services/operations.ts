@@ -1,19 +1,28 @@
-import type { JoinedNode } from "../../api/mesh/node-api.ts";
-import { addressOf } from "../../coordination/address.ts";
-import { coordinatorOf } from "../../coordination/topology.ts";
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import { sectorAddress } from "../../coordination/address.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { SectorShare } from "../../operations/orchestrator/gather.ts";
-import type { MainServices } from "../../runtime/main-services.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import { type KnownOperation, wordsOf } from "../gateway/operation-records.ts";
 import { HERE } from "../gateway/relayed-operations.ts";
-import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
+import type { Args, Call, Result } from "./calls.ts";
+import type { LocalServices } from "./local-services.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /** What one node knows about an operation. */
-interface Told {
+interface NodeReport {
   /** The node's link key. */
   readonly node: string;
   readonly known: KnownOperation;
+}
+
+/** Dependencies of {@link DistributedOperations}. */
+export interface DistributedOperationPorts {
+  readonly local: Pick<LocalServices, "gathers" | "unfinished">;
+  readonly nodes: NodeClient;
+  readonly endpoint: NodeEndpoint;
+  readonly clock: Clock;
+  readonly log: Log;
 }
 
 /**
@@ -26,97 +35,88 @@ interface Told {
  * not opened ends as `gate-failed`. A node that comes back does not start the operation again.
  */
 export class DistributedOperations {
-  readonly #mainServices: MainServices;
-  readonly #side: NodeEndpoint;
-  readonly #nodes: OtherNodes & { readonly joined: JoinedNode };
-  #isAtWork = false;
+  readonly #ports: DistributedOperationPorts;
+  #isResuming = false;
 
-  constructor(
-    mainServices: MainServices,
-    side: NodeEndpoint,
-    nodes: OtherNodes & { readonly joined: JoinedNode },
-  ) {
-    this.#mainServices = mainServices;
-    this.#side = side;
-    this.#nodes = nodes;
-    mainServices.unfinished.isElsewhere = async (messageId) => {
-      const told = await Promise.all(
-        nodes.others.map((name) => nodes.ask(name, "operations.had", [messageId])),
-      );
-      return told.includes(true);
-    };
+  constructor(ports: DistributedOperationPorts) {
+    this.#ports = ports;
+    const { records } = ports.endpoint.operations.taken;
+    ports.nodes.handle({
+      "operations.of": (key) => records.of(key),
+      "operations.known": (key, operation) =>
+        records.known(key, operation, ports.clock.nowMs()) ?? null,
+      "operations.had": (messageId) => records.had(messageId),
+    });
   }
 
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    const { records } = this.#side.operations.taken;
-    const { clock } = this.#mainServices.dispatcher.ports;
-    return {
-      "operations.of": async (node: string) => records.of(node),
-      "operations.known": async (node: string, operation: number) =>
-        records.known(node, operation, clock.nowMs()) ?? null,
-      "operations.had": async (messageId: string) => records.had(messageId),
-    };
+  /** See `Peers.hasOperation`. */
+  async isRemote(messageId: string): Promise<boolean> {
+    const { nodes } = this.#ports;
+    const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
+    return (await Promise.all(answers)).includes(true);
   }
 
   /** Called about once a second. */
   tick(): void {
-    const { leads, orders, others } = this.#nodes.joined;
-    const { lost } = this.#side.operations;
-    if (this.#isAtWork || !leads || orders.frozen !== null || !this.#side.isWhole) return;
+    const { leads, orders, others } = this.#ports.nodes.joined;
+    const { lost } = this.#ports.endpoint.operations;
+    if (this.#isResuming || !leads || orders.frozen !== null || !this.#ports.endpoint.isWhole)
+      return;
     // A node that is back was only briefly unreachable.
     for (const node of others.values()) lost.delete(node);
     const [node] = lost;
     if (node === undefined) return;
-    this.#isAtWork = true;
-    this.#succeed(node)
+    this.#isResuming = true;
+    this.#resumeAll(node)
       .then(() => lost.delete(node))
       .catch((error) => {
         // A node did not answer. Retry on the next tick.
-        const { log } = this.#mainServices.dispatcher.ports;
-        log.warn({ node, error: String(error) }, "operations of a lost node wait");
+        this.#ports.log.warn({ node, error: String(error) }, "operations of a lost node wait");
       })
       .finally(() => {
-        this.#isAtWork = false;
+        this.#isResuming = false;
       });
   }
 
-  async #succeed(lost: string): Promise<void> {
-    const told = await this.#askAll<readonly number[]>("operations.of", [lost]);
-    const operations = new Set(told.flatMap(({ value }) => value));
-    await Promise.all([...operations].map((operation) => this.#goOn(lost, operation)));
+  async #resumeAll(lost: string): Promise<void> {
+    const reports = await this.#askEvery("operations.of", [lost]);
+    const operations = new Set(reports.flatMap(({ value }) => value));
+    await Promise.all([...operations].map((operation) => this.#resume(lost, operation)));
   }
 
-  async #goOn(lost: string, operation: number): Promise<void> {
-    const answers = await this.#askAll<KnownOperation | null>("operations.known", [
-      lost,
-      operation,
-    ]);
-    const told = answers.flatMap(({ node, value }) =>
+  async #resume(lost: string, operation: number): Promise<void> {
+    const answers = await this.#askEvery("operations.known", [lost, operation]);
+    const reports = answers.flatMap(({ node, value }) =>
       value === null ? [] : [{ node, known: value }],
     );
     // This node's own record comes first, and is preferred because it uses the local clock.
-    const [first] = told;
+    const [first] = reports;
     if (first === undefined) return;
-    const { gathers, dispatcher, unfinished } = this.#mainServices;
-    const { shares, hosts } = this.#sharesOf(told);
+    const { gathers, unfinished } = this.#ports.local;
+    const { shares, hosts } = this.#sharesOf(reports);
     const number = gathers.nextOperation();
-    const isOpen = told.some(({ known }) => known.gather.threshold === 0);
-    const keepers = told.flatMap(({ node }) => (node === HERE ? [] : [node]));
-    this.#side.operations.adopt(number, { from: lost, operation, hosts, keepers, isOpen });
+    const isOpen = reports.some(({ known }) => known.gather.threshold === 0);
+    const keepers = reports.flatMap(({ node }) => (node === HERE ? [] : [node]));
+    this.#ports.endpoint.operations.adopt(number, {
+      from: lost,
+      operation,
+      hosts,
+      keepers,
+      isOpen,
+    });
     const { gather, nowMs } = first.known;
-    const shiftMs = first.node === HERE ? 0 : dispatcher.ports.clock.nowMs() - nowMs;
+    const shiftMs = first.node === HERE ? 0 : this.#ports.clock.nowMs() - nowMs;
     const threshold = isOpen ? 0 : 1;
     unfinished.carryOn({ ...gather, threshold, operation: number, shares: [] }, shares, shiftMs);
   }
 
   /** The progress of each sector, and the hosts of the parts still running. */
-  #sharesOf(told: readonly Told[]): {
+  #sharesOf(reports: readonly NodeReport[]): {
     readonly shares: ReadonlyMap<number, SectorShare>;
     readonly hosts: ReadonlyMap<number, string>;
   } {
-    const { topology, operations } = this.#side;
-    const [{ known }] = told;
+    const { topology, operations } = this.#ports.endpoint;
+    const [{ known }] = reports;
     const { flags } = known.gather;
     const { isJournaled, messageId } = known.about;
     const holds = (flags & OperationFlag.HOLD) !== 0;
@@ -129,7 +129,7 @@ export class DistributedOperations {
       if (map === null) share.addAll(topology.agentsPerSector);
       else share.adopt([...wordsOf(map)], []);
       shares.set(sector, share);
-      const parts = told.flatMap(({ node, known: { parts: all } }) =>
+      const parts = reports.flatMap(({ node, known: { parts: all } }) =>
         all.filter(([of]) => of === sector).map(([, maps, final]) => ({ node, maps, final })),
       );
       for (const { maps } of parts) share.learn(wordsOf(maps));
@@ -147,24 +147,20 @@ export class DistributedOperations {
 
   /** The link key of a sector's host. */
   #hostOf(sector: number): string | undefined {
-    const { nodes, topology } = { nodes: this.#nodes, topology: this.#side.topology };
-    const name = nodes.hostOf(addressOf(topology, coordinatorOf(topology, sector)));
+    const { nodes } = this.#ports;
+    const name = nodes.hostOf(sectorAddress(sector));
     return name === nodes.name ? HERE : nodes.joined.others.get(name ?? "");
   }
 
-  /** Asks this node and all others. Rejects if one does not answer. */
-  async #askAll<T>(
-    question: string,
-    words: readonly unknown[],
-  ): Promise<{ readonly node: string; readonly value: T }[]> {
-    const { others } = this.#nodes.joined;
-    const own = this.answers[question] as (...all: readonly unknown[]) => Promise<T>;
-    return Promise.all([
-      own(...words).then((value) => ({ node: HERE, value })),
-      ...[...others].map(async ([name, node]) => ({
-        node,
-        value: (await this.#nodes.ask(name, question, words)) as T,
-      })),
-    ]);
+  /** Asks this node and all others, and labels the answers with link keys. Rejects if a node does not answer. */
+  #askEvery<C extends Call>(
+    call: C,
+    args: Args<C>,
+  ): Promise<{ readonly node: string; readonly value: Result<C> }[]> {
+    const { nodes } = this.#ports;
+    const keys = [[nodes.name, HERE], ...nodes.joined.others];
+    return Promise.all(
+      keys.map(async ([name, node]) => ({ node, value: await nodes.askOwner(name, call, args) })),
+    );
   }
 }

@@ -4,45 +4,39 @@ import type {
   QuarantinedItem,
   Release,
 } from "../../api/mesh/conflict-api.ts";
-import { askOthers, type OtherNodes, type RpcHandlers } from "../transport/node-rpc.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /** Default list limit. */
 const LISTED = 100;
 
 /** The quarantined data of all nodes. Each item is released or discarded by the node that holds it. */
 export class DistributedQuarantine implements Quarantine {
-  readonly #own: Quarantine;
-  readonly #nodes: OtherNodes;
+  readonly #local: Quarantine;
+  readonly #nodes: NodeClient;
 
-  constructor(own: Quarantine, nodes: OtherNodes) {
-    this.#own = own;
+  constructor(own: Quarantine, nodes: NodeClient) {
+    this.#local = own;
     this.#nodes = nodes;
-  }
-
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    const own = this.#own;
-    return {
+    nodes.handle({
       "quarantine.list": (limit) => own.list(limit),
       "quarantine.show": (conflictId) => own.show(conflictId),
       "quarantine.holds": async (conflictId) => (await own.show(conflictId)) !== undefined,
       "quarantine.release": (conflictId, options) => own.release(conflictId, options),
       "quarantine.discard": (conflictId, options) => own.discard(conflictId, options),
-    };
+    });
   }
 
   async list(limit: number = LISTED): Promise<readonly QuarantinedItem[]> {
-    const others = askOthers<readonly QuarantinedItem[]>(this.#nodes, "quarantine.list", [limit]);
-    const items = [...(await this.#own.list(limit))];
-    for (const { value } of await others) items.push(...value);
+    const items = (await this.#nodes.askAll("quarantine.list", [limit])).flatMap(
+      ({ value }) => value,
+    );
     return items.sort((one, other) => other.atMs - one.atMs).slice(0, limit);
   }
 
   async show(conflictId: string): Promise<QuarantinedData | undefined> {
-    const own = await this.#own.show(conflictId);
+    const own = await this.#local.show(conflictId);
     const node = own === undefined ? await this.#hostOf(conflictId) : undefined;
-    if (node === undefined) return own;
-    return (await this.#nodes.ask(node, "quarantine.show", [conflictId])) as QuarantinedData;
+    return node === undefined ? own : this.#nodes.ask(node, "quarantine.show", [conflictId]);
   }
 
   async release(
@@ -50,8 +44,7 @@ export class DistributedQuarantine implements Quarantine {
     options: { readonly to?: "agent" | "caller"; readonly by?: string } = {},
   ): Promise<Release> {
     const node = await this.#hostOf(conflictId);
-    if (node === undefined) return this.#own.release(conflictId, options);
-    return (await this.#nodes.ask(node, "quarantine.release", [conflictId, options])) as Release;
+    return this.#nodes.askOwner(node, "quarantine.release", [conflictId, options]);
   }
 
   async discard(
@@ -59,18 +52,16 @@ export class DistributedQuarantine implements Quarantine {
     options: { readonly by?: string; readonly reason?: string } = {},
   ): Promise<boolean> {
     const node = await this.#hostOf(conflictId);
-    if (node === undefined) return this.#own.discard(conflictId, options);
-    return (await this.#nodes.ask(node, "quarantine.discard", [conflictId, options])) === true;
+    return this.#nodes.askOwner(node, "quarantine.discard", [conflictId, options]);
   }
 
   counts(): ReturnType<Quarantine["counts"]> {
-    return this.#own.counts();
+    return this.#local.counts();
   }
 
   /** The other node that holds a conflict's data; undefined if this node or none does. */
   async #hostOf(conflictId: string): Promise<string | undefined> {
-    if ((await this.#own.show(conflictId)) !== undefined) return undefined;
-    const told = await askOthers<boolean>(this.#nodes, "quarantine.holds", [conflictId]);
-    return told.find(({ value }) => value)?.node;
+    if ((await this.#local.show(conflictId)) !== undefined) return undefined;
+    return (await this.#nodes.askHolder("quarantine.holds", [conflictId], Boolean))?.node;
   }
 }

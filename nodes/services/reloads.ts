@@ -1,18 +1,13 @@
 import { basename } from "node:path";
-import type { Nodes } from "../../api/mesh/node-api.ts";
 import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Reloads } from "../../runtime/modules/reloads.ts";
-import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
+import type { TrialResult } from "./calls.ts";
+import type { LocalReloads } from "./local-services.ts";
+import type { NodeClient } from "./node-client.ts";
 
 const WINDOW_MS = 2_000;
 /** Time beyond the window for a node to load and switch, ms. Also how long a node waits for the overall verdict. */
 const MORE_MS = 30_000;
-
-/** The result of a trial on one node. `why` is set if the version must not stay. */
-interface Tried {
-  readonly why?: string;
-}
 
 /** A version on trial here, until all nodes have tried it. */
 interface Trial {
@@ -25,30 +20,26 @@ interface Trial {
  * same window, and it stays only if it failed on none.
  */
 export class DistributedReloads {
-  readonly #own: Reloads;
-  readonly #nodes: OtherNodes & Pick<Nodes, "status">;
+  readonly #local: LocalReloads;
+  readonly #nodes: NodeClient;
   readonly #later: Scheduler;
   readonly #trials = new Map<string, Trial>();
   #number = 0;
 
-  constructor(own: Reloads, nodes: OtherNodes & Pick<Nodes, "status">, later: Scheduler) {
-    this.#own = own;
+  constructor(own: LocalReloads, nodes: NodeClient, later: Scheduler) {
+    this.#local = own;
     this.#nodes = nodes;
     this.#later = later;
-  }
-
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    return {
-      "reload.try": async (trial: string, name: string, place: number, options: ReloadOptions) =>
-        this.#try(trial, this.#own.filesOf(name)[place] ?? name, options),
-      "reload.end": (trial: string, why: string | null) => this.#end(trial, why ?? undefined),
-    };
+    nodes.handle({
+      "reload.try": (trial, name, position, options) =>
+        this.#try(trial, own.filesOf(name)[position] ?? name, options),
+      "reload.end": (trial, why) => this.#end(trial, why ?? undefined),
+    });
   }
 
   async reload(module?: string, options: ReloadOptions = {}): Promise<readonly ReloadResult[]> {
     const results: ReloadResult[] = [];
-    for (const file of this.#own.filesOf(module)) results.push(await this.#reload(file, options));
+    for (const file of this.#local.filesOf(module)) results.push(await this.#reload(file, options));
     return results;
   }
 
@@ -57,15 +48,16 @@ export class DistributedReloads {
     const trial = `${name} ${++this.#number}`;
     const patienceMs = (options.windowMs ?? WINDOW_MS) + MORE_MS;
     // Directories may differ between nodes, so files with the same name are matched by position.
-    const place = this.#own.filesOf(basename(file)).indexOf(file);
-    const words = [trial, basename(file), place, options];
+    const position = this.#local.filesOf(basename(file)).indexOf(file);
     const tried = await Promise.all([
       this.#try(trial, file, options),
       ...others.map((node) =>
-        this.#nodes.ask(node, "reload.try", words, patienceMs).then(
-          (value) => inNameOf(node, value as Tried),
-          (error: Error): Tried => (this.#hasLeft(node) ? {} : { why: error.message }),
-        ),
+        this.#nodes
+          .ask(node, "reload.try", [trial, basename(file), position, options], patienceMs)
+          .then(
+            (value) => inNameOf(node, value),
+            (error: Error): TrialResult => (this.#hasLeft(node) ? {} : { why: error.message }),
+          ),
       ),
     ]);
     const why = tried.find((one) => one.why !== undefined)?.why;
@@ -75,7 +67,7 @@ export class DistributedReloads {
         this.#nodes.ask(node, "reload.end", [trial, why ?? null], MORE_MS).catch(() => []),
       ),
     ]);
-    const all = ended.flat() as ReloadResult[];
+    const all = ended.flat();
     const outcome = (["reverted", "refused", "reloaded"] as const).find((one) =>
       all.some((result) => result.outcome === one),
     );
@@ -89,19 +81,19 @@ export class DistributedReloads {
 
   /** Whether a node left gracefully. Its agents then try the version on their new node. */
   #hasLeft(node: string): boolean {
-    const { nodes, lost } = this.#nodes.status();
+    const { nodes, lost } = this.#nodes.joined.status();
     return ![...nodes, ...lost].some(({ name }) => name === node);
   }
 
   /** Switches to the new version, and reports when the window ends. Both versions are kept until the verdict. */
-  #try(trial: string, module: string, options: ReloadOptions): Promise<Tried> {
+  #try(trial: string, module: string, options: ReloadOptions): Promise<TrialResult> {
     return new Promise((resolve, reject) => {
       let decide = (_why: string | undefined): void => {};
       const decided = new Promise<string | undefined>((settle) => {
         decide = settle;
       });
       let callOff = (): void => {};
-      const results = this.#own.reload(module, options, async (why) => {
+      const results = this.#local.reload(module, options, async (why) => {
         resolve(why === undefined ? {} : { why });
         callOff = this.#later(MORE_MS, () => decide("the node that reloads it is silent"));
         return why ?? (await decided);
@@ -121,6 +113,6 @@ export class DistributedReloads {
   }
 }
 
-function inNameOf(node: string, { why }: Tried): Tried {
+function inNameOf(node: string, { why }: TrialResult): TrialResult {
   return why === undefined ? {} : { why: `node ${node}: ${why}` };
 }

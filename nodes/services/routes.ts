@@ -1,7 +1,8 @@
 import type { Log } from "../../api/actor/ports.ts";
-import type { JoinedNode, SharedConfig } from "../../api/mesh/node-api.ts";
+import type { SharedConfig } from "../../api/mesh/node-api.ts";
 import type { AvoidedRoute, Routes } from "../../api/mesh/operation-api.ts";
 import type { MeshRoutes } from "../../operations/orchestrator/mesh-routes.ts";
+import type { NodeClient } from "./node-client.ts";
 
 type Options = Parameters<Routes["avoid"]>[1];
 
@@ -10,15 +11,15 @@ type Options = Parameters<Routes["avoid"]>[1];
  * the shared configuration. What a node avoids automatically, such as a source of corrupt data, stays local.
  */
 export class DistributedRoutes implements Routes {
-  readonly #own: MeshRoutes;
-  readonly #node: () => JoinedNode;
+  readonly #local: MeshRoutes;
+  readonly #nodes: NodeClient;
   readonly #log: Log;
   /** The avoided routes in the last applied configuration. */
   #ordered: readonly AvoidedRoute[] = [];
 
-  constructor(own: MeshRoutes, node: () => JoinedNode, log: Log) {
-    this.#own = own;
-    this.#node = node;
+  constructor(own: MeshRoutes, nodes: NodeClient, log: Log) {
+    this.#local = own;
+    this.#nodes = nodes;
     this.#log = log;
   }
 
@@ -27,12 +28,12 @@ export class DistributedRoutes implements Routes {
     const before = this.#ordered;
     this.#ordered = avoided;
     for (const { target, ...options } of before)
-      if (!has(avoided, target, options)) this.#own.allow(target, options);
-    this.#own.adopt(avoided.filter(({ target, ...options }) => !has(before, target, options)));
+      if (!has(avoided, target, options)) this.#local.allow(target, options);
+    this.#local.adopt(avoided.filter(({ target, ...options }) => !has(before, target, options)));
   }
 
   avoid(target: string, options: Options = {}): void {
-    this.#own.avoid(target, options);
+    this.#local.avoid(target, options);
     const sinceMs = this.list().find((route) => isSame(route, target, options))?.sinceMs ?? 0;
     this.#order((avoided) => [
       ...without(avoided, target, options),
@@ -41,23 +42,23 @@ export class DistributedRoutes implements Routes {
   }
 
   allow(target: string, options: Options = {}): boolean {
-    const allowed = this.#own.allow(target, options);
-    if (has(this.#node().orders.avoided, target, options))
+    const allowed = this.#local.allow(target, options);
+    if (has(this.#nodes.joined.orders.avoided, target, options))
       this.#order((avoided) => without(avoided, target, options));
     return allowed;
   }
 
   list(): readonly AvoidedRoute[] {
-    return this.#own.list();
+    return this.#local.list();
   }
 
   revoked(): readonly string[] {
-    return this.#own.revoked();
+    return this.#local.revoked();
   }
 
   #order(change: (avoided: readonly AvoidedRoute[]) => readonly AvoidedRoute[]): void {
-    const told = this.#node().order((orders) => ({ avoided: change(orders.avoided) }));
-    told.catch((error) => {
+    const written = this.#nodes.joined.order((orders) => ({ avoided: change(orders.avoided) }));
+    written.catch((error) => {
       this.#log.warn({ error: String(error) }, "the other nodes do not know whom to go around");
     });
   }

@@ -10,7 +10,9 @@ import type {
 import { addressOf } from "../../coordination/address.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import type { Scaling } from "../../supervisors/scaling/scaling.ts";
-import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
+import type { Args, Result } from "./calls.ts";
+import type { DistributedHandover } from "./handover.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /** Extra time for a node beyond its agents' own timeout, ms. */
 const MORE_MS = 120_000;
@@ -26,65 +28,58 @@ interface Done<T> {
  * the plan for its own sectors.
  */
 export class DistributedScale implements Scale {
-  readonly #own: Scaling;
+  readonly #local: Scaling;
   readonly #topology: Topology;
-  readonly #nodes: OtherNodes;
-  readonly #tellSeats: () => Promise<void>;
+  readonly #nodes: NodeClient;
 
-  /** `tellSeats` publishes the population of this node's sectors. */
-  constructor(own: Scaling, topology: Topology, nodes: OtherNodes, tellSeats: () => Promise<void>) {
-    this.#tellSeats = tellSeats;
-    this.#own = own;
+  constructor(
+    local: Scaling,
+    nodes: NodeClient,
+    topology: Topology,
+    handover: DistributedHandover,
+  ) {
+    this.#local = local;
     this.#topology = topology;
     this.#nodes = nodes;
-  }
-
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    const own = this.#own;
     // Publish before reporting success, so that successor nodes have the change if this node is lost.
-    const told = async <T>(done: Promise<T>): Promise<T> => {
-      await done.finally(this.#tellSeats);
-      return done;
-    };
-    return {
-      "scale.add": (chosen: readonly number[], options: GrowOptions) =>
-        told(own.add(chosen.length, { ...options, chosen })),
-      "scale.admit": (chosen: readonly number[], options: GrowOptions) =>
-        own.admit({ ...options, chosen }),
-      "scale.remove": (chosen: readonly number[], options: ShrinkOptions) =>
-        told(own.remove(chosen.length, { ...options, chosen })),
-    };
+    const publish = (): Promise<void> => handover.publish();
+    nodes.handle({
+      "scale.add": (chosen, options) =>
+        local.add(chosen.length, { ...options, chosen }).finally(publish),
+      "scale.admit": (chosen, options) => local.admit({ ...options, chosen }),
+      "scale.remove": (chosen, options) =>
+        local.remove(chosen.length, { ...options, chosen }).finally(publish),
+    });
   }
 
   status(): ScaleStatus {
-    return this.#own.status();
+    return this.#local.status();
   }
 
   async add(count: number, options: GrowOptions = {}): Promise<GrowResult> {
-    const own = this.#own;
+    const own = this.#local;
     const planned = await own.add(count, { ...options, dryRun: true });
     if (options.dryRun === true) return planned;
     const agents = own.joiners(count, options.within).flatMap((cluster) => cluster.agents);
-    const done = await this.#share<GrowResult>("scale.add", agents, options);
+    const done = await this.#share("scale.add", agents, options);
     own.remember(agents);
     return grown(planned, done);
   }
 
   async admit(options: GrowOptions = {}): Promise<GrowResult> {
-    const own = this.#own;
+    const own = this.#local;
     const planned = await own.admit({ ...options, dryRun: true });
     if (options.dryRun === true) return planned;
     const agents = own.outsiders(options.within);
-    return grown(planned, await this.#share<GrowResult>("scale.admit", agents, options));
+    return grown(planned, await this.#share("scale.admit", agents, options));
   }
 
   async remove(count: number, options: ShrinkOptions = {}): Promise<ShrinkResult> {
-    const own = this.#own;
+    const own = this.#local;
     const planned = await own.remove(count, { ...options, dryRun: true });
     if (options.dryRun === true) return planned;
     const agents = own.leavers(count, options.within).flatMap((cluster) => cluster.agents);
-    const done = await this.#share<ShrinkResult>("scale.remove", agents, options);
+    const done = await this.#share("scale.remove", agents, options);
     const removed = sum(done.parts, (part) => part.removed);
     return {
       ...planned,
@@ -96,24 +91,21 @@ export class DistributedScale implements Scale {
   }
 
   /** Has each node carry out its part. Rejects if all of them fail, instead of returning a partial result. */
-  async #share<T>(
-    question: string,
+  async #share<C extends "scale.add" | "scale.admit" | "scale.remove">(
+    call: C,
     agents: readonly number[],
     { onProgress: _, within: __, ...options }: GrowOptions & ShrinkOptions,
-  ): Promise<Done<T>> {
-    const own = this.answers[question] as (...words: unknown[]) => Promise<unknown>;
+  ): Promise<Done<Result<C>>> {
     const patienceMs = (options.timeoutMs ?? options.drainMs ?? 600_000) + MORE_MS;
-    const told = await Promise.allSettled(
+    const results = await Promise.allSettled(
       [...this.#byNode(agents)].map(([node, chosen]) =>
-        node === this.#nodes.name
-          ? own(chosen, options)
-          : this.#nodes.ask(node, question, [chosen, options], patienceMs),
+        this.#nodes.askOwner(node, call, [chosen, options] as Args<C>, patienceMs),
       ),
     );
-    const failed = told.filter((one) => one.status === "rejected");
-    if (failed.length > 0 && failed.length === told.length) throw failed[0].reason;
+    const failed = results.filter((one) => one.status === "rejected");
+    if (failed.length > 0 && failed.length === results.length) throw failed[0].reason;
     return {
-      parts: told.flatMap((one) => (one.status === "fulfilled" ? [one.value as T] : [])),
+      parts: results.flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])),
       missing: failed.map(({ reason }) => (reason as Error).message),
     };
   }

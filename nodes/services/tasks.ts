@@ -1,8 +1,7 @@
 import type { ReassignResult, Tasks } from "../../api/mesh/task-api.ts";
 import type { MeshTasks } from "../../operations/tasks/mesh-tasks.ts";
-import type { Gossip } from "../gateway/gossip.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
-import { type OtherNodes, otherHostOf, type RpcHandlers } from "../transport/node-rpc.ts";
+import type { NodeGateway } from "../gateway/node-gateway.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /** Default timeout of reassigned tasks, and the extra time allowed for a node to reply, ms. */
 const TASK_MS = 60_000;
@@ -12,71 +11,49 @@ type Options = Parameters<Tasks["reassign"]>[1];
 
 /** The delegated tasks of all nodes. Each node gossips and reassigns the tasks that it delegated. */
 export class DistributedTasks implements Tasks {
-  readonly #own: MeshTasks;
-  readonly #nodes: OtherNodes;
-  readonly #side: NodeEndpoint;
-  readonly #keyOf: (name: string) => string | undefined;
+  readonly #local: MeshTasks;
+  readonly #nodes: NodeClient;
+  readonly #gateway: NodeGateway;
 
-  /** `keyOf` maps a node's name to its link key. */
-  constructor(
-    own: MeshTasks,
-    news: Gossip,
-    nodes: OtherNodes,
-    side: NodeEndpoint,
-    keyOf: (name: string) => string | undefined,
-  ) {
-    this.#own = own;
+  constructor(local: MeshTasks, nodes: NodeClient, gateway: NodeGateway) {
+    this.#local = local;
     this.#nodes = nodes;
-    this.#side = side;
-    this.#keyOf = keyOf;
-    own.elsewhere = () => news.tasks();
-    own.withdrawElsewhere = (agent, asks) => {
-      const host = otherHostOf(nodes, agent);
-      if (host === undefined) return undefined;
-      const words = [nodes.name, agent, side.gateway.idsOf(asks)];
-      return nodes.ask(host, "tasks.withdraw", words).then(
-        (released) => released === true,
-        () => false,
-      );
-    };
+    this.#gateway = gateway;
+    nodes.handle({
+      "tasks.withdraw": (caller, agent, ids) =>
+        local.withdraw(agent, gateway.asksOf(nodes.member?.others.get(caller) ?? "", ids)),
+      "tasks.reassign": (agents, options) => local.reassign(agents, options),
+    });
   }
 
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    return {
-      "tasks.withdraw": (name: string, agent: string, ids: readonly number[]) =>
-        this.#own.withdraw(agent, this.#side.gateway.asksOf(this.#keyOf(name) ?? "", ids)),
-      "tasks.reassign": (agents: readonly string[], options: Options) =>
-        this.#own.reassign(agents, options),
-    };
+  /** See `Peers.withdrawTasks`. */
+  withdrawRemote(agent: string, asks: readonly number[]): Promise<boolean> | undefined {
+    const host = this.#nodes.remoteHostOf(agent);
+    if (host === undefined) return undefined;
+    const ids = this.#gateway.idsOf(asks);
+    return this.#nodes
+      .ask(host, "tasks.withdraw", [this.#nodes.name, agent, ids])
+      .catch(() => false);
   }
 
   forecast(select?: string): ReturnType<Tasks["forecast"]> {
-    return this.#own.forecast(select);
+    return this.#local.forecast(select);
   }
 
   list(): ReturnType<Tasks["list"]> {
-    return this.#own.list();
+    return this.#local.list();
   }
 
   misassigned(): ReturnType<Tasks["misassigned"]> {
-    return this.#own.misassigned();
+    return this.#local.misassigned();
   }
 
   async reassign(agents: readonly string[], options: Options = {}): Promise<ReassignResult> {
     const patienceMs = (options.timeoutMs ?? TASK_MS) + MORE_MS;
-    const own = this.#own.reassign(agents, options);
-    const others = this.#nodes.others.map((node) =>
-      this.#nodes.ask(node, "tasks.reassign", [agents, options], patienceMs),
-    );
-    const told = await Promise.allSettled(others);
-    const all = [
-      await own,
-      ...told.flatMap((one) => (one.status === "fulfilled" ? [one.value as ReassignResult] : [])),
-    ];
+    const all = await this.#nodes.askAll("tasks.reassign", [agents, options], patienceMs);
     return {
-      tasks: all.flatMap(({ tasks }) => tasks),
-      released: [...new Set(all.flatMap(({ released }) => released))],
+      tasks: all.flatMap(({ value }) => value.tasks),
+      released: [...new Set(all.flatMap(({ value }) => value.released))],
     };
   }
 }

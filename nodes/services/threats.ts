@@ -2,75 +2,71 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
 import type { ThreatResponder } from "../../supervisors/safeguards/threat-responder.ts";
 import type { Gossip } from "../gateway/gossip.ts";
-import type { OtherNodes, RpcHandlers } from "../transport/node-rpc.ts";
+import type { NodeClient } from "./node-client.ts";
 
 /**
  * The threats found on any node. Remote ids are prefixed with the node's name, as in `two/threat-1`. A network user who
  * is suspended on one node is suspended on all.
  */
 export class DistributedThreats implements Threats {
-  readonly #own: ThreatResponder;
-  readonly #news: Gossip;
-  readonly #nodes: OtherNodes;
+  readonly #local: ThreatResponder;
+  readonly #gossip: Gossip;
+  readonly #nodes: NodeClient;
 
-  constructor(own: ThreatResponder, news: Gossip, nodes: OtherNodes) {
-    this.#own = own;
-    this.#news = news;
+  constructor(own: ThreatResponder, nodes: NodeClient, news: Gossip) {
+    this.#local = own;
+    this.#gossip = news;
     this.#nodes = nodes;
-  }
-
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    return {
-      "threats.lift": async (id: string, options: LiftOptions) => {
+    nodes.handle({
+      "threats.lift": (id, options) => {
         // This threat can be lifted only locally, on the machine where it was found.
-        if (this.#own.show(id)?.kind === "orchestrator_compromise")
+        if (this.#local.show(id)?.kind === "orchestrator_compromise")
           throw new MeshError("MESH_NOT_HERE", `${id} is lifted at the console of its node`);
-        return this.#own.lift(id, options);
+        return this.#local.lift(id, options);
       },
-    };
+    });
   }
 
   status(): ThreatStatus {
-    return [...this.#news.threats()].reduce<ThreatStatus>(
+    return [...this.#gossip.threats()].reduce<ThreatStatus>(
       (all, { status }) => (status === undefined ? all : both(all, status)),
-      this.#own.status(),
+      this.#local.status(),
     );
   }
 
   list(): readonly Threat[] {
-    const others = this.#news
+    const others = this.#gossip
       .threats()
       .flatMap(({ node, list }) => list.map((each) => ({ ...each, id: `${node}/${each.id}` })));
-    return [...this.#own.list(), ...others].sort((a, b) => b.detectedMs - a.detectedMs);
+    return [...this.#local.list(), ...others].sort((a, b) => b.detectedMs - a.detectedMs);
   }
 
   show(id: string): Threat | undefined {
-    return this.#own.show(id) ?? this.list().find((threat) => threat.id === id);
+    return this.#local.show(id) ?? this.list().find((threat) => threat.id === id);
   }
 
   async lift(id: string, options: LiftOptions): Promise<Threat> {
     const [node, ownId] = id.split("/");
-    if (ownId === undefined) return this.#own.lift(id, options);
-    return (await this.#nodes.ask(node, "threats.lift", [ownId, options])) as Threat;
+    if (ownId === undefined) return this.#local.lift(id, options);
+    return this.#nodes.ask(node, "threats.lift", [ownId, options]);
   }
 
   act(act: Parameters<Threats["act"]>[0]): void {
-    this.#own.act(act);
+    this.#local.act(act);
     const { who, kind } = act;
     // Reading and freezing are always allowed. A local user is not the user of that name on another machine.
     if (kind === "brake" || kind === "look" || who.local) return;
-    for (const { node, status } of this.#news.threats())
+    for (const { node, status } of this.#gossip.threats())
       if (status?.suspended.includes(who.name))
         throw new MeshError("MESH_SUSPENDED", `${who.name} is suspended at node ${node}`);
   }
 
   sign(sign: Parameters<Threats["sign"]>[0]): void {
-    this.#own.sign(sign);
+    this.#local.sign(sign);
   }
 
   enrol(...words: Parameters<Threats["enrol"]>): void {
-    this.#own.enrol(...words);
+    this.#local.enrol(...words);
   }
 }
 

@@ -1,4 +1,3 @@
-import type { JoinedNode } from "../../api/mesh/node-api.ts";
 import type {
   Hop,
   OperationTrace,
@@ -10,58 +9,37 @@ import type {
 import type { MessageTraces, NodeTrace } from "../../inspection/message-traces.ts";
 import type { PastOperations } from "../../operations/history/past-operations.ts";
 import type { InboundMessages } from "../gateway/inbound-messages.ts";
-import { askOthers, type OtherNodes, type RpcHandlers } from "../transport/node-rpc.ts";
+import type { NodeHistory, TracePart } from "./calls.ts";
+import type { LocalServices } from "./local-services.ts";
+import { answered, type NodeClient } from "./node-client.ts";
 
 /** Maximum node crossings followed in one trace. */
 const MOST_STEPS = 100;
 /** Default number of operations listed. */
 const DEFAULT_LIMIT = 50;
 
-/** A trace, with the node that its first message came from. */
-interface ToldTrace extends Trace {
-  readonly before?: { readonly node: string; readonly messageId: string };
-}
-
-/** One node's operation history. */
-interface ToldOperations {
-  readonly operations: readonly RecordedOperation[];
-  /** Ids of the operations of which the node knows only its own part. */
-  readonly parts: readonly string[];
-}
-
 /** Traces messages and operations across nodes. Each node knows its own hops and the source of each inbound message. */
 export class DistributedTraces implements Traces {
-  readonly #own: MessageTraces;
+  readonly #local: MessageTraces;
   readonly #past: PastOperations;
   readonly #arrivals: InboundMessages;
-  readonly #nodes: OtherNodes & { readonly joined: JoinedNode };
+  readonly #nodes: NodeClient;
+  /** Whether the history is in a store that all nodes share. */
   readonly #isShared: boolean;
 
-  /** `isShared`: the history is in a store that all nodes share. */
-  constructor(
-    own: MessageTraces,
-    past: PastOperations,
-    arrivals: InboundMessages,
-    nodes: OtherNodes & { readonly joined: JoinedNode },
-    isShared: boolean,
-  ) {
-    this.#own = own;
-    this.#past = past;
+  constructor(local: LocalServices, nodes: NodeClient, arrivals: InboundMessages) {
+    this.#local = local.traces;
+    this.#past = local.past;
     this.#arrivals = arrivals;
     this.#nodes = nodes;
-    this.#isShared = isShared;
-  }
-
-  /** Handlers for requests from other nodes. */
-  get answers(): RpcHandlers {
-    return {
-      "traces.of": (target: string) => this.#told(target),
-      "traces.effects": (messageId: string, node: string) =>
-        this.#own.effectsOf(messageId, this.#arrivals.placeOf(node)),
-      "traces.operation": (id: string, options: OperationTraceOptions) =>
-        this.#own.operation(id, options),
-      "traces.history": (limit: number) => this.#history(limit),
-    };
+    this.#isShared = local.hasSharedStore();
+    nodes.handle({
+      "traces.of": (target) => this.#localPart(target),
+      "traces.effects": (messageId, sender) =>
+        local.traces.effectsOf(messageId, arrivals.placeOf(sender)),
+      "traces.operation": (id, options) => local.traces.operation(id, options),
+      "traces.history": (limit) => this.#history(limit),
+    });
   }
 
   async of(target: string): Promise<Trace> {
@@ -86,14 +64,15 @@ export class DistributedTraces implements Traces {
     const last = hops.at(-1);
     const host = last && this.#nodes.hostOf(last.to);
     if (last === undefined || host === undefined || host === from) return [];
-    if (host === name) return this.#own.effectsOf(last.messageId, this.#arrivals.placeOf(from));
-    const words = [last.messageId, from];
-    const told = await this.#nodes.ask(host, "traces.effects", words).catch(() => []);
-    return this.#moved(told as readonly Hop[], host);
+    if (host === name) return this.#local.effectsOf(last.messageId, this.#arrivals.placeOf(from));
+    const effects = await this.#nodes
+      .ask(host, "traces.effects", [last.messageId, from])
+      .catch(() => []);
+    return this.#toLocalTime(effects, host);
   }
 
   /** Looks on the host of the agent or message sender first, then on every other node. */
-  async #find(target: string): Promise<{ readonly node: string; readonly trace: ToldTrace }> {
+  async #find(target: string): Promise<{ readonly node: string; readonly trace: TracePart }> {
     const { name, others } = this.#nodes;
     const host = this.#nodes.hostOf(target.split("#")[0]) ?? name;
     let failure: unknown;
@@ -107,18 +86,18 @@ export class DistributedTraces implements Traces {
     throw failure;
   }
 
-  async #at(node: string, target: string): Promise<ToldTrace> {
-    if (node === this.#nodes.name) return this.#told(target);
-    const told = (await this.#nodes.ask(node, "traces.of", [target])) as ToldTrace;
+  async #at(node: string, target: string): Promise<TracePart> {
+    if (node === this.#nodes.name) return this.#localPart(target);
+    const part = await this.#nodes.ask(node, "traces.of", [target]);
     return {
-      ...told,
-      hops: this.#moved(told.hops, node),
-      effects: this.#moved(told.effects, node),
+      ...part,
+      hops: this.#toLocalTime(part.hops, node),
+      effects: this.#toLocalTime(part.effects, node),
     };
   }
 
-  async #told(target: string): Promise<ToldTrace> {
-    const { before, ...trace }: NodeTrace = await this.#own.of(target);
+  async #localPart(target: string): Promise<TracePart> {
+    const { before, ...trace }: NodeTrace = await this.#local.of(target);
     const node = before && this.#arrivals.nodeAt(before.place);
     return node === undefined
       ? trace
@@ -126,7 +105,7 @@ export class DistributedTraces implements Traces {
   }
 
   /** Converts a node's hop times to this node's clock. */
-  #moved(hops: readonly Hop[], node: string): readonly Hop[] {
+  #toLocalTime(hops: readonly Hop[], node: string): readonly Hop[] {
     const { nodes } = this.#nodes.joined.status();
     const offsetMs = nodes.find(({ name }) => name === node)?.clockOffsetMs ?? 0;
     return hops.map((hop) => ({ ...hop, sentMs: hop.sentMs - offsetMs }));
@@ -134,12 +113,12 @@ export class DistributedTraces implements Traces {
 
   /** Prefers the coordinating node's trace, because other nodes know only their parts. */
   async operation(id: string, options: OperationTraceOptions = {}): Promise<OperationTrace> {
-    const others = askOthers<OperationTrace>(this.#nodes, "traces.operation", [id, options]);
-    const own = await this.#own.operation(id, options).then(
+    const others = this.#nodes.askOthers("traces.operation", [id, options]);
+    const own = await this.#local.operation(id, options).then(
       (trace) => ({ trace }),
       (error: unknown) => ({ error }),
     );
-    const all = (await others).map(({ value }) => value);
+    const all = answered(await others).map(({ value }) => value);
     if ("trace" in own) all.push(own.trace);
     else if (all.length === 0) throw own.error;
     const rank = ({ isPart, createdMs }: OperationTrace): number =>
@@ -150,12 +129,12 @@ export class DistributedTraces implements Traces {
   async history(limit?: number): Promise<readonly RecordedOperation[]> {
     const own = await this.#history(limit);
     if (this.#isShared) return own.operations;
-    const told = [
-      ...(await askOthers<ToldOperations>(this.#nodes, "traces.history", [limit])),
+    const histories = [
+      ...answered(await this.#nodes.askOthers("traces.history", [limit])),
       { node: undefined, value: own },
     ];
     const byId = new Map<string, { readonly isPart: boolean; readonly one: RecordedOperation }>();
-    for (const { node, value } of told)
+    for (const { node, value } of histories)
       for (const one of value.operations) {
         const isPart = value.parts.includes(one.operationId);
         const known = byId.get(one.operationId);
@@ -173,7 +152,7 @@ export class DistributedTraces implements Traces {
       .slice(0, limit ?? DEFAULT_LIMIT);
   }
 
-  async #history(limit: number | undefined): Promise<ToldOperations> {
+  async #history(limit: number | undefined): Promise<NodeHistory> {
     return { operations: await this.#past.list(limit), parts: this.#past.parts };
   }
 }

@@ -6,51 +6,11 @@ import { MOST_BYTES, NodeKind, type NodeMessage, nameOf } from "./node-message.t
 /** Default request timeout, ms. */
 const ANSWER_MS = 5_000;
 
-/** Access to the other nodes by name. */
-export interface OtherNodes {
-  /** This node's name. */
-  readonly name: string;
-  /** Names of the other live nodes. */
-  readonly others: readonly string[];
-  /** Name of the node that runs the sector of an address; undefined if none does. */
-  hostOf(address: string): string | undefined;
-  /** See {@link NodeRpc.ask}. */
-  ask(
-    node: string,
-    question: string,
-    words: readonly unknown[],
-    timeoutMs?: number,
-  ): Promise<unknown>;
-}
-
-/** Name of the node that runs the sector of an address, if that is another node. */
-export function otherHostOf(nodes: OtherNodes, address: string): string | undefined {
-  const host = nodes.hostOf(address);
-  return host === nodes.name ? undefined : host;
-}
-
-/** Asks all other nodes and returns the successful answers. The mesh status shows which nodes are unresponsive. */
-export async function askOthers<T>(
-  nodes: OtherNodes,
-  question: string,
-  words: readonly unknown[],
-): Promise<{ readonly node: string; readonly value: T }[]> {
-  const answers = await Promise.allSettled(
-    nodes.others.map(async (node) => {
-      return { node, value: (await nodes.ask(node, question, words)) as T };
-    }),
-  );
-  return answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
-}
-
 /** Dependencies of {@link NodeRpc}. */
 export interface QuestionPorts {
   readonly later: Scheduler;
   readonly say: (node: string, message: NodeMessage) => void;
 }
-
-/** RPC handlers by request name. */
-export type RpcHandlers = Readonly<Record<string, (...words: never[]) => Promise<unknown>>>;
 
 interface Waiting {
   readonly node: string;
@@ -65,7 +25,7 @@ export class NodeRpc {
   readonly #waiting = new Map<number, Waiting>();
   readonly #codec = PayloadCodec.forwarding();
   /** This node's handlers. */
-  answers: RpcHandlers = {};
+  readonly answers: Record<string, (...words: never[]) => unknown> = {};
   #id = 0;
 
   constructor(ports: QuestionPorts) {
@@ -101,11 +61,11 @@ export class NodeRpc {
 
   /** Handles a QUESTION from another node. */
   async onQuestion(node: string, id: number, question: string, words: Uint8Array): Promise<void> {
-    const answer = this.answers[question] as ((...all: unknown[]) => Promise<unknown>) | undefined;
+    const answer = this.answers[question];
     const { say } = this.#ports;
     try {
       if (answer === undefined) throw new MeshError("MESH_QUESTION", `${question}: not known here`);
-      const value = await answer(...(this.#codec.decodeBytes(words) as unknown[]));
+      const value = await answer(...(this.#codec.decodeBytes(words) as never[]));
       say(node, [NodeKind.TOLD, id, null, this.#encode(question, value)]);
     } catch (error) {
       const { code = "MESH_QUESTION", message } = error as MeshError;

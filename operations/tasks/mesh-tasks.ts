@@ -1,5 +1,6 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts";
+import type { Peers } from "../../api/mesh/peers.ts";
 import type {
   ClassRecord,
   Misassignment,
@@ -32,6 +33,7 @@ export interface TaskPorts {
   readonly capabilities: CapabilityTable;
   readonly requests: ControlSender;
   readonly later: Scheduler;
+  readonly peers: Peers;
 }
 
 /** A task with its current attempt. */
@@ -43,11 +45,6 @@ interface Placed {
 /** Implements `mesh.tasks`: lists open delegations, finds misassigned ones, and reassigns them. */
 export class MeshTasks implements Tasks {
   readonly #ports: TaskPorts;
-  /** Other nodes' task reports; empty on a single node. */
-  elsewhere: () => readonly ToldTasks[] = () => [];
-  /** Withdraws tasks from an agent on another node; undefined if the agent is local. */
-  withdrawElsewhere: (agent: string, asks: readonly number[]) => Promise<boolean> | undefined =
-    () => undefined;
 
   constructor(ports: TaskPorts) {
     this.#ports = ports;
@@ -59,7 +56,7 @@ export class MeshTasks implements Tasks {
 
   /** Includes other nodes' tasks. */
   list(): readonly OpenTask[] {
-    const others = this.elsewhere().flatMap(({ open }) => open);
+    const others = this.#ports.peers.tasks().flatMap(({ open }) => open);
     return [...this.own().open, ...others].sort((a, b) => b.sinceMs - a.sinceMs);
   }
 
@@ -163,8 +160,8 @@ export class MeshTasks implements Tasks {
   async #withdraw(agent: number, placed: readonly Placed[]): Promise<boolean> {
     if (placed.length === 0) return false;
     const asks = placed.map(({ at }) => at.ask);
-    const elsewhere = this.withdrawElsewhere(this.#address(agent), asks);
-    return elsewhere ?? this.withdraw(this.#address(agent), asks);
+    const remote = this.#ports.peers.withdrawTasks(this.#address(agent), asks);
+    return remote ?? this.withdraw(this.#address(agent), asks);
   }
 
   /** Withdraws tasks, by ask number, from an agent on this node; true if that ended a turn. */
@@ -186,7 +183,7 @@ export class MeshTasks implements Tasks {
     const { dispatcher, book, capabilities } = this.#ports;
     const { registry, topology, routes } = dispatcher.view;
     const bit = capabilities.bitOf(capability);
-    const done = [book.done, ...this.elsewhere().map(({ finished }) => finished)]
+    const done = [book.done, ...this.#ports.peers.tasks().map(({ finished }) => finished)]
       .flat()
       .filter((one) => one.bit === bit);
     const able = IMPEDANCE_CLASSES.map(() => 0);

@@ -3,7 +3,9 @@ import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { CircuitEvent, CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
+import type { CircuitFailure, Unanswered } from "../../api/mesh/circuit-failure.ts";
 import type { CutCircuit } from "../../api/mesh/cut.ts";
+import type { Peers } from "../../api/mesh/peers.ts";
 import {
   addressOf,
   clusterAddress,
@@ -36,31 +38,12 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
   CLOSED: "CLOSE",
 };
 
-/** A failure that counts against a circuit breaker: of one agent, of a cluster, or spreading from a sector. */
-export interface CircuitFailure {
-  readonly of: "agent" | "cluster" | "sector";
-  /** Mesh-wide, zero-based index. */
-  readonly index: number;
-  readonly reason: string;
-  /** For an agent: the turns that it had completed when it failed. Defaults to its current count. */
-  readonly handled?: number;
-  /** Set when a message went unanswered. The node that runs the agents checks whether they were at fault. */
-  readonly unanswered?: Unanswered;
-}
-
-/** Agents of one cluster that did not answer. */
-export interface Unanswered {
-  readonly agents: readonly number[];
-  /** How many of them must be at fault for the failure to count. */
-  readonly least: number;
-  readonly waitedMs: number;
-}
-
 /** The parts of the mesh that the circuit breakers use. */
 export interface CircuitPorts {
   readonly dispatcher: Dispatcher;
   readonly routes: RouteTable;
   readonly log: Log;
+  readonly peers: Peers;
   readonly settings: Partial<BreakerSettings>;
   readonly onEvent: (event: CircuitEvent) => void;
 }
@@ -82,8 +65,6 @@ export class MeshCircuits implements Circuits {
   readonly #byHand = new Set<string>();
   /** The state of the mesh-wide breaker as reported by the node that owns it, if that is another node. */
   #followed: CircuitState = "CLOSED";
-  /** Receives failures in remote sectors, whose breakers are on the node that runs them. */
-  onElsewhere: (sector: number, failure: CircuitFailure) => void = () => {};
 
   constructor(ports: CircuitPorts) {
     this.#ports = ports;
@@ -97,13 +78,14 @@ export class MeshCircuits implements Circuits {
       const probed = isHeld ? Promise.resolve(false) : this.#probe(place);
       probed.then((ok) => this.#tree.probed(place, id, ok, this.#nowMs()));
     };
-    this.#tree = new BreakerTree(topology, { onChange, probe, agents }, ports.settings);
+    const isLeader = (): boolean => ports.peers.isLeader();
+    this.#tree = new BreakerTree(topology, { onChange, probe, agents, isLeader }, ports.settings);
   }
 
   /** Counts a failure, or forwards it to the node that runs its sector. True when it was counted here. */
   report(failure: CircuitFailure): boolean {
     if (this.#isHere(failure)) return this.take(failure);
-    this.onElsewhere(this.#sectorOf(failure), failure);
+    this.#ports.peers.reportFailure(this.#sectorOf(failure), failure);
     return false;
   }
 
@@ -195,11 +177,6 @@ export class MeshCircuits implements Circuits {
   adopt(circuits: readonly CutCircuit[]): void {
     for (const { target, reason, probeInMs } of circuits)
       this.#tree.trip(this.#placeOf(target, false), this.#nowMs(), reason, probeInMs);
-  }
-
-  /** Sets the test for whether this node owns the mesh-wide breaker. */
-  set leads(leads: () => boolean) {
-    this.#tree.leads = leads;
   }
 
   /** Sets the number of sectors that are OPEN on other nodes. */

@@ -2,6 +2,7 @@ import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor
 import type { Log } from "../../api/actor/ports.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../../api/mesh/mode-api.ts";
+import type { Peers } from "../../api/mesh/peers.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import {
   MODES,
@@ -29,6 +30,7 @@ export interface ModePorts {
   readonly dispatcher: Dispatcher;
   readonly routes: RouteTable;
   readonly log: Log;
+  readonly peers: Peers;
   readonly operators: OperatorOptions;
   readonly onEvent: (event: ModeEvent) => void;
   readonly onIncident: (incident: Incident) => void;
@@ -66,10 +68,6 @@ export class MeshModes implements Modes {
   /** Aborts when the mode changes or the mesh stops, which withdraws pending approval requests. */
   #term = new AbortController();
   #stopped = false;
-  /** With several nodes: sets the mode on all of them. Resolves when this node has taken it. */
-  spread: ((mode: OperatingMode, forced: boolean) => Promise<unknown>) | undefined;
-  /** Whether this node derives the mode from the agent counts. With several nodes, only one does. */
-  leads: () => boolean = () => true;
   /** Cancels operations that are scheduled for a future time. */
   callOff: ((reason: MeshError) => void) | undefined;
 
@@ -98,7 +96,7 @@ export class MeshModes implements Modes {
     const from = this.mode;
     const isDue =
       !this.#forced &&
-      this.leads() &&
+      this.#ports.peers.isLeader() &&
       this.#watch.look(well, total, this.#nowMs(), this.#isolatedRate > WIDE_SHARE);
     if (isDue) this.#changed(from);
     if (this.limits.healthyOnly) this.#markSectors();
@@ -131,8 +129,9 @@ export class MeshModes implements Modes {
   }
 
   async #decide(mode: OperatingMode, forced: boolean): Promise<ModeStatus> {
-    if (this.spread === undefined) this.take(mode, forced);
-    else await this.spread(mode, forced);
+    const published = this.#ports.peers.publishMode(mode, forced);
+    if (published === undefined) this.take(mode, forced);
+    else await published;
     return this.status();
   }
 
@@ -279,7 +278,7 @@ export class MeshModes implements Modes {
     const restrictions = restrictionsOf(rank);
     onEvent({ from, to, atMs, activeRate, forced: this.#forced, restrictions, alert });
     // With several nodes, only one raises the alert.
-    if (alert && rank > rankOf(from) && this.leads()) this.#alert(to, atMs);
+    if (alert && rank > rankOf(from) && this.#ports.peers.isLeader()) this.#alert(to, atMs);
     // Scheduled operations were admitted when they needed no approval.
     if (this.limits.halted) this.callOff?.(this.#refusal("scheduled operations are cancelled"));
     this.#release();

@@ -3,6 +3,7 @@ import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { OperatorOptions } from "../../api/mesh/mode-api.ts";
+import type { Peers } from "../../api/mesh/peers.ts";
 import type { BreakerSettings } from "../../coordination/breaker-tree.ts";
 import type { RouteTable } from "../../coordination/routes.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
@@ -19,6 +20,7 @@ export interface SafeguardPorts {
   readonly dispatcher: Dispatcher;
   readonly routes: RouteTable;
   readonly log: Log;
+  readonly peers: Peers;
   readonly listeners: MeshListeners;
   readonly onIncident: (incident: Incident) => void;
   readonly breakers: Partial<BreakerSettings>;

@@ -1,7 +1,7 @@
 // Questions to people while the agents that ask them move from node to node, and nodes come and go.
+
 import { assert, beforeEach, describe, test } from "vitest";
 import { attend } from "../../adapters/human/human-agent.ts";
-import { MeshError } from "../../api/actor/errors.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import { promised } from "../../api/mesh/conflict-log.ts";
@@ -10,10 +10,10 @@ import { ConflictRecorder } from "../../conflicts/conflict-recorder.ts";
 import { QuestionInbox } from "../../conflicts/human-inbox.ts";
 import { MemoryLog } from "../../conflicts/store/memory-log.ts";
 import { DistributedInbox } from "../../nodes/services/inbox.ts";
-import type { OtherNodes } from "../../nodes/transport/node-rpc.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { createLog } from "../../platform/log.ts";
 import { systemLater } from "../../platform/scheduler.ts";
+import { LinkedNodes } from "../support/linked-nodes.ts";
 import { until } from "../support/mesh.ts";
 
 interface Node {
@@ -21,8 +21,7 @@ interface Node {
   readonly desk: AdapterService;
 }
 
-/** Nodes that live, by name. */
-let alive: Map<string, Node>;
+let nodes: LinkedNodes;
 
 function start(name: string): Node {
   const log = promised(new MemoryLog());
@@ -31,28 +30,15 @@ function start(name: string): Node {
   const recorder = new ConflictRecorder(log, nowMs, systemLater, ports);
   recorder.begin(0);
   const own = new QuestionInbox({ log, recorder, nowMs, newId: () => `of-${name}` });
-  const nodes = {
-    name,
-    get others() {
-      return [...alive.keys()].filter((other) => other !== name);
-    },
-    async ask(node: string, question: string, words: readonly unknown[]) {
-      const answers = alive.get(node)?.inbox.answers;
-      if (answers === undefined) throw new MeshError("MESH_NODE_SILENT", `${node} is gone`);
-      return answers[question](...(words as never[]));
-    },
-  };
   const soon = (ms: number, act: () => void): (() => void) => systemLater(ms / 100, act);
-  const inbox = new DistributedInbox(own, nodes as unknown as OtherNodes, soon);
+  const inbox = new DistributedInbox(own, nodes.join(name), soon);
   const host = {
     module: 0,
     shared: new SharedArrayBuffer(0),
     log: createLog({ level: "silent" } as never),
     clock: systemClock,
   };
-  const node = { inbox, desk: attend({ inbox } as unknown as Mesh, {}, host) };
-  alive.set(name, node);
-  return node;
+  return { inbox, desk: attend({ inbox } as unknown as Mesh, {}, host) };
 }
 
 const PAY = { itemId: "pay", kind: "ask", text: "Pay?", withinMs: 60_000 };
@@ -61,7 +47,7 @@ describe("a question to a person", () => {
   let a: Node;
   let b: Node;
   beforeEach(() => {
-    alive = new Map();
+    nodes = new LinkedNodes();
     [a, b] = [start("a"), start("b")];
   });
 
@@ -89,10 +75,10 @@ describe("a question to a person", () => {
     const [{ deadlineMs }] = await a.inbox.list();
     const moved = ask(b);
     await b.inbox.show("pay");
-    alive.delete("a");
+    nodes.alive.delete("a");
     await until("it is open at b", async () => (await listed(b, { here: true })).length === 1);
     assert.approximately((await b.inbox.list())[0].deadlineMs ?? 0, deadlineMs ?? 0, 5);
-    alive.set("a", a);
+    nodes.alive.add("a");
     assert.deepEqual(await listed(b), ["pay"]);
     assert.deepEqual(
       [await listed(a, { here: true }), await listed(b, { here: true })],
@@ -106,11 +92,11 @@ describe("a question to a person", () => {
   test("that was decided while a node was away is decided there too, when it is back", async () => {
     const waiting = ask(a);
     await until("it is open", async () => (await listed(a)).length === 1);
-    alive.delete("a");
+    nodes.alive.delete("a");
     void ask(b);
     await until("it is open at b", async () => (await listed(b)).length === 1);
     await b.inbox.approve("pay", { by: "anna", comment: "seen" });
-    alive.set("a", a);
+    nodes.alive.add("a");
     await a.inbox.meet(new Map([["b", "b, started once"]]));
     const item = await waiting;
     assert.deepInclude(item, { state: "approved", decidedBy: "anna" });

@@ -7,6 +7,7 @@ import type { CircuitEvent } from "../../api/mesh/circuit-api.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { ModeEvent, OperatorOptions } from "../../api/mesh/mode-api.ts";
+import { NO_PEERS } from "../../api/mesh/peers.ts";
 import type { BreakerSettings } from "../../coordination/breaker-tree.ts";
 import { RouteTable } from "../../coordination/routes.ts";
 import { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
@@ -53,6 +54,7 @@ export class Guarded {
       dispatcher: main,
       routes: new RouteTable(main.view.routes, main.view.topology),
       log: silent,
+      peers: NO_PEERS,
       listeners: it.listeners,
       onIncident: (incident) => it.incidents.push(incident),
       breakers,

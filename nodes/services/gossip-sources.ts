@@ -1,8 +1,9 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import type { NodeCounts } from "../../api/mesh/node-api.ts";
-import type { MainServices } from "../../runtime/main-services.ts";
 import { Gossip } from "../gateway/gossip.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { DistributedEvents } from "./events.ts";
+import type { LocalServices } from "./local-services.ts";
 
 /** Maximum circuit breakers in a node's gossip. */
 const MOST_CIRCUITS = 200;
@@ -10,9 +11,15 @@ const MOST_CIRCUITS = 200;
 const MOST_THREATS = 20;
 const MOST_TASKS = 200;
 
+type Sources = Pick<
+  LocalServices,
+  "incidents" | "deadLetters" | "scores" | "circuits" | "threats" | "tasks" | "status"
+>;
+
 /** The sources of a node's gossip. */
-export interface NodesNewsPorts {
-  readonly mainServices: MainServices;
+export interface GossipPorts {
+  readonly local: Sources;
+  readonly endpoint: NodeEndpoint;
   readonly events: DistributedEvents;
   readonly clock: Clock;
   /** This node's name. */
@@ -22,26 +29,25 @@ export interface NodesNewsPorts {
 }
 
 /** Sets up the exchange of status gossip with other nodes. */
-export function openGossip({ mainServices, events, clock, name, origin }: NodesNewsPorts): Gossip {
-  const { incidents, office, scores, nodes } = mainServices;
+export function openGossip({ local, endpoint, events, clock, name, origin }: GossipPorts): Gossip {
+  const { incidents, deadLetters, scores } = local;
   const news = new Gossip({
     name,
     origin,
-    counts: () => countsOf(mainServices),
+    counts: () => countsOf(local),
     incidents,
-    letters: office,
+    letters: deadLetters,
     kpis: (since, most) => scores.changes(since, clock.nowMs(), most),
     events: events.tape,
     heard: (node, told) => events.heard(node, told),
   });
-  if (nodes !== undefined) nodes.news = news;
+  endpoint.news = news;
   return news;
 }
 
-function countsOf(mainServices: MainServices): NodeCounts {
-  const status = mainServices.status();
-  const { circuits, threats: desk } = mainServices.guards;
-  const { open, finished } = mainServices.tasks.own();
+function countsOf(local: Sources): NodeCounts {
+  const status = local.status();
+  const { open, finished } = local.tasks.own();
   const { heartbeats, messages, lost, restarts, workers } = status;
   const { conflictsLastHour, lastCascadeMs, frozen, threats } = status;
   return {
@@ -50,8 +56,8 @@ function countsOf(mainServices: MainServices): NodeCounts {
     lost,
     restarts,
     workers,
-    circuits: circuits.list().slice(0, MOST_CIRCUITS),
-    threatList: desk.list().slice(0, MOST_THREATS),
+    circuits: local.circuits.list().slice(0, MOST_CIRCUITS),
+    threatList: local.threats.list().slice(0, MOST_THREATS),
     tasks: { open: open.slice(0, MOST_TASKS), finished },
     ...(threats !== undefined && { threats }),
     ...(frozen !== undefined && { frozen }),

@@ -1,0 +1,19 @@
+/** A failure that counts against a circuit breaker: of one agent, of a cluster, or spreading from a sector. */
+export interface CircuitFailure {
+  readonly of: "agent" | "cluster" | "sector";
+  /** Mesh-wide, zero-based index. */
+  readonly index: number;
+  readonly reason: string;
+  /** For an agent: the turns that it had completed when it failed. Defaults to its current count. */
+  readonly handled?: number;
+  /** Set when a message went unanswered. The node that runs the agents checks whether they were at fault. */
+  readonly unanswered?: Unanswered;
+}
+
+/** Agents of one cluster that did not answer. */
+export interface Unanswered {
+  readonly agents: readonly number[];
+  /** How many of them must be at fault for the failure to count. */
+  readonly least: number;
+  readonly waitedMs: number;
+}

@@ -1,0 +1,55 @@
+import type { AskOptions, TellOptions } from "../actor/context.ts";
+import type { Receipt } from "../actor/receipt.ts";
+import type { Target } from "../actor/ref.ts";
+import type { Answer } from "../actor/result.ts";
+import type { Mesh, MeshStatus } from "./mesh-api.ts";
+import type { AskGroups, AskSelection } from "./operation-api.ts";
+
+/** Freezes, thaws and cuts a mesh. */
+export interface MeshFreezer extends Pick<Mesh, "freeze" | "thaw" | "cut" | "liveCut"> {
+  /** Whether the whole mesh is frozen. A pause for a live cut does not count. */
+  readonly isFrozen: boolean;
+}
+
+/** Messages to actors from outside the mesh, and administrative actions on actors and workers. */
+export interface ActorAccess extends Pick<Mesh, "inspect" | "why" | "restart" | "kill"> {
+  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt;
+  ask(
+    target: Target | AskSelection,
+    message: unknown,
+    options?: AskOptions,
+  ): Promise<Answer | AskGroups>;
+}
+
+/** Figures and incidents. */
+export interface MeshReports extends Pick<Mesh, "kpis" | "incidents"> {
+  /** The status of the whole mesh, given the status of this node. */
+  meshStatus(local: MeshStatus): MeshStatus;
+}
+
+/**
+ * The parts of the `Mesh` API that work differently on several nodes. A mesh chooses the local or the distributed
+ * implementation once, when it is created.
+ */
+export interface MeshServices
+  extends Pick<
+    Mesh,
+    | "conflicts"
+    | "quarantine"
+    | "inbox"
+    | "circuits"
+    | "threats"
+    | "roles"
+    | "scale"
+    | "tasks"
+    | "deadLetters"
+    | "route"
+    | "traces"
+  > {
+  readonly actors: ActorAccess;
+  readonly reports: MeshReports;
+  readonly freezer: MeshFreezer;
+  readonly healer: Pick<Mesh, "heal">;
+  readonly reloads: Pick<Mesh, "reload">;
+  readonly events: Pick<Mesh, "on">;
+}

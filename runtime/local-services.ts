@@ -1,0 +1,50 @@
+import type { LocalServices } from "../nodes/node-layer.ts";
+import { WhyReader } from "../supervisors/healing/why.ts";
+import type { MainServices } from "./main-services.ts";
+
+/** The services of this node alone. A single-node mesh uses them directly, and the node layer builds on them. */
+export function localServices(main: MainServices): Omit<LocalServices, "reloads"> {
+  const { conflicts, guards, interventions, incidents, ingress } = main;
+  const { plan, view } = main.dispatcher;
+  const why = new WhyReader(plan, view, main.statusReader, interventions);
+  return {
+    conflicts: conflicts.conflicts,
+    quarantine: conflicts.quarantine,
+    inbox: conflicts.inbox,
+    circuits: guards.circuits,
+    threats: guards.threats,
+    roles: interventions.roles,
+    scale: main.scale,
+    tasks: main.tasks,
+    deadLetters: main.office,
+    route: main.route,
+    traces: main.traces(),
+    actors: {
+      tell: (target, message, options) => main.tell(target, message, options),
+      ask: (target, message, options) => ingress.ask(target, message, options),
+      inspect: (address) => interventions.inspect(address, incidents.of(address)),
+      why: (address) => why.read(address),
+      restart: (address, options) => interventions.restart(address, options),
+      kill: (target) => interventions.kill(target),
+    },
+    reports: {
+      kpis: () => main.kpis(),
+      incidents: () => incidents.list(),
+      meshStatus: (local) => local,
+    },
+    freezer: main.freezer,
+    healer: { heal: (target = "auto", options) => interventions.heal(target, options) },
+    events: main.listeners,
+    admin: interventions,
+    modes: guards.modes,
+    incidents,
+    scores: main.scores,
+    past: main.past,
+    gathers: main.gathers,
+    unfinished: main.unfinished,
+    sharedCut: main.sharedCut,
+    hasSharedStore: () => conflicts.storeStatus().kind === "postgres",
+    state: () => main.state,
+    status: () => main.status(),
+  };
+}
