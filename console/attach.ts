@@ -62,7 +62,7 @@ async function attach(
       say(frontEnd, `attached to process ${line.pid}: help lists commands, .exit or Ctrl-D leaves`);
     }
     const outcome = await repl.run();
-    if (repl.interactive && !outcome.lost) say(frontEnd, "left; the mesh keeps running");
+    if (repl.interactive && !outcome.lost) say(frontEnd, "detached; the mesh keeps running");
     return outcome;
   } finally {
     line.close();

@@ -121,15 +121,15 @@ describe("certs, as people use it where no mesh runs", () => {
   };
 
   test("they are made, listed, issued and renewed, and first only shown what would be", async () => {
-    assert.match((await certs()).out, /^none in .*certs: certs init makes them/);
+    assert.match((await certs()).out, /^no certificates in .*certs: create them with certs init/);
     const dry = await certs("init", "--dry-run");
-    assert.match(dry.out, /Would make ca, server, orchestrator, node-1 in .*nothing was done/);
+    assert.match(dry.out, /Would create ca, server, orchestrator, node-1 in .*nothing was done/);
     assert.isFalse(existsSync(dataDir));
     const init = await certs("init", "--hosts", "nats,127.0.0.1");
     assert.equal(init.code, 0, init.talk);
-    assert.match(init.out, /Made ca, server, orchestrator, node-1 in /);
-    assert.match((await certs("issue", "node-2")).out, /Made node-2/);
-    assert.match((await certs("rotate")).out, /None is due/);
+    assert.match(init.out, /Created ca, server, orchestrator, node-1 in /);
+    assert.match((await certs("issue", "node-2")).out, /Created node-2/);
+    assert.match((await certs("rotate")).out, /No certificate is due for renewal/);
     assert.match((await certs("rotate", "node-2", "--dry-run")).out, /Would renew node-2/);
     assert.match((await certs("rotate", "node-2")).out, /Renewed node-2/);
     const { out } = await certs("list", "--json");
@@ -150,9 +150,9 @@ describe("certs, as people use it where no mesh runs", () => {
   for (const [argv, why] of [
     [["issue"], /issue needs a <name>/],
     [["list", "x"], /list takes no <name>, got "x"/],
-    [["rotate", "--tier", "node"], /--tier is for issue/],
-    [["rotate", "--hosts", "a"], /--hosts is for init and issue/],
-    [["rotate", "ca", "--days", "3"], /--days is for/],
+    [["rotate", "--tier", "node"], /--tier applies only to issue/],
+    [["rotate", "--hosts", "a"], /--hosts applies only to init and issue/],
+    [["rotate", "ca", "--days", "3"], /--days applies only to/],
     [["issue", "n", "--days", "1000"], /days: .*825/],
   ] as const) {
     test(`certs ${argv.join(" ")} is refused`, async () => {

@@ -40,10 +40,10 @@ describe("of a mesh that no longer runs", () => {
     [[], 0, /conflict-1/],
     [["list", "--priority", "4"], 0, /^CONFLICT .*\nconflict-2 [^\n]*\n$/],
     [["list", "--state", "resolved"], 0, /^CONFLICT .*\nconflict-1 [^\n]*\n$/],
-    [["list", "--type", "temporal_paradox"], 0, /no conflict fits/],
+    [["list", "--type", "temporal_paradox"], 0, /no conflicts match/],
     [["list", "--last", "1ms", "--limit", "5"], 0, /conflict-1/],
     [["show", "conflict-1"], 0, /expected +–\n[\s\S]*resolved by mesh/],
-    [["verify"], 0, /the log is what was recorded: 3 entries/],
+    [["verify"], 0, /the log is intact: 3 entries/],
     [["show", "conflict-9"], 1, /^$/],
     [["resolve", "conflict-2"], 69, /^$/],
   ];
@@ -62,13 +62,13 @@ describe("of a mesh that no longer runs", () => {
   test("conflicts verify ends with 1 when the log is not what was recorded", async () => {
     const person = new Person({ cwd: root });
     assert.equal(await person.run("conflicts", "verify", "--data", broken), 1);
-    assert.match(person.out, /NOT what was recorded: entry 2: missing/);
+    assert.match(person.out, /NOT intact: entry 2: missing/);
   });
 
   test("a folder without a log is said to have none", async () => {
     const person = new Person({ cwd: root });
     assert.equal(await person.run("conflicts", "--data", join(root, "none")), 69);
-    assert.match(person.talk, /none has left a log/);
+    assert.match(person.talk, /there is no conflict log/);
   });
 });
 
@@ -106,7 +106,7 @@ describe("of a running mesh", () => {
     assert.isFalse(failed);
     assert.match(out, /^resolved by anna at .*, HUMAN_REVIEW: mended\n {2}value: \{"a":1\}/);
     assert.isTrue((await run("conflicts", "resolve", ids[0], "--method", "reroute")).failed);
-    assert.match((await run("conflicts", "verify")).out, /is what was recorded/);
+    assert.match((await run("conflicts", "verify")).out, /is intact/);
   });
 
   test("quarantine lists, shows, hands out and discards, each once", async () => {
@@ -120,7 +120,7 @@ describe("of a running mesh", () => {
     const released = run("quarantine", "release", ids[0]);
     await until("it says why it waits", () => /the mesh is frozen.*thaw/.test(said.join()));
     await mesh.thaw();
-    assert.match((await released).out, /told to its agent again/);
+    assert.match((await released).out, /redelivered to its agent/);
     assert.match((await run("quarantine", "list", "--limit", "1")).out, /held|CONFLICT/);
   });
 
@@ -143,7 +143,7 @@ describe("of a running mesh", () => {
     const held = await until("the hold", () => mesh.route.list()[0]);
     const { out, failed } = await run("route", "allow", source);
     assert.isTrue(failed);
-    assert.include(out, `${source} is held until ${held?.conflictId} is resolved`);
+    assert.include(out, `${source} stays excluded until ${held?.conflictId} is resolved`);
   });
 
   for (const [name, ...words] of [

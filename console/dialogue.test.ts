@@ -141,7 +141,7 @@ describe("what only looks", () => {
   test("is done at once, two things in a sentence too", async () => {
     const { out, failed } = await said("how are things, and who are we avoiding?");
     assert.include(out, "MESH-30K STATUS");
-    assert.include(out, "nothing is avoided");
+    assert.include(out, "no routing exclusions");
     assert.equal(failed, 0);
   });
 
@@ -300,11 +300,14 @@ test("a dry run of work for some tells how many, and of whom they will be drawn"
     "delegate hi --dry-run",
   );
   const some = (from: string): string => `${from}/agent-1, ${from}/agent-2, ${from}/agent-3, …`;
-  assert.include(out, `pipeline: touches 3 of 24 agents (drawn from 5: ${AGENT}, `);
+  assert.include(out, `pipeline: touches 3 of 24 agents (sampled from 5: ${AGENT}, `);
   assert.include(out, `pipeline: touches 2 of 24 agents (${AGENT}, sector-1/cluster-1/agent-2);`);
-  assert.include(out, `ask: touches 3 of 24 agents (drawn from 24: ${some("sector-1/cluster-1")})`);
+  assert.include(
+    out,
+    `ask: touches 3 of 24 agents (sampled from 24: ${some("sector-1/cluster-1")})`,
+  );
   assert.include(out, `ask: touches 8 of 24 agents (${some("sector-2/cluster-1")})`);
-  assert.include(out, "delegate: touches 1 of 24 agents (drawn from 24: ");
+  assert.include(out, "delegate: touches 1 of 24 agents (sampled from 24: ");
 });
 
 test("undo takes the last change back, one after the other, and says what it cannot take back", async () => {
@@ -320,11 +323,11 @@ test("undo takes the last change back, one after the other, and says what it can
     "route list",
     "undo",
   );
-  assert.match(out, /^Would take route back: route allow sector-2; nothing was done$/m);
-  assert.match(out, /route taken back: route allow sector-2/);
+  assert.match(out, /^Would undo route: route allow sector-2; nothing was done$/m);
+  assert.match(out, /route undone: route allow sector-2/);
   assert.match(out, /sector-1 +any/);
-  assert.match(out, /route taken back: route allow sector-1/);
-  assert.include(out, "nothing is avoided");
+  assert.match(out, /route undone: route allow sector-1/);
+  assert.include(out, "no routing exclusions");
   assert.equal(failed, 1);
   const again = await said(`restart ${AGENT}`, "undo");
   assert.equal(again.failed, 1);
@@ -344,8 +347,8 @@ test("what one yes did is one act, and one undo takes it back", async () => {
     "yes",
   );
   const ways = "- route allow sector-1/cluster-1/agent-2\n- route allow sector-1/cluster-1/agent-1";
-  assert.include(out, `Would take 2 changes back:\n${ways}\nnothing was done`);
-  assert.include(out, `2 changes taken back:\n${ways}\n`);
+  assert.include(out, `Would undo 2 changes:\n${ways}\nnothing was done`);
+  assert.include(out, `2 changes undone:\n${ways}\n`);
   assert.deepEqual(
     fake.avoided.map(({ target }) => target),
     ["sector-2"],
@@ -356,7 +359,7 @@ test("what one yes did is one act, and one undo takes it back", async () => {
 
 test("undo says what of a yes cannot be taken back, and takes back the rest", async () => {
   const { out } = await said(`avoid agent 1-1-1 and restart agent 1-1-1`, "yes", "undo", "yes");
-  assert.match(out, /^route taken back: route allow .*\nrestart stays: it cannot be taken back$/m);
+  assert.match(out, /^route undone: route allow .*\nrestart stays: it cannot be undone$/m);
   assert.isEmpty(fake.avoided);
 });
 

@@ -143,7 +143,7 @@ export class Dialogue {
     const rest = withoutOpening(reply.rest);
     if (offered.length === 0) {
       if (rest !== "") return this.#hear(sentence);
-      this.#ports.print("Nothing waits for an answer.");
+      this.#ports.print("There is nothing to confirm.");
       return 1;
     }
     if (!isYes) {
@@ -444,7 +444,7 @@ export class Dialogue {
           action: "avoid",
           target: agentClass,
           capability,
-          reason: `these agents do not finish it; it is work of ${suited}`,
+          reason: `these agents do not finish it; it needs ${suited}`,
         },
       })),
       { command: reassign, args: { agents: stuck } },

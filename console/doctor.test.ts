@@ -52,8 +52,8 @@ describe("what is wrong is named with its cure", () => {
     ["codec", { nativeCodec: false }, "warn", /npm rebuild/],
     ["sqlite", { sqlite: undefined }, "fail", /libsql/],
     ["data folder", { data: { ...WELL.data, trouble: "EACCES" } }, "fail", /--data/],
-    ["disk", { data: { ...WELL.data, freeBytes: GIB } }, "warn", /make room/],
-    ["disk", { data: { ...WELL.data, freeBytes: 1_000 } }, "fail", /make room/],
+    ["disk", { data: { ...WELL.data, freeBytes: GIB } }, "warn", /free some space/],
+    ["disk", { data: { ...WELL.data, freeBytes: 1_000 } }, "fail", /free some space/],
     ["disk", { data: { ...WELL.data, freeBytes: undefined } }, "warn", /df/],
     ["port", { port: { number: 7_300, trouble: "EADDRINUSE" } }, "warn", /another port/],
     ["socket", { socket: { trouble: "too long" } }, "fail", /shorter/],
@@ -106,7 +106,7 @@ describe("on this machine", () => {
     assert.equal(found.code, 1);
     const person = new Person({ cwd });
     await person.run("doctor", "--data", join(cwd, "file"));
-    assert.match(person.out, /fail +data folder .*is no folder\n +→ name a folder of yours/);
-    assert.match(person.out, /cannot run a mesh as it is/);
+    assert.match(person.out, /fail +data folder .*is not a folder\n +→ choose a writable folder/);
+    assert.match(person.out, /cannot run a mesh yet/);
   });
 });

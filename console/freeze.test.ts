@@ -65,8 +65,8 @@ describe("freeze", () => {
         "All 29,847 agents paused\n" +
         "State preserved to /mesh/frozen/2024-11-30T00-00-00.000Z.mesh\n" +
         "To resume: mesh.thaw()\n" +
-        "stood still within 12ms; 3 turns await something; 28,647 states, 41 messages; 7 timers; " +
-        "2.0 KiB; 1,200 agents without snapshot would begin anew\n",
+        "paused within 12ms; 3 turns suspended in await; 28,647 states, 41 messages; 7 timers; " +
+        "2.0 KiB; 1,200 agents without a snapshot would lose their state\n",
     );
     assert.deepEqual(await host.json("freeze", "--no-file"), { ...FROZEN });
     await host.say("freeze", "--to", "/tmp/state.mesh");
@@ -103,7 +103,7 @@ describe("freeze", () => {
     const { out } = await host.say("freeze", "sector-7");
     assert.match(out, /^sector-7 FROZEN\n300 agents paused\nTo resume: mesh.thaw\("sector-7"\)\n/);
     const thawed = await host.say("thaw", "sector-7");
-    assert.equal(thawed.out, "sector-7 THAWED\n5 agents go on after 1.5s\n");
+    assert.equal(thawed.out, "sector-7 THAWED\n5 agents resumed after 1.5s\n");
     host.mesh.status_ = { frozen: [{ scope: "all", sinceMs: 1, agents: 24, late: [] }] };
     assert.match((await host.say("thaw", "sector-7")).out, /\nstill frozen: all\n$/);
     host.mesh.status_ = {};
@@ -136,7 +136,7 @@ describe("diff", () => {
     const document = (await host.json("diff", before, after)) as Record<string, unknown>;
     assert.deepInclude(document.agents, { counts: { added: 1, lost: 1, changed: 1, moved: 0 } });
     assert.deepInclude(document.messages, { same: 1, gone: 1, new: 1 });
-    assert.match((await host.say("diff", before, before)).out, /nothing differs/);
+    assert.match((await host.say("diff", before, before)).out, /no differences/);
     rmSync(folder, { recursive: true });
   });
 });
@@ -147,7 +147,7 @@ test("start --thaw starts from the file, with its size where no other is given",
   const person = new Person({ cwd });
   const ended = person.run("start", "--thaw", "state.mesh", "--no-repl");
   await person.hears(
-    /thawed as of 00:00:02.000Z: 1 states, 1 messages, 39 agents without snapshot/,
+    /thawed as of 00:00:02.000Z: 1 states, 1 messages, 39 agents without a snapshot/,
   );
   assert.deepInclude(person.mesh.options?.topology, { sectors: 4, spawnCapacity: 64 });
   assert.equal(person.mesh.options?.from?.takenMs, 2000);

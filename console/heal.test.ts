@@ -46,8 +46,8 @@ describe("heal", () => {
     const { out } = await host.say("heal");
     assert.equal(
       out,
-      "Healing MESH:\n- WORKER-1 replaced\n- SECTOR-1/CLUSTER-2 led by its own again\n" +
-        "- Poison of 1 agent kept in dead-letters\nMESH restored to HEALTHY\n",
+      "Healing MESH:\n- WORKER-1 replaced\n- SECTOR-1/CLUSTER-2 returned to its own lead\n" +
+        "- Poison messages of 1 agent kept in dead-letters\nMESH restored to HEALTHY\n",
     );
   });
 
@@ -56,7 +56,7 @@ describe("heal", () => {
     host.mesh.healed = { found: 1, plan };
     assert.equal(
       (await host.say("heal")).out,
-      "Healing MESH:\n- WORKER-1 waited for: it is back\nMESH restored to HEALTHY\n",
+      "Healing MESH:\n- WORKER-1 has recovered\nMESH restored to HEALTHY\n",
     );
     host.mesh.healed = { found: 1, plan, workers: ["worker-1"] };
     assert.equal(
@@ -102,7 +102,7 @@ describe("heal", () => {
     const { code, out, calls } = await host.say("heal", "--dry-run");
     assert.equal(
       out,
-      "Plan for MESH: 1 to replace, 1 to begin anew, 1 to reset\n" +
+      "Plan for MESH: 1 to replace, 1 to respawn, 1 to reset\n" +
         `- ${AGENT} is quarantined: replace it\n- worker-2 is blocked: replace it\n` +
         "- sector-2 is circuit-open: reset it\n",
     );
@@ -119,7 +119,7 @@ describe("heal", () => {
     host.mesh.healed = { found: 25, healthy: false, plan };
     const { out } = await host.say("heal", "sector-1", "--dry-run");
     assert.lengthOf(out.trim().split("\n"), 22);
-    assert.match(out, /- and 5 more, which --json lists\n$/);
+    assert.match(out, /- and 5 more \(--json lists all\)\n$/);
   });
 
   host.refuses([[["heal", "sector-1", "sector-2"], /sector-2/]]);

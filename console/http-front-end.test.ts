@@ -74,7 +74,10 @@ describe("start", () => {
     const port = await takenPort();
     const person = new Person({ cwd });
     assert.equal(await person.run("start", ...SMALL, "--http", `127.0.0.1:${port}`), 1);
-    assert.include(person.talk, `http: 127.0.0.1:${port} is taken: name another with --http`);
+    assert.include(
+      person.talk,
+      `http: 127.0.0.1:${port} is in use: choose another address with --http`,
+    );
     assert.isEmpty(person.meshes);
   });
 
@@ -84,7 +87,7 @@ describe("start", () => {
     const mesh = Promise.resolve(new FakeMesh().mesh);
     const { server, sentence } = await openHttpFrontEnd(plan, COMMANDS, mesh);
     try {
-      assert.match(sentence, new RegExp(`^port ${port} is taken; dashboard http://127.0.0.1:`));
+      assert.match(sentence, new RegExp(`^port ${port} is in use; dashboard http://127.0.0.1:`));
       assert.notEqual(server.address.port, port);
       assert.equal((await fetch(`${server.origin}/healthz`)).status, 200);
     } finally {
@@ -97,7 +100,7 @@ describe("start", () => {
     assert.equal(await person.run("start", ...SMALL, "--http", "0.0.0.0:0"), 2);
     assert.match(
       person.talk,
-      /http: expected --tls-cert and --tls-key with "0\.0\.0\.0".* nothing is served there but over TLS 1\.3/,
+      /http: expected --tls-cert and --tls-key with "0\.0\.0\.0".* remote access requires TLS 1\.3/,
     );
     assert.equal(await person.run("start", ...SMALL, "--tls-cert", "nowhere.pem"), 2);
     assert.match(person.talk, /tls-cert: expected an existing file, got "nowhere\.pem"/);

@@ -47,7 +47,7 @@ export async function openHttpFrontEnd(
     const server = await open({ ...address, port: 0 });
     return {
       server,
-      sentence: `port ${address.port} is taken; ${announcementOf(server, authorizer)}`,
+      sentence: `port ${address.port} is in use; ${announcementOf(server, authorizer)}`,
     };
   }
 }

@@ -80,10 +80,10 @@ test("a failing cluster is isolated before it is recovered, and nothing is done 
   assert.match(out, /sector-2\/cluster-2: 1 of 4 active/);
   assert.match(
     out,
-    /wanted circuits trip sector-2\/cluster-2 .*\n {2}wanted heal sector-2\/cluster-2 /,
+    /proposed circuits trip sector-2\/cluster-2 .*\n {2}proposed heal sector-2\/cluster-2 /,
   );
   assert.match(out, /decide when sector-2\/cluster-2 is healthy again: /);
-  assert.match(out, /To do what is wanted: incident sector-2 --yes/);
+  assert.match(out, /To run the proposed commands: incident sector-2 --yes/);
 });
 
 test("with a yes it is done in that order, and told", async () => {
@@ -106,13 +106,13 @@ test("undo takes back what a yes did, and says what of it stays", async () => {
   const { out } = await host.say("undo");
   assert.equal(
     out,
-    "circuits taken back: circuits reset sector-2/cluster-2\nheal stays: it cannot be taken back\n",
+    "circuits undone: circuits reset sector-2/cluster-2\nheal stays: it cannot be undone\n",
   );
   assert.isEmpty(host.mesh.circuits.list());
   // Nothing was done this time: the change before is the last one.
   sector({});
   await host.say("incident", "sector-2", "--yes");
-  assert.match((await host.say("undo")).out, /^route taken back: route allow sector-1$/m);
+  assert.match((await host.say("undo")).out, /^route undone: route allow sector-1$/m);
 });
 
 test("a command that fails is told, and the walk goes on", async () => {
@@ -145,7 +145,10 @@ test("when most clusters fail the sector is isolated as a whole, and its recover
 test("a worker that hangs is named with who holds it, and begins anew", async () => {
   sector({ answers: false, silentMs: 60_000 });
   const found = await report("--yes");
-  assert.include(found.steps[0].found, "worker-2 is held by sector-2/cluster-1/agent-3 for 5.0s");
+  assert.include(
+    found.steps[0].found,
+    "worker-2 is blocked by sector-2/cluster-1/agent-3 for 5.0s",
+  );
   assert.deepEqual(commandsOf(found), ["done heal worker-2"]);
   assert.isFalse(found.resolved);
 });
@@ -162,7 +165,7 @@ test("a backup that has taken over is told, and the sector given back", async ()
   Object.assign(host.mesh, { inspect: inspection("worker-1") });
   const { out } = await host.say("incident", "sector-2");
   assert.match(out, /worker-1 coordinates it; its home is worker-2, its backup worker-1\n/);
-  assert.match(out, /the backup has taken over\n {2}wanted heal sector-2 /);
+  assert.match(out, /the backup has taken over\n {2}proposed heal sector-2 /);
 });
 
 test("a heal that heals not is no success", async () => {

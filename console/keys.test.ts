@@ -20,7 +20,7 @@ async function keys(...argv: string[]): Promise<Person & { code: number }> {
 const SIZES = ["--sectors", "2", "--clusters", "2", "--agents", "3"];
 
 test("keys are made, listed, renewed and revoked without a mesh", async () => {
-  assert.match((await keys()).out, /^none in .*keys: keys init makes them/);
+  assert.match((await keys()).out, /^no keys in .*keys: create them with keys init/);
   const dry = await keys("init", ...SIZES, "--dry-run");
   assert.equal(dry.code, 0, dry.talk);
   assert.match(dry.out, /Would make 12 identities/);
@@ -29,7 +29,7 @@ test("keys are made, listed, renewed and revoked without a mesh", async () => {
   assert.equal(made.code, 0, made.talk);
   assert.match(
     made.out,
-    /Made 12 identities \(all\).*\nmesh [0-9a-f]{32}\nroot [0-9a-f]{32}\n12 valid/,
+    /Created 12 identities \(all\).*\nmesh [0-9a-f]{32}\nroot [0-9a-f]{32}\n12 valid/,
   );
   const list = async (
     scope: string,
@@ -46,16 +46,13 @@ test("keys are made, listed, renewed and revoked without a mesh", async () => {
     assert.notEqual(fingerprint, before.identities[place].fingerprint);
   const revoked = await keys("revoke", "sector-1/cluster-2/agent-3");
   assert.match(revoked.out, /Revoked 1 identity/);
-  assert.match(
-    revoked.out,
-    /To let them speak again: mesh-30k keys rotate sector-1\/cluster-2\/agent-3/,
-  );
+  assert.match(revoked.out, /To reinstate them: mesh-30k keys rotate sector-1\/cluster-2\/agent-3/);
   for (const more of [["--dry-run"], []]) {
     const rest = await keys("rotate", "sector-1", ...more);
     assert.match(rest.out, /(Would renew|Renewed) 5 identities \(sector-1\)/);
     assert.match(
       rest.out,
-      /1 agent revoked as before: sector-1\/cluster-2\/agent-3\nTo let them speak again/,
+      /1 agent still revoked: sector-1\/cluster-2\/agent-3\nTo reinstate them/,
     );
   }
   const page = await keys("list", "sector-1");

@@ -205,7 +205,7 @@ describe("start", () => {
     const person = await started();
     person.mesh.emit("state", "stopped");
     assert.equal(await running[0].ended, 1);
-    assert.match(person.talk, /stopped by itself/);
+    assert.match(person.talk, /stopped because its supervisors gave up/);
   });
 
   test("workers that come and go are told", async () => {
@@ -281,7 +281,7 @@ describe("commands on a running mesh", () => {
     [["inspect", "sector-9"], 1, /^$/],
     [["agents", "--slow", "--limit", "1"], 0, /AGENT .*\nsector-3\/cluster-2\/agent-4 .*230/],
     [["agents", "--state", "degraded"], 0, /agent-4 +D_GPU +degraded/],
-    [["agents", "--class", "gpu", "--state", "offline"], 0, /no agent fits/],
+    [["agents", "--class", "gpu", "--state", "offline"], 0, /no agents match/],
     [["tell", AGENT, "hello"], 0, /accepted/],
     [["ask", AGENT, '{"add": 1}'], 0, /READY \{\n {2}"echo": \{\n {4}"add": 1/],
     [["restart", AGENT], 0, /1 agent restarted/],
@@ -346,7 +346,7 @@ describe("commands on a running mesh", () => {
     const person = someone();
     await person.run("inspect", AGENT);
     assert.match(person.out, /Error: \\x1b\[2Jboom → restart after 100ms/);
-    assert.match(person.out, /own state +not to be had: worker-2 is blocked/);
+    assert.match(person.out, /own state +unavailable: worker-2 is blocked/);
   });
 
   test("nor can they in a document, which means the same to whoever reads it", async () => {

@@ -38,7 +38,10 @@ test("a line that is no message is said on stderr, and the next one is answered"
 test("a request that does not end is not collected for ever: exit code 1", async () => {
   client.stdin.write("x".repeat(11 * 1_048_576));
   assert.equal(await ended, 1);
-  assert.match(client.talk, /mcp: .*exceeded maximum size[\s\S]*cannot be served further/);
+  assert.match(
+    client.talk,
+    /mcp: .*exceeded maximum size[\s\S]*the connection to the client failed/,
+  );
 });
 
 test("the end of the mesh ends it with 69", async () => {

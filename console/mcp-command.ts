@@ -70,7 +70,7 @@ async function serveLine(frontEnd: FrontEnd, line: MeshConnection, sdk: McpSdk):
     await server.closed;
     line.gone.throwIfAborted();
     // The protocol error has already been printed.
-    if (!isEnded) throw new ConsoleError("CONSOLE_MCP", "mcp: the client cannot be served further");
+    if (!isEnded) throw new ConsoleError("CONSOLE_MCP", "mcp: the connection to the client failed");
   } finally {
     stdin.off("end", end);
     line.gone.removeEventListener("abort", end);

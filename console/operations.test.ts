@@ -53,7 +53,7 @@ describe("forecast", () => {
     host.mesh.forecasted = { earliestQuorumMs: Number.NaN, quorumProbability: 0 };
     const { code, out } = await host.say("forecast");
     assert.equal(code, 0);
-    assert.match(out, /earliest quorum +not to be reached\n/);
+    assert.match(out, /earliest quorum +unreachable\n/);
     assert.isNull((await host.json("forecast")).earliestQuorumMs);
   });
 
@@ -281,9 +281,9 @@ describe("progress", () => {
   test("is shown on a terminal and taken away, across the control socket too", async () => {
     const guest = host.guest(true);
     assert.equal(await guest.run("cascade", "--count", "2"), 0);
-    assert.match(guest.talk, /\rcascade 1\/2: 12 of 24 agents READY; agents, 3 sectors heard/);
+    assert.match(guest.talk, /\rcascade 1\/2: 12 of 24 agents READY; agents, 3 sectors reported/);
     assert.match(guest.talk, /\r$/);
-    assert.notInclude(guest.out, "sectors heard");
+    assert.notInclude(guest.out, "sectors reported");
   });
 
   test("is not written into files", async () => {

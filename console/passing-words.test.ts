@@ -75,10 +75,10 @@ describe("passing words offer no change", () => {
 
 test("a bare yes or no is told that nothing waits for it, and does nothing", async () => {
   for (const answer of ["yes", "no", "Do it", "nah, thanks."]) {
-    assert.match(await said("status sector-1", answer), /\nNothing waits for an answer\.\n$/);
+    assert.match(await said("status sector-1", answer), /\nThere is nothing to confirm\.\n$/);
   }
   const after = await said("how is sector 1?", "yeah, route around", "no", "do it");
-  assert.match(after, /(Nothing waits for an answer\.\n){2}$/);
+  assert.match(after, /(There is nothing to confirm\.\n){2}$/);
   assert.isAbove(fake.avoided.length, 0);
 });
 

@@ -83,7 +83,7 @@ describe("a line that starts with a command word", () => {
   test("fails a script that does not answer", async () => {
     const { failed, talk } = await typed("broadcast hello", "version", "broadcast bye");
     assert.equal(failed, 2);
-    assert.include(talk, "not run, because no yes followed: broadcast hello");
+    assert.include(talk, "not run, because it was not confirmed: broadcast hello");
   });
 
   test("is withdrawn by the next command, even one that fails", async () => {
@@ -122,7 +122,7 @@ describe("undo", () => {
     "stops at %s, and leaves the change before it alone",
     async (command) => {
       const { talk } = await typed("route avoid sector-1", command, "undo", "yes", "undo", "yes");
-      assert.include(talk, `undo: ${command.split(" ")[0]} cannot be taken back`);
+      assert.include(talk, `undo: ${command.split(" ")[0]} cannot be undone`);
       assert.deepEqual(avoided(), ["sector-1"]);
     },
   );

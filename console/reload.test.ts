@@ -10,7 +10,7 @@ afterEach(() => host.close());
 describe("reload", () => {
   test("says how many agents have changed over", async () => {
     const { code, out, calls } = await host.say("reload", "agent.js", "--window", "5s");
-    assert.equal(out, "agent.js reloaded: 12 agents changed over\n");
+    assert.equal(out, "agent.js reloaded: 12 agents updated\n");
     assert.equal(code, 0);
     assert.deepEqual(calls, ["reload agent.js 5000"]);
   });
@@ -34,7 +34,7 @@ describe("reload", () => {
   test("says why a version was taken back or refused, and fails", async () => {
     host.mesh.reloaded = { outcome: "reverted", agents: 1, why: "sector-1: Error: unlucky" };
     const taken = await host.say("reload");
-    assert.equal(taken.out, "agent.js reverted, 1 agent changed back: sector-1: Error: unlucky\n");
+    assert.equal(taken.out, "agent.js reverted, 1 agent rolled back: sector-1: Error: unlucky\n");
     assert.equal(taken.code, 1);
     host.mesh.reloaded = { outcome: "refused", agents: 0, why: "Unexpected end of input" };
     const refused = await host.say("reload", "--json");

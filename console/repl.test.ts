@@ -85,8 +85,8 @@ describe("a piped session", () => {
     const person = new Person({ cwd });
     person.stdin.end("start\nstatus --data elsewhere\n");
     assert.deepInclude(await session(person).run(), { failed: 2 });
-    assert.match(person.talk, /start: not inside a REPL/);
-    assert.match(person.talk, /--data: this REPL has its mesh already/);
+    assert.match(person.talk, /start: not available in a REPL/);
+    assert.match(person.talk, /--data: this REPL is already connected to a mesh/);
   });
 
   test("each command has its help, with or without a dot", async () => {

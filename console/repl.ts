@@ -150,7 +150,7 @@ export class Repl {
     this.#unconfirmed = undefined;
     if (line === undefined || this.interactive || replyIn(nextLine) !== undefined) return;
     this.#failed++;
-    say(this.#frontEnd, `not run, because no yes followed: ${line}`);
+    say(this.#frontEnd, `not run, because it was not confirmed: ${line}`);
   }
 
   #openReader(): Interface {

@@ -25,9 +25,7 @@ export function readRun(
     const { command, invocation } = typed;
     const isScreen = command.needs === "mesh" && command.show !== undefined;
     if (isScreen && !invocation.help && !invocation.json && !json) {
-      throw refuse(
-        `${command.name} needs a terminal and somebody to leave it; with --json it tells once`,
-      );
+      throw refuse(`${command.name} needs an interactive terminal; with --json it prints once`);
     }
     return typed;
   });

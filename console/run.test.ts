@@ -177,9 +177,9 @@ describe("a line that cannot be run is refused before the boot", () => {
     ["cascade --hold --no-hold", /: cascade: expected --hold or --no-hold, got both/],
     ["route avoid", /: route: avoid needs a <target>/],
     ["ask 'x", /: the quote that opens at column 5 is never closed/],
-    ["status --data x", /: status: --data: this REPL has its mesh already/],
-    ["start", /: start: not inside a REPL/],
-    ["top", /: top needs a terminal/],
+    ["status --data x", /: status: --data: this REPL is already connected to a mesh/],
+    ["start", /: start: not available in a REPL/],
+    ["top", /: top needs an interactive terminal/],
     [" ", /run: expected commands, got \["version"," "\]/],
   ];
   for (const [line, why] of cases) {
@@ -231,7 +231,7 @@ describe("the end", () => {
       };
     });
     assert.equal(await running[0].ended, 1);
-    assert.match(person.talk, /error: the mesh has stopped by itself/);
+    assert.match(person.talk, /error: the mesh has stopped because its supervisors gave up/);
   });
 });
 

@@ -243,7 +243,7 @@ export class RunningMesh {
     stop.addEventListener("abort", onStop);
     ends.push(() => stop.removeEventListener("abort", onStop));
     if (stop.aborted) resolve();
-    const gone = "the mesh has stopped by itself: its supervisors gave up; the log says why";
+    const gone = "the mesh has stopped because its supervisors gave up; see the log";
     ends.push(
       mesh.on("state", (state) => {
         if (state === "stopped") reject(new ConsoleError("CONSOLE_MESH_GONE", gone));
@@ -289,7 +289,7 @@ export class RunningMesh {
 
   async #drain(mesh: Mesh): Promise<void> {
     const { drain } = this.#settings;
-    const message = `stopping: up to ${formatDuration(drain)} for work under way`;
+    const message = `stopping: up to ${formatDuration(drain)} for work in progress`;
     say(this.#frontEnd, this.#typed ? `${message}; Ctrl-C stops at once` : message);
     const { promise: late, reject } = new Deferred<never>();
     const timer = setTimeout(() => {
@@ -319,7 +319,7 @@ export class RunningMesh {
       mesh.on("workerBack", ({ worker, afterMs, redelivered }) => {
         tell(
           `${worker} back after ${formatDuration(afterMs)}, ` +
-            `${formatNumber(redelivered)} messages delivered again`,
+            `${formatNumber(redelivered)} messages redelivered`,
         );
       }),
     ];
@@ -354,8 +354,9 @@ function thawMessage({ takenMs, snapshots, messages, operations }: Cut, agents: 
     `thawed as of ${formatMoment(takenMs)}: ${formatNumber(snapshots.length)} states`,
     `${formatNumber(messages.length)} messages`,
   ];
-  if (stateless > 0) parts.push(`${formatNumber(stateless)} agents without snapshot begin anew`);
+  if (stateless > 0)
+    parts.push(`${formatNumber(stateless)} agents without a snapshot start from scratch`);
   if (operations.length > 0)
-    parts.push(`${formatNumber(operations.length)} parts of operations do not go on`);
+    parts.push(`${formatNumber(operations.length)} operation parts are not resumed`);
   return parts.join(", ");
 }

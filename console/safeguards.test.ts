@@ -31,8 +31,8 @@ describe("circuits", () => {
 
   test.each([
     [["circuits", "trip"], /circuits: trip needs a <target>/],
-    [["circuits", "list", "sector-1"], /circuits: list takes no <target>; show does/],
-    [["circuits", "reset", "sector-1", "--reason", "x"], /circuits: --reason goes with trip only/],
+    [["circuits", "list", "sector-1"], /circuits: list takes no <target>; use show/],
+    [["circuits", "reset", "sector-1", "--reason", "x"], /circuits: --reason applies only to trip/],
   ])("%j is refused with what is wrong", async (words, sentence) => {
     const { code, talk } = await host.say(...words);
     assert.equal(code, 2);
@@ -57,7 +57,7 @@ describe("mode", () => {
 
   test.each([
     [["mode", "set"], /mode: set needs a <mode>/],
-    [["mode", "auto", "FULL"], /mode: a <mode> goes with set only/],
+    [["mode", "auto", "FULL"], /mode: a <mode> applies only to set/],
     [["mode", "set", "BUSY"], /mode: expected one of FULL, DEGRADED_LIGHT/],
   ])("%j is refused with what is wrong", async (words, sentence) => {
     const { code, talk } = await host.say(...words);
@@ -91,10 +91,10 @@ describe("threats", () => {
   });
 
   test.each([
-    [["threats", "show", "threat-1", "--by", "ada"], /threats: --by goes with lift only/],
+    [["threats", "show", "threat-1", "--by", "ada"], /threats: --by applies only to lift/],
     [["threats", "show"], /threats: show needs an <id>/],
     [["threats", "list", "threat-1"], /threats: list takes no <id>/],
-    [["threats", "--reason", "x"], /threats: a reason goes with lift only/],
+    [["threats", "--reason", "x"], /threats: a reason applies only to lift/],
   ])("%j is refused with what is wrong", async (words, sentence) => {
     const { code, talk } = await host.say(...words);
     assert.equal(code, 2);

@@ -153,7 +153,7 @@ for (const [line, expected] of [
   ["scale add", /add needs a <count>/],
   ["scale add 0", /count: expected a whole number from 1/],
   ["scale admit 3", /admit takes no count, got 3/],
-  ["scale remove 3 --stable-beats 2", /goes with add and admit only/],
+  ["scale remove 3 --stable-beats 2", /applies only to add and admit/],
   ["scale status --dry-run", /status takes no --within, .* or --dry-run/],
 ] as const) {
   test(`refuses "${line}"`, async () => {

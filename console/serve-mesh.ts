@@ -55,7 +55,7 @@ export async function serveMesh(mesh: Mesh, options: ServeOptions = {}): Promise
   const { tls } = options;
   const isBeyond = !isLoopback(host);
   if (isBeyond && tls === undefined)
-    throw new InvalidOptionError("host", host, "an address of this machine, or tls beside it");
+    throw new InvalidOptionError("host", host, "a loopback address, unless tls is set");
   // Import lazily, so that programs that never serve a mesh do not load the server.
   const [{ COMMANDS }, { HttpServer }, { randomToken }, { Authorizer }] = await Promise.all([
     import("./commands.ts"),

@@ -69,12 +69,12 @@ describe("simulate is refused", () => {
     [["--agents", "1"], /agents: expected a whole number from 2 to 1,000,000, got "1"/],
     [["--faults", "rain"], /faults: expected one of none, default, .+, got "rain"/],
     [["--seeds", "9..1"], /seeds: expected a range of seeds such as 1\.\.1000/],
-    [["--seed", "1", "--seeds", "1..2"], /--seed and --seeds exclude each other/],
-    [["--hours", "1", "--for", "1s"], /--hours and --for exclude each other/],
-    [["--agents", "60", "--scale", "60"], /--agents and --scale exclude each other/],
+    [["--seed", "1", "--seeds", "1..2"], /--seed and --seeds cannot be combined/],
+    [["--hours", "1", "--for", "1s"], /--hours and --for cannot be combined/],
+    [["--agents", "60", "--scale", "60"], /--agents and --scale cannot be combined/],
     [["--jobs", "2"], /--jobs needs --seeds/],
     [["--agents", "999983"], /sectors of up to 300, got 999983/],
-    [["--agents", "60", "--workers", "7"], /at most one a sector, of which there are 6, got 7/],
+    [["--agents", "60", "--workers", "7"], /at most 6 \(one per sector\), got 7/],
   ];
   for (const [words, why] of cases) {
     test(words.join(" "), async () => {

@@ -124,7 +124,7 @@ describe("broadcast", () => {
     assert.equal((await host.say("broadcast", "x")).code, 0);
     const { code, out } = await host.say("broadcast", "x", "--quorum", "95%");
     assert.equal(code, 1);
-    assert.match(out, /\nquorum missed: 95\.0% of the agents were to acknowledge\n/);
+    assert.match(out, /\nquorum missed: 95\.0% of the agents had to acknowledge\n/);
     assert.equal((await host.say("broadcast", "x", "--quorum", "80%")).code, 0);
     host.mesh.broadcasted = { addressed: 0, ready: 0 };
     assert.equal((await host.say("broadcast", "x", "--quorum", "0")).code, 1);
@@ -315,14 +315,14 @@ describe("route", () => {
   });
 
   test("says that nothing is avoided", async () => {
-    assert.equal((await host.say("route", "list")).out, "nothing is avoided\n");
+    assert.equal((await host.say("route", "list")).out, "no routing exclusions\n");
     assert.deepEqual(await host.json("route"), { routes: [] });
   });
 
   host.refuses([
     [["route", "avoid"], /route: avoid needs a <target>/],
-    [["route", "list", AGENT], /route: list takes nothing more, got "sector-1/],
-    [["route", "allow", AGENT, "--reason", "x"], /route: a reason goes with avoid only/],
+    [["route", "list", AGENT], /route: list takes no arguments, got "sector-1/],
+    [["route", "allow", AGENT, "--reason", "x"], /route: a reason applies only to avoid/],
     [["route", "around", AGENT], /action: expected one of list, avoid, allow, got "around"/],
   ]);
 });

@@ -107,12 +107,12 @@ function tlsOf(
   if (tlsCert !== undefined && tlsKey !== undefined) return readTls(tlsCert, tlsKey);
   if (tlsCert !== undefined || tlsKey !== undefined) {
     const [given, missing] = tlsCert === undefined ? ["key", "cert"] : ["cert", "key"];
-    throw new ConfigError([`tls-${missing}: expected a file beside tls-${given}, got none`]);
+    throw new ConfigError([`tls-${missing}: required with tls-${given}, got none`]);
   }
   if (isLoopback(host) || httpPlain === true) return undefined;
   throw new ConfigError([
-    `http: expected --tls-cert and --tls-key with ${JSON.stringify(host)}, which is beyond this machine, got ` +
-      "neither: nothing is served there but over TLS 1.3",
+    `http: expected --tls-cert and --tls-key with ${JSON.stringify(host)}, which is not a loopback address, got ` +
+      "neither: remote access requires TLS 1.3",
   ]);
 }
 

@@ -66,7 +66,7 @@ test("heal that did something is what undo speaks of, though not all is well", a
   await avoid(AGENT);
   fake.healed = { found: 2, restarted: 1, healthy: false };
   await line.call("heal", {});
-  assert.equal(await failure(line.call("undo", {})), "undo: heal cannot be taken back");
+  assert.equal(await failure(line.call("undo", {})), "undo: heal cannot be undone");
 });
 
 test("undo closes a circuit that was tripped, and opens one that was reset", async () => {
@@ -143,7 +143,7 @@ describe("a change whose asker has gone", () => {
   });
 
   test("is still under way for undo, which leaves the change before alone", async () => {
-    assert.equal(await failure(line.call("undo", {})), "undo: scale is still under way");
+    assert.equal(await failure(line.call("undo", {})), "undo: scale is still running");
     assert.deepEqual(avoided(), [AGENT]);
   });
 
@@ -171,5 +171,5 @@ test("a command that was cancelled halfway is a change that cannot be undone", a
     });
   await failure(line.call("ask", { address: AGENT, message: 1 }, asker.signal));
   await new Promise(setImmediate);
-  assert.equal(await failure(line.call("undo", {})), "undo: ask cannot be taken back");
+  assert.equal(await failure(line.call("undo", {})), "undo: ask cannot be undone");
 });

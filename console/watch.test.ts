@@ -74,8 +74,8 @@ test("an unknown command is told as such", async () => {
 host.refuses([
   [["watch"], /<line> is missing/],
   [["watch", "restart", "sector-1"], /watch: restart changes the mesh/],
-  [["watch", "top"], /watch: top watches by itself/],
-  [["watch", "watch", "status"], /watch: watch watches by itself/],
-  [["watch", "version"], /watch: version tells nothing of a mesh/],
+  [["watch", "top"], /watch: top already refreshes automatically/],
+  [["watch", "watch", "status"], /watch: watch already refreshes automatically/],
+  [["watch", "version"], /watch: version does not report on a running mesh/],
   [["watch", "--every", "1ms", "status"], /every: expected/],
 ]);

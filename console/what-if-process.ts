@@ -23,7 +23,7 @@ async function taskOf(input: AsyncIterable<Uint8Array>): Promise<WhatIfTask> {
 
 async function tryOut({ line, picture, ...task }: WhatIfTask): Promise<WhatIfLine> {
   const { command, invocation } = readTyped(COMMANDS, line);
-  if (command.needs !== "mesh") throw new Error(`${command.name} needs no mesh`);
+  if (command.needs !== "mesh") throw new Error(`${command.name} does not run on a mesh`);
   let last: OperationDocument | undefined;
   let toldMs = 0;
   const outcome = await simulateWhatIf({

@@ -52,7 +52,7 @@ describe("what-if is refused", () => {
   test.each([
     ["status", /line: expected a cascade or scatter, got "status"/],
     ["cascade --quorum 7", /quorum: expected/],
-    ["cascade --dry-run", /line: expected one that does something/],
+    ["cascade --dry-run", /line: expected a command without --help or --dry-run/],
     [
       "--kill worker-99",
       /kill: expected worker-1 to worker-\d+ or sector-1 to sector-3, got "worker-99"/,

@@ -120,7 +120,7 @@ function askFreeze({ session, status }: ActsContext): void {
   const now = status();
   const active = now === undefined ? "all" : `all ${count(now.agents.active)} active`;
   const inFlight =
-    now === undefined ? "what is in flight" : `${count(now.messages.inFlight)} messages in flight`;
+    now === undefined ? "Messages in flight" : `${count(now.messages.inFlight)} messages in flight`;
   ask({
     title: "Freeze the mesh?",
     confirm: "Freeze",
@@ -130,8 +130,8 @@ function askFreeze({ session, status }: ActsContext): void {
       element(
         "p",
         {},
-        `${inFlight} stay in custody, timers stand still, nothing new is begun, and the state is ` +
-          "preserved where the mesh has a data folder. Thaw takes it back.",
+        `${inFlight} stay in custody, timers are paused, no new work starts, and the state is ` +
+          "saved if the mesh has a data folder. Thaw resumes the mesh.",
       ),
       radiusOf(session, "freeze"),
       element("p", {}, element("code", {}, "freeze")),
@@ -153,15 +153,15 @@ function askThaw({ session, status }: ActsContext): void {
       element(
         "p",
         {},
-        `Its agents go on where they stopped, with ${waiting === undefined ? "all" : count(waiting)} ` +
-          "messages that wait for them.",
+        `Its agents resume where they stopped, with ${waiting === undefined ? "all" : count(waiting)} ` +
+          "queued messages.",
       ),
       radiusOf(session, "thaw"),
       element("p", {}, element("code", {}, "thaw")),
     ],
     act: async () => {
       const result = (await session.run("thaw")) as Frozen;
-      return `thawed: ${count(result.agents)} agents go on`;
+      return `thawed: ${count(result.agents)} agents resumed`;
     },
   });
 }
@@ -193,7 +193,7 @@ function describeForecast(result: Forecast): string {
   return (
     `Reaches ${count(result.scheduled)} of ${count(result.selected)} agents, skips ${count(result.skipped)} ` +
     `that could not be READY in time; T would be in ${milliseconds(result.availableMs)}. The quorum is ` +
-    `${share(result.quorumProbability)} probable.`
+    `${share(result.quorumProbability)} likely.`
   );
 }
 

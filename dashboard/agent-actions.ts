@@ -84,7 +84,7 @@ export class AgentActions {
         };
         const done = `${address}: ${count(restarted)} ${restarted === 1 ? "agent" : "agents"} restarted`;
         if (resetId === undefined) return done;
-        return `${done}. To bring the state back, run: restart ${address} --restore ${resetId}`;
+        return `${done}. To restore the state, run: restart ${address} --restore ${resetId}`;
       },
     });
     describe();

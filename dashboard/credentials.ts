@@ -46,9 +46,9 @@ export function whyNot(error: unknown): string {
   const { name, message } = error as Error;
   switch (name) {
     case "NotAllowedError":
-      return "The authenticator did not answer, did not verify you, or was told not to. Nothing was done.";
+      return "The authenticator did not answer, could not verify you, or was cancelled. Nothing was done.";
     case "InvalidStateError":
-      return "This authenticator is enrolled already.";
+      return "This authenticator is already enrolled.";
     default:
       return message;
   }

@@ -35,7 +35,7 @@ function signInCard(session: Session): HTMLElement {
       : element(
           "p",
           {},
-          "Nobody is enrolled yet: ask for an invitation, mesh-30k operators invite NAME.",
+          "No operators are enrolled yet. Create an invitation with: mesh-30k operators invite NAME.",
         ),
     isEnrolled ? (elsewhere(session, "") ?? button("Sign in", "primary", act, status)) : undefined,
     hasBreakGlass ? breakGlassForm(session, status, !isEnrolled) : undefined,
@@ -57,11 +57,11 @@ function enrolCard(session: Session): HTMLElement {
     element(
       "p",
       {},
-      "A security key, a phone or this computer: anything that checks who you are with a finger, a face or a PIN. " +
-        "It will sign you in here, and sign what destroys something.",
+      "A security key, a phone or this computer: anything that verifies you by fingerprint, face or PIN. " +
+        "You will use it to sign in and to confirm destructive commands.",
     ),
     elsewhere(session, `#invitation=${invitation}`) ?? button("Enrol", "primary", act, status),
-    element("p", { class: "quiet" }, "The invitation is good once, for 15 minutes."),
+    element("p", { class: "quiet" }, "The invitation is valid once, for 15 minutes."),
     status,
   );
 }
@@ -73,18 +73,22 @@ function elsewhere({ login }: Session, hash: string): HTMLElement | undefined {
     return element(
       "p",
       { class: "bad" },
-      "This mesh has no name for authenticators: start it with --http-name.",
+      "This mesh has no host name for authenticators: start it with --http-name.",
     );
   if (location.hostname === name) {
     if (hasAuthenticators()) return undefined;
-    return element("p", { class: "bad" }, "This browser has no authenticators here.");
+    return element(
+      "p",
+      { class: "bad" },
+      "This browser does not support authenticators on this page.",
+    );
   }
   const link = element(
     "a",
     { class: "button primary", href: `${origin}/${hash}` },
     `Go to ${name}`,
   );
-  const why = `Authenticators are kept for the name ${name}; this page was opened as ${location.host}.`;
+  const why = `Authenticators are registered for the host name ${name}; this page was opened as ${location.host}.`;
   return element("div", {}, element("p", { class: "quiet" }, why), link);
 }
 
@@ -120,7 +124,7 @@ function breakGlassForm(session: Session, status: HTMLElement, isOpen: boolean):
     "details",
     isOpen ? { open: "" } : {},
     element("summary", {}, "No authenticator at hand?"),
-    element("p", { class: "quiet" }, "Break-glass may look and freeze, nothing else."),
+    element("p", { class: "quiet" }, "Break-glass allows only read-only access and freeze."),
     form,
   );
 }
@@ -188,12 +192,12 @@ function askAccount(session: Session, hasOperators: boolean): void {
       element(
         "p",
         {},
-        `Role: ${own.way === "break-glass" ? "look and freeze" : own.role}, by ${own.way}.`,
+        `Role: ${own.way === "break-glass" ? "read-only and freeze" : own.role}, by ${own.way}.`,
       ),
       element(
         "p",
         { class: "quiet" },
-        `Unless you do something, this session ends in ${minutes} min.`,
+        `This session ends after ${minutes} more min of inactivity.`,
       ),
       canInvite ? invite : undefined,
     ],
@@ -226,15 +230,15 @@ function askInvitation(session: Session): void {
       "p",
       {},
       isFirst
-        ? "Enrol your own authenticator first. From then on the URL that was printed only looks, and you sign in."
-        : "They enrol an authenticator with a link that is good once, for 15 minutes.",
+        ? "Enrol your own authenticator first. After that, the printed URL is read-only and you sign in to make changes."
+        : "They enrol an authenticator with a link that is valid once, for 15 minutes.",
     ),
     labelled("name", name),
     labelled("role", role),
   ];
   ask({
     title: isFirst ? "Become the first operator" : "Invite an operator",
-    confirm: isFirst ? "Go on" : "Invite",
+    confirm: isFirst ? "Continue" : "Invite",
     body,
     act: async () => {
       const args = { action: "invite", name: name.value.trim(), role: role.value };
@@ -242,7 +246,7 @@ function askInvitation(session: Session): void {
         readonly url: string | null;
         readonly invitation: string;
       };
-      if (url === null) return `Its word is ${invitation}`;
+      if (url === null) return `Invitation code: ${invitation}`;
       if (!isFirst) return url;
       location.assign(url);
       // On the same origin only the hash changes, which does not reload the page.

@@ -238,7 +238,7 @@ async function start(): Promise<void> {
       document.querySelector("main") as HTMLElement,
       element("p", { class: "agents bad", role: "alert" }, sentence),
     );
-    byId("link").textContent = refused ? "not allowed" : "not reached";
+    byId("link").textContent = refused ? "not allowed" : "unreachable";
     throw error;
   }
 }

@@ -18,7 +18,10 @@ export function showArrivals(ended: readonly Operation[], theme: Theme): void {
   const timed = ended.filter(({ moments }) => moments !== undefined);
   const target = byId("arrivals");
   if (timed.length === 0) {
-    fill(target, element("p", { class: "empty" }, "No operation with a T has ended yet."));
+    fill(
+      target,
+      element("p", { class: "empty" }, "No operation with a target time T has finished yet."),
+    );
     return;
   }
   const canvas =

@@ -25,9 +25,9 @@ const PANELS: readonly {
   readonly empty: string;
   readonly entry: (item: Item) => Entry;
 }[] = [
-  { name: "inbox", empty: "Nobody waits for an answer.", entry: inboxEntry },
-  { name: "conflicts", empty: "No conflict is open.", entry: conflictEntry },
-  { name: "quarantine", empty: "Nothing is held.", entry: quarantineEntry },
+  { name: "inbox", empty: "No pending approvals or questions.", entry: inboxEntry },
+  { name: "conflicts", empty: "No open conflicts.", entry: conflictEntry },
+  { name: "quarantine", empty: "Nothing is quarantined.", entry: quarantineEntry },
 ];
 
 /** Shows the panels whose commands this mesh has, and refreshes them while the page is visible. */

@@ -9,7 +9,7 @@ import { count, duration, milliseconds, share } from "./words.ts";
 const ENDS = {
   timeout: "not all sectors had reported in time",
   "gate-failed": "too few sectors confirmed, no agent was asked",
-  aborted: "called off",
+  aborted: "cancelled",
   "mesh-stopped": "the mesh stopped",
 } as const;
 

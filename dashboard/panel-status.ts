@@ -53,7 +53,7 @@ function nodeFacts({ nodes }: Status): HTMLElement[] {
       .filter(({ silentMs }) => silentMs !== undefined)
       .map(({ name, silentMs = 0 }) => `${name} has not answered for ${duration(silentMs)}`),
     ...nodes.lost.map(({ name }) => `${name} is lost`),
-    ...(nodes.unhosted > 0 ? [`nobody runs ${count(nodes.unhosted)} sectors`] : []),
+    ...(nodes.unhosted > 0 ? [`no node runs ${count(nodes.unhosted)} sectors`] : []),
     ...(nodes.connected ? [] : ["no NATS server answers"]),
   ];
   const all = nodes.nodes.map(({ name }) => name).join(", ");

@@ -56,7 +56,7 @@ export class Travel {
       viewBox: `0 0 ${width} ${HEIGHT}`,
       class: "chart",
       role: "img",
-      "aria-label": "Shares of the agents that were sent to, are READY and have acted, so far",
+      "aria-label": "Share of agents so far that were sent the message, are READY and have acted",
     });
     svg.append(
       drawing("line", { x1: LEFT, x2: width - RIGHT, y1: FLOOR, y2: FLOOR, class: "axis" }),

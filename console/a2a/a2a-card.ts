@@ -38,7 +38,7 @@ export function cardOf(
     description:
       agents === 1
         ? "An agent of a mesh."
-        : `${whole}: a task goes to the one that is expected to have it done first.`,
+        : `${whole}: each task goes to the agent predicted to finish it first.`,
     version: packageVersion(),
     supportedInterfaces: VERSIONS.map((protocolVersion) => ({
       url,
@@ -66,7 +66,7 @@ export function cardOf(
           $case: "httpAuthSecurityScheme",
           value: {
             scheme: "Bearer",
-            description: "The token of the mesh's HTTP face.",
+            description: "The token of the mesh's HTTP API.",
             bearerFormat: "",
           },
         },
@@ -85,14 +85,14 @@ function skillsOf(byCapability: Readonly<Record<string, TaskForecast>>): AgentCa
   const skills = Object.entries(byCapability).map(([id, { agents }]) => ({
     id,
     name: id,
-    description: `Agents that can do it: ${formatNumber(agents)}. Ask for it with metadata.skill of the message.`,
+    description: `Agents with this skill: ${formatNumber(agents)}. Request it with the message's metadata.skill.`,
     tags: [id],
     ...rest,
   }));
   const any = {
     id: "any",
     name: "any task",
-    description: "Whatever the agents take.",
+    description: "Any message that the agents accept.",
     tags: ["task"],
   };
   return skills.length > 0 ? skills : [{ ...any, ...rest }];

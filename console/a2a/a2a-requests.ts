@@ -80,7 +80,8 @@ export class A2aRequests implements A2ARequestHandler {
     readonly id: string;
   }): AsyncGenerator<StreamResponse, void, undefined> {
     const task = this.#known(id);
-    if (task.isOver) throw this.#unsupported(`task ${id} is over: ask for it instead`);
+    if (task.isOver)
+      throw this.#unsupported(`task ${id} has ended: get the task instead of subscribing`);
     this.#listen();
     yield* task.follow(this.#asked.signal);
   }
@@ -94,7 +95,7 @@ export class A2aRequests implements A2ARequestHandler {
     if (!(pageSize >= 1 && pageSize <= MAX_PAGE))
       throw this.#malformed(`pageSize: expected 1 to ${MAX_PAGE}, got ${pageSize}`);
     if (!/^\d*$/.test(pageToken))
-      throw this.#malformed("pageToken: expected that of a page before");
+      throw this.#malformed("pageToken: expected the nextPageToken of an earlier page");
     const { tasks, next, total } = this.#asked.tasks.list(this.#asked.where, request, pageSize);
     const shown = tasks.map((task) => task.shown(historyLength, includeArtifacts === true));
     return { tasks: shown, nextPageToken: next, pageSize, totalSize: total };
@@ -105,7 +106,7 @@ export class A2aRequests implements A2ARequestHandler {
     const task = this.#known(id);
     if (task.isOver) {
       const { TaskNotCancelableError } = sdk.errors;
-      throw new TaskNotCancelableError(`task ${id} is over`);
+      throw new TaskNotCancelableError(`task ${id} has already ended`);
     }
     this.#passing(() => tasks.cancel(task, watch));
     return task.shown(undefined);
@@ -134,7 +135,8 @@ export class A2aRequests implements A2ARequestHandler {
   ): Promise<A2aTask> {
     const { mesh, tasks, where, watch } = this.#asked;
     if (!message?.messageId) throw this.#malformed("message.messageId: expected text, got none");
-    if (message.parts.length === 0) throw this.#malformed("message.parts: expected some, got none");
+    if (message.parts.length === 0)
+      throw this.#malformed("message.parts: expected at least one part, got none");
     if (configuration?.taskPushNotificationConfig !== undefined) throw this.#noPush();
     if (context.requestedExtensions?.includes(IMPEDANCE_URI) === true)
       context.addActivatedExtension(IMPEDANCE_URI);
@@ -147,11 +149,11 @@ export class A2aRequests implements A2ARequestHandler {
     const { mesh, tasks, watch } = this.#asked;
     const task = this.#known(message.taskId);
     if (message.contextId !== "" && message.contextId !== task.contextId)
-      throw this.#malformed(`message.contextId: expected that of task ${task.id}`);
+      throw this.#malformed(`message.contextId: expected the context id of task ${task.id}`);
     const isHeard = await tasks.comment(mesh, task, message, watch).catch((error) => {
       throw this.#told(error);
     });
-    if (!isHeard) throw this.#unsupported(`task ${task.id} waits for no message`);
+    if (!isHeard) throw this.#unsupported(`task ${task.id} is not waiting for input`);
     return task;
   }
 
@@ -166,7 +168,7 @@ export class A2aRequests implements A2ARequestHandler {
     if (task !== undefined) return task;
     const { TaskNotFoundError } = sdk.errors;
     throw new TaskNotFoundError(
-      `there is no task ${JSON.stringify(id.slice(0, 100))}, or none any more`,
+      `task ${JSON.stringify(id.slice(0, 100))} does not exist or has expired`,
     );
   }
 
@@ -196,6 +198,8 @@ export class A2aRequests implements A2ARequestHandler {
 
   #noPush(): Error {
     const { PushNotificationNotSupportedError } = this.#asked.sdk.errors;
-    return new PushNotificationNotSupportedError("follow the task as a stream, or ask for it");
+    return new PushNotificationNotSupportedError(
+      "push notifications are not supported: stream or poll the task",
+    );
   }
 }

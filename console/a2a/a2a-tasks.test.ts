@@ -21,12 +21,12 @@ function message(messageId: string, text = "x"): Message {
   return { messageId, contextId: "", taskId: "", role: ROLE.user, parts, ...rest };
 }
 
-test("so many tasks are remembered: who is over makes room, and while none is no more are taken", () => {
+test("so many tasks are remembered: who is over makes room, and while none is which is the limit", () => {
   const tasks = new A2aTasks(COMMANDS, () => 0);
   const all = Array.from({ length: MAX_TASKS }, (_, i) =>
     tasks.open(mesh, "", message(`${i}`), watch),
   );
-  assert.throws(() => tasks.open(mesh, "", message("more"), watch), /no more are taken/);
+  assert.throws(() => tasks.open(mesh, "", message("more"), watch), /which is the limit/);
   assert.equal(tasks.open(mesh, "", message("7"), watch), all[7], "one that is known is no more");
   tasks.cancel(all[7], watch);
   assert.equal(tasks.find("", all[7].id)?.state, TASK_STATE.canceled);
@@ -41,7 +41,7 @@ test("what is kept of them is bounded in length, too", () => {
   const long = "x".repeat(1_000_000);
   const open = (i: number) => tasks.open(mesh, "", message(`${i}`, long), watch);
   const kept = Array.from({ length: 68 }, (_, i) => open(i));
-  assert.throws(() => open(68), /68 tasks are under way/);
+  assert.throws(() => open(68), /68 tasks are in progress/);
   tasks.cancel(kept[0], watch);
   tasks.cancel(kept[1], watch);
   open(68);
@@ -54,7 +54,7 @@ test("so many clients wait at once; who has gone makes room", () => {
   const gone = new AbortController();
   tasks.listen(gone.signal);
   for (let i = 1; i < MAX_LISTENERS; i++) tasks.listen(new AbortController().signal);
-  assert.throws(() => tasks.listen(new AbortController().signal), /64 clients wait/);
+  assert.throws(() => tasks.listen(new AbortController().signal), /64 clients are waiting/);
   gone.abort();
   tasks.listen(new AbortController().signal);
 });

@@ -82,7 +82,7 @@ export class A2aTasks {
   listen(signal: AbortSignal): void {
     if (signal.aborted) return;
     if (this.#listeners >= MAX_LISTENERS)
-      throw busy(`${MAX_LISTENERS} clients wait for tasks, and no more can: ask for it later`);
+      throw busy(`${MAX_LISTENERS} clients are waiting for tasks, which is the limit: retry later`);
     this.#listeners++;
     signal.addEventListener("abort", () => this.#listeners--, { once: true });
   }
@@ -142,7 +142,7 @@ export class A2aTasks {
   /** Cancels all running tasks. */
   close(): void {
     this.#stopListening?.();
-    for (const task of this.#tasks.values()) task.abort.abort(new Error("the mesh stops"));
+    for (const task of this.#tasks.values()) task.abort.abort(new Error("the mesh is stopping"));
   }
 
   /** Validates the arguments and the caller's role before a task is created. */
@@ -219,7 +219,7 @@ export class A2aTasks {
       this.#size -= task.size;
     }
     if (this.#tasks.size < MAX_TASKS && this.#size < MAX_SIZE) return;
-    throw busy(`${this.#tasks.size} tasks are under way, and no more are taken`);
+    throw busy(`${this.#tasks.size} tasks are in progress, which is the limit: retry later`);
   }
 }
 

@@ -118,7 +118,7 @@ export const restartCommand: MeshCommand = meshCommand({
   render: ({ address, restarted, statesReset = 0, statesRestored, resetId }, style) => {
     const done = `${address}: ${style.green(`${formatCount(restarted, "agent")} restarted`)}`;
     if (statesRestored !== undefined)
-      return `${done}, ${formatCount(statesRestored, "stored state")} brought back`;
+      return `${done}, ${formatCount(statesRestored, "stored state")} restored`;
     if (statesReset === 0) return done;
     const reset = style.yellow(`${formatCount(statesReset, "stored state")} reset`);
     return `${done}, ${reset}\nTo reverse that: undo, or restart ${address} --restore ${resetId}`;

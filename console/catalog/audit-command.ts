@@ -128,11 +128,11 @@ export const auditCommand: MeshCommand = meshCommand({
     }
     if (action !== "list" && (who ?? what ?? outcome ?? limit ?? shared) !== undefined)
       throw new UsageError(
-        "audit: --who, --what, --outcome, --limit and --shared go with list only",
+        "audit: --who, --what, --outcome, --limit and --shared apply only to list",
         "audit",
       );
     if (action !== "verify" && (signer ?? head) !== undefined)
-      throw new UsageError("audit: --signer and --head go with verify only", "audit");
+      throw new UsageError("audit: --signer and --head apply only to verify", "audit");
   },
   run: async (session, args): Promise<Outcome> => {
     if (args.shared === true) return inStore(session.mesh.audits, args);
@@ -170,7 +170,7 @@ async function inStore(
   { who, what, outcome, limit = LISTED }: Given,
 ): Promise<Outcome> {
   if (store === undefined)
-    throw new ConsoleError("CONSOLE_AUDIT", "audit: expected a --store that is shared, got none");
+    throw new ConsoleError("CONSOLE_AUDIT", "audit: --shared requires a mesh started with --store");
   const stored = await store.list(SHARED);
   const entries = stored
     .map(({ entry, elsewhere }) => ({
@@ -198,7 +198,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   if (outcome.action === "verify") return renderVerdict(outcome, style);
   if (outcome.action === "show") {
     const [entry] = outcome.entries;
-    return entry === undefined ? "there is no such entry, or it was let go" : jsonText(entry, 2);
+    return entry === undefined ? "there is no such entry, or it was pruned" : jsonText(entry, 2);
   }
   const isShared = outcome.entries.some(({ elsewhere }) => elsewhere !== undefined);
   const rows = outcome.entries.map((entry) => [
@@ -212,7 +212,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     ),
     ...(isShared ? [escapeControls(entry.elsewhere ?? "–")] : []),
   ]);
-  return table(isShared ? [...COLUMNS, NODE] : COLUMNS, rows, "nothing was done yet", style);
+  return table(isShared ? [...COLUMNS, NODE] : COLUMNS, rows, "no audit entries", style);
 }
 
 function argumentsOf({ args = {} }: NumberedEntry): string {
@@ -230,11 +230,9 @@ function renderVerdict(verdict: AuditVerdict, style: Style): string {
   const { ok, fault, entries, first, last, head, checkpoints, unsigned, signer, segments } =
     verdict;
   const lines = [
-    ok
-      ? style.green("The audit log is what was written")
-      : `${style.red("NOT what was written")}: ${fault}`,
+    ok ? style.green("The audit log is intact") : `${style.red("NOT intact")}: ${fault}`,
     `${formatNumber(entries)} entries in ${formatNumber(segments)} segments, ${first} to ${last}`,
-    `${formatNumber(checkpoints)} checkpoints signed by ${signer ?? "nobody"}, ${formatNumber(unsigned)} entries since`,
+    `${formatNumber(checkpoints)} checkpoints signed by ${signer ?? "no key"}, ${formatNumber(unsigned)} entries since`,
     `head ${last}:${head}`,
   ];
   return lines.join("\n");

@@ -73,7 +73,7 @@ export const backupCommand: MeshCommand = meshCommand({
     const folder = folderOf(mesh.dataDir, to);
     if (action === "list") return { backups: await listBackups(folder) };
     const { cut, stoodMs } = await mesh.liveCut();
-    tell?.("the mesh goes on; its state is being written");
+    tell?.("the mesh has resumed; writing its state");
     const backup = await writeBackup(folder, { cut, dataDir: mesh.dataDir });
     const { nodes, store } = mesh.status();
     const others =
@@ -96,7 +96,10 @@ async function listOf(folder: string): Promise<Outcome> {
 function folderOf(dataDir: string | undefined, to: string | undefined): string {
   if (to !== undefined) return resolve(to);
   if (dataDir !== undefined) return backupsOf(dataDir);
-  throw new UsageError("backup: this mesh has no data folder: say where --to", "backup");
+  throw new UsageError(
+    "backup: this mesh has no data folder: give a destination with --to",
+    "backup",
+  );
 }
 
 function renderOutcome(outcome: Outcome, style: Style): string {
@@ -110,16 +113,16 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       backup.conflictEntries === null ? "none" : formatNumber(backup.conflictEntries),
       formatBytes(sizeOf(backup)),
     ]);
-    return table(COLUMNS, rows, "there is no backup: make one with backup", style);
+    return table(COLUMNS, rows, "no backups: create one with backup", style);
   }
   const { backup, stoodMs, logsElsewhere = [] } = outcome;
   return [
     `${style.green("Backed up")} to ${style.bold(backup.path)}`,
-    `${contentsOf(backup)}; ${formatBytes(sizeOf(backup))}, read again`,
+    `${contentsOf(backup)}; ${formatBytes(sizeOf(backup))}, verified`,
     ...logsElsewhere.map((node) =>
-      style.yellow(`without the log of conflicts of node ${node}: backup there has it`),
+      style.yellow(`the conflict log of node ${node} is not included: run backup on that node`),
     ),
-    `stood still for ${formatDuration(stoodMs)}`,
+    `paused for ${formatDuration(stoodMs)}`,
     `To restore: mesh-30k restore ${backup.path} --data DIR`,
   ].join("\n");
 }
@@ -127,10 +130,10 @@ function renderOutcome(outcome: Outcome, style: Style): string {
 function contentsOf({ snapshots, agents, messages, conflictEntries }: Backup): string {
   const log =
     conflictEntries === null
-      ? "no log of conflicts"
-      : `a log of conflicts of ${formatCount(conflictEntries, "entry", "entries")}`;
+      ? "no conflict log"
+      : `a conflict log of ${formatCount(conflictEntries, "entry", "entries")}`;
   return (
-    `states of ${formatNumber(snapshots)} of ${formatNumber(agents)} agents, what was learned of all, ` +
+    `states of ${formatNumber(snapshots)} of ${formatNumber(agents)} agents, latency statistics of all agents, ` +
     `${formatNumber(messages)} messages, ${log}`
   );
 }

@@ -27,7 +27,7 @@ async function runBenches(frontEnd: FrontEnd, words: readonly string[]): Promise
   if (script === undefined) {
     throw new ConsoleError(
       "CONSOLE_NO_BENCH",
-      "the benches are not part of this installation: run them in a clone of the repository, after `npm ci`",
+      "the benchmarks are not part of this installation: run them in a clone of the repository, after `npm ci`",
     );
   }
   // Inherit the process's real streams; pipe to substitutes, as in tests.

@@ -79,7 +79,7 @@ export const certsCommand: MeshCommand = meshCommand({
       complete: TIERS,
     },
     hosts: {
-      schema: text("names or addresses with commas between them").optional(),
+      schema: text("names or addresses separated by commas").optional(),
       help: "host names and addresses of a server (init default: localhost,127.0.0.1,::1)",
       value: "a,b",
     },
@@ -105,11 +105,11 @@ export const certsCommand: MeshCommand = meshCommand({
     if (action === "issue" && name === undefined) refuse("issue needs a <name>");
     if ((action === "init" || action === "list") && name !== undefined)
       refuse(`${action} takes no <name>, got ${JSON.stringify(name)}`);
-    if (action !== "issue" && tier !== undefined) refuse("--tier is for issue");
+    if (action !== "issue" && tier !== undefined) refuse("--tier applies only to issue");
     if (action !== "issue" && action !== "init" && hosts !== undefined)
-      refuse("--hosts is for init and issue");
+      refuse("--hosts applies only to init and issue");
     if ((action === "list" || name === "ca") && days !== undefined)
-      refuse("--days is for init, issue and rotate of certificates");
+      refuse("--days applies only to init, issue and rotate of certificates");
   },
   run: async ({ mesh }, args): Promise<Outcome> => {
     if (mesh.dataDir === undefined)
@@ -183,8 +183,8 @@ function renderOutcome(
   style: Style,
 ): string {
   if (dryRun && action !== "list") {
-    const what = made.length === 0 ? "nothing: none is due" : made.join(", ");
-    return `Would ${action === "rotate" ? "renew" : "make"} ${what} in ${folder}; nothing was done`;
+    const what = made.length === 0 ? "nothing (none is due)" : made.join(", ");
+    return `Would ${action === "rotate" ? "renew" : "create"} ${what} in ${folder}; nothing was done`;
   }
   const rows = certificates.map(({ name, tier, hosts, notAfterMs, state, fingerprint }) => [
     name,
@@ -194,10 +194,17 @@ function renderOutcome(
     state === "valid" ? state : style.yellow(state),
     fingerprint.slice(0, 16),
   ]);
-  const page = table(COLUMNS, rows, `none in ${folder}: certs init makes them`, style);
+  const page = table(
+    COLUMNS,
+    rows,
+    `no certificates in ${folder}: create them with certs init`,
+    style,
+  );
   if (action === "list") return page;
   const word = action === "rotate" ? "Renewed" : "Made";
   const done =
-    made.length === 0 ? "None is due" : `${style.green(word)} ${made.join(", ")} in ${folder}`;
+    made.length === 0
+      ? "No certificate is due for renewal"
+      : `${style.green(word)} ${made.join(", ")} in ${folder}`;
   return `${done}\n${page}`;
 }

@@ -57,9 +57,9 @@ export const circuitsCommand: MeshCommand = meshCommand({
     if (action !== "list" && target === undefined)
       throw new UsageError(`circuits: ${action} needs a <target>`, "circuits");
     if (action === "list" && target !== undefined)
-      throw new UsageError("circuits: list takes no <target>; show does", "circuits");
+      throw new UsageError("circuits: list takes no <target>; use show", "circuits");
     if (action !== "trip" && reason !== undefined)
-      throw new UsageError("circuits: --reason goes with trip only", "circuits");
+      throw new UsageError("circuits: --reason applies only to trip", "circuits");
   },
   run: async ({ mesh }, { action = "list", target = "", reason }): Promise<Outcome> => {
     switch (action) {

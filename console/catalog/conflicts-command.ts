@@ -167,13 +167,16 @@ export const conflictsCommand: MeshCommand = meshCommand({
     const { method, value, outcome, by } = rest;
     if (action !== "resolve" && (method ?? value ?? outcome ?? by) !== undefined)
       throw new UsageError(
-        "conflicts: --method, --value, --outcome and --by go with resolve only",
+        "conflicts: --method, --value, --outcome and --by apply only to resolve",
         "conflicts",
       );
     if (action !== "verify" && (rest.signer ?? rest.head) !== undefined)
-      throw new UsageError("conflicts: --signer and --head go with verify only", "conflicts");
+      throw new UsageError("conflicts: --signer and --head apply only to verify", "conflicts");
     if (method !== undefined && (value ?? outcome) !== undefined)
-      throw new UsageError("conflicts: --method, or your own word, not both", "conflicts");
+      throw new UsageError(
+        "conflicts: --method cannot be combined with --value or --outcome",
+        "conflicts",
+      );
   },
   run: async ({ mesh }, args): Promise<Outcome> => {
     if (args.action !== "resolve") {
@@ -255,7 +258,7 @@ async function listed(conflicts: Readable, wanted: Wanted): Promise<readonly Rec
 
 function renderOutcome(outcome: Outcome, style: Style): string {
   if ("conflicts" in outcome) {
-    const page = table(COLUMNS, outcome.conflicts.map(cells), "no conflict fits", style);
+    const page = table(COLUMNS, outcome.conflicts.map(cells), "no conflicts match", style);
     return renderSilence(page, outcome, style);
   }
   if ("conflict" in outcome) return renderConflict(outcome.conflict, style);
@@ -267,17 +270,15 @@ function renderVerification(found: Verification, style: Style): string {
   const { ok, entries, fault, head, signer, takenOver, chains, elapsedMs } = found;
   const size = `${formatNumber(entries)} entries`;
   if (!ok)
-    return `${style.red("the log is NOT what was recorded")}: ${escapeControls(fault ?? "")}; right up to there: ${size}`;
-  const lines = [
-    `${style.green("the log is what was recorded")}: ${size} in ${formatDuration(elapsedMs)}`,
-  ];
+    return `${style.red("the log is NOT intact")}: ${escapeControls(fault ?? "")}; valid before that: ${size}`;
+  const lines = [`${style.green("the log is intact")}: ${size} in ${formatDuration(elapsedMs)}`];
   if (takenOver !== undefined)
     lines.push(
-      `the first ${formatNumber(takenOver)} were written before logs were signed: as they were found then`,
+      `the first ${formatNumber(takenOver)} predate log signing: verified only since they were first signed`,
     );
   for (const chain of chains ?? [{ ...head, signer, node: undefined }]) {
     const whose = chain.node === undefined ? "" : `node ${escapeControls(chain.node)}: `;
-    lines.push(`${whose}signed by ${chain.signer ?? "nobody"}, head ${chain.count}:${chain.hash}`);
+    lines.push(`${whose}signed by ${chain.signer ?? "no key"}, head ${chain.count}:${chain.hash}`);
   }
   return lines.join("\n");
 }
@@ -317,7 +318,7 @@ function pairsOf(record: ConflictRecord, state: string): (readonly [string, stri
     ["type", escapeControls(record.type)],
     ["priority", String(priority)],
     ["at", new Date(record.atMs).toISOString()],
-    ["due", dueMs === undefined ? "when convenient" : new Date(dueMs).toISOString()],
+    ["due", dueMs === undefined ? "no deadline" : new Date(dueMs).toISOString()],
     ["agent", record.agent],
     ["message", `${escapeControls(record.messageId)} (${record.via})`],
     ["from", source ?? "outside"],

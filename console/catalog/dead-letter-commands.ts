@@ -76,7 +76,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
       throw new UsageError("dead-letters: replay needs an <id>", "dead-letters", "id");
     }
     if (action !== "replay" && id !== undefined) {
-      throw new UsageError("dead-letters: an id goes with replay only", "dead-letters", "id");
+      throw new UsageError("dead-letters: an <id> applies only to replay", "dead-letters", "id");
     }
   },
   run: async ({ mesh }, { action, id, node, reason, target, limit }): Promise<Outcome> => {

@@ -92,13 +92,13 @@ function line(name: string, grade: MachineGrade, found: string, fix?: string): C
 function cores({ cores: count }: Machine): Check {
   const grade = count >= 2 ? "ok" : "warn";
   const found = formatCount(count, "core");
-  return line("cores", grade, found, "agents and the mesh itself share one core: give it two");
+  return line("cores", grade, found, "agents and the runtime share one core: use at least two");
 }
 
 function memory({ memoryBytes, freeBytes }: Machine): Check {
   const grade = memoryBytes < MIN_MEMORY ? "fail" : memoryBytes < TIGHT_MEMORY ? "warn" : "ok";
   const found = `${formatBytes(memoryBytes)}, of which ${formatBytes(freeBytes)} are free now`;
-  const fix = `${formatNumber(DEFAULT_AGENTS)} agents want 2 GiB: start with fewer --sectors, or less --custody`;
+  const fix = `${formatNumber(DEFAULT_AGENTS)} agents need 2 GiB: start with fewer --sectors, or less --custody`;
   return line("memory", grade, found, fix);
 }
 
@@ -109,22 +109,22 @@ function node({ node: version }: Machine): Check {
 
 function files({ openFiles }: Machine): Check {
   if (openFiles === undefined)
-    return line("open files", "warn", "not to be had", "ask the shell: ulimit -n");
+    return line("open files", "warn", "unknown", "check it with: ulimit -n");
   const grade = openFiles < MIN_FILES ? "fail" : openFiles < FEW_FILES ? "warn" : "ok";
   const found = Number.isFinite(openFiles) ? formatNumber(openFiles) : "unlimited";
-  return line("open files", grade, found, "raise it before the start: ulimit -n 4096");
+  return line("open files", grade, found, "raise it before starting: ulimit -n 4096");
 }
 
 function clock({ clockStepMs }: Machine): Check {
   const grade = clockStepMs <= COARSE_CLOCK_MS ? "ok" : "warn";
   const found = Number.isFinite(clockStepMs)
     ? `steps of ${(clockStepMs * 1_000).toFixed(2)} µs`
-    : "stands still";
+    : "does not advance";
   return line(
     "clock",
     grade,
     found,
-    "arrivals are as blurred as the clock: use another clock source",
+    "arrival times are only as precise as the clock: use another clock source",
   );
 }
 
@@ -134,13 +134,13 @@ function sharing({ sharedMemory, waitAsync }: Machine): Check {
     ...(waitAsync ? [] : ["Atomics.waitAsync"]),
   ];
   if (missing.length === 0) return line("threads", "ok", "shared memory and Atomics.waitAsync");
-  const fix = `run Node ${MIN_NODE} or later without flags that take them away`;
+  const fix = `run Node ${MIN_NODE} or later without flags that disable them`;
   return line("threads", "fail", `without ${missing.join(" and ")}`, fix);
 }
 
 function codec({ nativeCodec }: Machine): Check {
   if (nativeCodec) return line("codec", "ok", "msgpackr with its native part");
-  const fix = "strings are read more slowly: npm rebuild msgpackr-extract";
+  const fix = "strings are decoded more slowly: npm rebuild msgpackr-extract";
   return line("codec", "warn", "msgpackr without its native part", fix);
 }
 
@@ -152,36 +152,36 @@ function sqlite({ sqlite: driver }: Machine): Check {
 
 function folder({ data }: Machine): Check {
   const { path, exists, trouble } = data;
-  const found = trouble ?? `${path} ${exists ? "can be written" : "can be made"}`;
-  const fix = "name a folder of yours: --data DIR or MESH_DATA";
+  const found = trouble ?? `${path} ${exists ? "is writable" : "can be created"}`;
+  const fix = "choose a writable folder: --data DIR or MESH_DATA";
   return line("data folder", trouble === undefined ? "ok" : "fail", found, fix);
 }
 
 function disk({ data: { freeBytes } }: Machine): Check {
   if (freeBytes === undefined)
-    return line("disk", "warn", "free space not to be had", "look by hand: df");
+    return line("disk", "warn", "free space unknown", "check it with: df");
   const grade = freeBytes < MIN_DISK ? "fail" : freeBytes < LITTLE_DISK ? "warn" : "ok";
-  const fix = "make room, or name a folder on another disk: --data DIR";
+  const fix = "free some space, or choose a folder on another disk: --data DIR";
   return line("disk", grade, `${formatBytes(freeBytes)} free for the data folder`, fix);
 }
 
 function port({ port: { number, trouble } }: Machine): Check {
   if (trouble === undefined) return line("port", "ok", `${number} is free`);
-  const fix = "a mesh of yours may have it: status; otherwise choose another port";
-  return line("port", "warn", `${number} is taken: ${trouble}`, fix);
+  const fix = "a running mesh may be using it (check with status); otherwise choose another port";
+  return line("port", "warn", `${number} is in use: ${trouble}`, fix);
 }
 
 function socket({ socket: found }: Machine): Check {
   if ("path" in found)
     return line("socket", "ok", `${found.path} (${Buffer.byteLength(found.path)} bytes)`);
-  return line("socket", "fail", found.trouble, "name a folder with a shorter path: --data DIR");
+  return line("socket", "fail", found.trouble, "choose a folder with a shorter path: --data DIR");
 }
 
 function renderDiagnosis({ verdict, checks }: Diagnosis, style: Style): string {
   const message = {
     ok: "This machine can run a mesh.",
-    warn: "This machine can run a mesh; what is marked costs speed or comfort.",
-    fail: "This machine cannot run a mesh as it is: cure what fails.",
+    warn: "This machine can run a mesh; the warnings affect speed or convenience.",
+    fail: "This machine cannot run a mesh yet: fix the failed checks.",
   }[verdict];
   return `${renderLines(checks, style)}\n${style.bold(message)}`;
 }

@@ -96,7 +96,7 @@ export const forkCommand: MeshCommand = meshCommand({
   examples: ["fork", "fork frozen.mesh --agent ./my-agent.js", "fork --stop fork-1"],
   check: ({ file, stop }) => {
     if (file !== undefined && stop !== undefined)
-      throw new UsageError("fork: <file> and --stop do not go together", "fork");
+      throw new UsageError("fork: <file> and --stop cannot be combined", "fork");
   },
   changes: true,
   // These arguments run code chosen by the caller.
@@ -112,7 +112,7 @@ export const forkCommand: MeshCommand = meshCommand({
     const settings = settingsOf(named, mesh);
     if (file !== undefined) return forkFile(dataDir, file, settings);
     const { cut, stoodMs } = await mesh.liveCut();
-    tell?.(`the mesh goes on after ${formatDuration(stoodMs)}; its copy starts`);
+    tell?.(`the mesh resumed after ${formatDuration(stoodMs)}; starting its copy`);
     const running = await inNewFolder(dataDir, async (place) => {
       const from = join(place.data, "from.mesh");
       await writeCut(from, cut);
@@ -127,11 +127,11 @@ export const forkCommand: MeshCommand = meshCommand({
   render: (outcome: Outcome, style) =>
     "stopping" in outcome
       ? `${outcome.id} is stopping (process ${outcome.stopping})`
-      : `${style.bold(outcome.id)} runs beside the original, from ${outcome.from}\n` +
+      : `${style.bold(outcome.id)} runs alongside the original, from ${outcome.from}\n` +
         (outcome.stoodMs === undefined
           ? ""
-          : `the original stood still for ${formatDuration(outcome.stoodMs)}\n`) +
-        `process ${outcome.pid}; to look at it: mesh-30k attach --data ${outcome.data}\n` +
+          : `the original was paused for ${formatDuration(outcome.stoodMs)}\n`) +
+        `process ${outcome.pid}; to attach: mesh-30k attach --data ${outcome.data}\n` +
         `To stop: mesh-30k fork --stop ${outcome.id}`,
 });
 
@@ -151,7 +151,7 @@ function agentOf({ modules, agentOptions }: Mesh): Variables {
   if (others.length > 0 || !module.startsWith("file:") || (agentOptions !== undefined && !isTrace))
     throw new ConsoleError(
       "CONSOLE_FORK",
-      "fork: a program has made this mesh, and its agents are unknown here: name them with --agent or --config",
+      "fork: this mesh was created by a program, so its agent modules are unknown: give them with --agent or --config",
     );
   if (!isTrace) return { [variableOf("agent")]: fileURLToPath(module) };
   const { traces } = (agentOptions ?? {}) as { readonly traces?: string };
@@ -188,7 +188,7 @@ async function startFork({ id, data }: Place, file: string, settings: Variables)
   const unset = Object.fromEntries(NOT_COPIED.map((key) => [variableOf(key), ""]));
   const script = programScript();
   if (script === undefined)
-    throw new ConsoleError("CONSOLE_NO_PROGRAM", "fork: runtime/index.js is not where it was");
+    throw new ConsoleError("CONSOLE_NO_PROGRAM", "fork: runtime/index.js was not found");
   const log = join(data, "fork.log");
   const said = openSync(log, "w", 0o600);
   const child = spawn(
@@ -233,7 +233,7 @@ function newFolder(forks: string): Place {
 async function untilReady(child: ChildProcess, log: string): Promise<void> {
   for (let waitedMs = 0; waitedMs < BOOT_MS; waitedMs += POLL_MS) {
     if (/^mesh ready/m.test(readFileSync(log, "utf8"))) return;
-    if (hasEnded(child)) throw notStarted("the copy has not started", log);
+    if (hasEnded(child)) throw notStarted("the copy failed to start", log);
     await sleep(POLL_MS);
   }
   child.kill("SIGKILL");
@@ -258,10 +258,10 @@ async function stopFork(dataDir: string, id: string): Promise<Outcome> {
   const forks = forksOf(dataDir);
   const data = join(forks, id);
   if (!/^fork-\d+$/.test(id) || !existsSync(pidPath(data)))
-    throw noFork(`expected a copy that runs under ${forks}, got ${JSON.stringify(id)}`);
+    throw noFork(`expected a running copy under ${forks}, got ${JSON.stringify(id)}`);
   // Get the pid from the copy itself: a stale pid file may name another process by now.
   const copy = await ControlClient.connect(data, process.env).catch((error) => {
-    throw error instanceof NoMeshError ? noFork(`${id} has ended already`) : error;
+    throw error instanceof NoMeshError ? noFork(`${id} has already stopped`) : error;
   });
   copy.close();
   process.kill(copy.pid, "SIGTERM");

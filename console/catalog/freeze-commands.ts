@@ -49,7 +49,7 @@ export const freezeCommand: MeshCommand = meshCommand({
   changes: true,
   check: ({ to, noFile }) => {
     if (to !== undefined && noFile === true)
-      throw new UsageError("freeze: --to and --no-file do not go together", "freeze");
+      throw new UsageError("freeze: --to and --no-file cannot be combined", "freeze");
   },
   run: ({ mesh }, { scope, to, noFile }): Promise<FreezeResult> => {
     const file = noFile === true ? false : to && resolve(to);
@@ -72,8 +72,8 @@ function renderFreeze(result: FreezeResult, style: Style): string {
     ...(preserved?.file === undefined ? [] : [`State preserved to ${preserved.file}`]),
     `To resume: mesh.thaw(${isAll ? "" : JSON.stringify(scope)})`,
   ];
-  const facts = [`stood still within ${formatDuration(barrierMs)}`];
-  if (suspended > 0) facts.push(`${formatNumber(suspended)} turns await something`);
+  const facts = [`paused within ${formatDuration(barrierMs)}`];
+  if (suspended > 0) facts.push(`${formatNumber(suspended)} turns suspended in await`);
   if (preserved !== undefined) {
     const { snapshots, messages, bytes, withoutSnapshot, unkept } = preserved;
     facts.push(`${formatNumber(snapshots)} states, ${formatNumber(messages)} messages`);
@@ -82,7 +82,9 @@ function renderFreeze(result: FreezeResult, style: Style): string {
     if (unkept > 0) facts.push(`${formatNumber(unkept)} timers and children cannot be preserved`);
     if (bytes !== undefined) facts.push(formatBytes(bytes));
     if (withoutSnapshot > 0)
-      facts.push(`${formatNumber(withoutSnapshot)} agents without snapshot would begin anew`);
+      facts.push(
+        `${formatNumber(withoutSnapshot)} agents without a snapshot would lose their state`,
+      );
     if (preserved.file === undefined) facts.push("in this process only");
   }
   lines.push(style.dim(facts.join("; ")));
@@ -129,7 +131,7 @@ export const thawCommand: MeshCommand = meshCommand({
   render: ({ scope, agents, stoodMs, still }, style) =>
     [
       style.bold(scope === ALL ? "MESH THAWED" : `${scope} THAWED`),
-      `${formatCount(agents, "agent")} ${agents === 1 ? "goes" : "go"} on after ${formatDuration(stoodMs)}`,
+      `${formatCount(agents, "agent")} resumed after ${formatDuration(stoodMs)}`,
       ...(still.length > 0 ? [`still frozen: ${still.join(", ")}`] : []),
     ].join("\n"),
   inverse: (_args, { frozen }) => {
@@ -234,7 +236,7 @@ function renderDiff(diff: CutDiff, style: Style): string {
   const [before, after] = takenMs.map(formatMoment);
   return [
     `${before} → ${after}, ${formatNumber(messages.same)} messages in flight in both`,
-    table(columns, rows, "nothing differs", style),
+    table(columns, rows, "no differences", style),
     ...named,
   ].join("\n");
 }

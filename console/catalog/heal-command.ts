@@ -17,10 +17,10 @@ const REMEDIES: Readonly<Record<HealRemedy, string>> = Object.freeze({
   replace: "replace it",
   "replace-worker": "replace it",
   wait: "wait for it",
-  "bring-home": "give it back to a lead of its own",
+  "bring-home": "return it to its own lead",
   "reset-circuit": "reset it",
-  "leave-open": "left open: heal it by its own name, or lift its threat",
-  none: "left to you: see dead-letters",
+  "leave-open": "left open: heal it by address, or lift its threat",
+  none: "needs manual action: see dead-letters",
 });
 
 /** Remedies that take no action. */
@@ -82,17 +82,18 @@ function doneLines(result: HealResult): string[] {
   const lines = workers.map((worker) => `${worker.toUpperCase()} replaced`);
   for (const { subject, remedy } of plan)
     if (remedy === "wait" && !workers.includes(subject) && !isFailed(subject))
-      lines.push(`${subject.toUpperCase()} waited for: it is back`);
+      lines.push(`${subject.toUpperCase()} has recovered`);
   if (restarted > 0) lines.push(`${formatCount(restarted, "agent")} restarted`);
   if (replaced > 0) lines.push(`${formatCount(replaced, "agent")} replaced`);
   for (const { from } of contexts) lines.push(`Context synced from ${from.toUpperCase()}`);
-  for (const cluster of broughtHome) lines.push(`${cluster.toUpperCase()} led by its own again`);
+  for (const cluster of broughtHome)
+    lines.push(`${cluster.toUpperCase()} returned to its own lead`);
   if (circuits.length > 0)
     lines.push(
       circuits.length === 1 ? "Circuit breaker reset" : `${circuits.length} circuit breakers reset`,
     );
   const held = plan.filter(({ remedy }) => remedy === "none").length;
-  if (held > 0) lines.push(`Poison of ${formatCount(held, "agent")} kept in dead-letters`);
+  if (held > 0) lines.push(`Poison messages of ${formatCount(held, "agent")} kept in dead-letters`);
   return lines;
 }
 
@@ -117,14 +118,14 @@ function planLine(plan: readonly HealFinding[], found: number): string {
 const VERBS: Readonly<Record<HealRemedy, string>> = Object.freeze({
   restart: "restart",
   replace: "replace",
-  "replace-worker": "begin anew",
+  "replace-worker": "respawn",
   wait: "wait for",
-  "bring-home": "bring home",
+  "bring-home": "return to their own lead",
   "reset-circuit": "reset",
   "leave-open": "leave open",
-  none: "leave to you",
+  none: "handle manually",
 });
 
 function more(count: number): string {
-  return `and ${formatNumber(count - SHOWN)} more, which --json lists`;
+  return `and ${formatNumber(count - SHOWN)} more (--json lists all)`;
 }

@@ -26,9 +26,9 @@ export const healthCommand: MeshCommand = meshCommand({
 
 function renderHealth({ verdict, lines, todo }: HealthReport, style: Style): string {
   const page = renderLines(lines, style);
-  if (verdict === "ok") return `${page}\n${style.green("HEALTHY")}: nothing needs you today`;
+  if (verdict === "ok") return `${page}\n${style.green("HEALTHY")}: no action needed`;
   const count = lines.filter(({ grade }) => grade !== "ok").length;
-  const needs = `${count} of ${lines.length} lines need you`;
+  const needs = `${count} of ${lines.length} checks need action`;
   const word = verdict === "critical" ? style.red("CRITICAL") : style.yellow("ATTENTION");
   const when = verdict === "critical" ? "now" : "today";
   return [

@@ -51,7 +51,7 @@ export const historyCommand: MeshCommand = meshCommand({
   withoutMesh: (dataDir, { limit = DEFAULT }, { env }) =>
     readLog(dataDir, env, async (log) => ({ operations: await log.operations(limit) })),
   render: ({ operations }, style) =>
-    table(COLUMNS, operations.map(cells), "no operation has ended", style),
+    table(COLUMNS, operations.map(cells), "no finished operations", style),
 });
 
 function cells(one: RecordedOperation): string[] {

@@ -67,7 +67,7 @@ export const inboxCommand: MeshCommand = meshCommand({
     if (comment !== undefined && (action === "list" || action === "show"))
       throw new UsageError(`inbox: ${action} takes no --comment`, "inbox");
     if (all === true && action !== "list")
-      throw new UsageError("inbox: --all goes with list only", "inbox");
+      throw new UsageError("inbox: --all applies only to list", "inbox");
   },
   run: async ({ mesh }, { action = "list", id = "", comment, by, all }): Promise<Outcome> => {
     const { inbox } = mesh;
@@ -91,7 +91,7 @@ export const inboxCommand: MeshCommand = meshCommand({
 
 async function itemOf(inbox: HumanInbox, id: string): Promise<InboxItem> {
   const item = await inbox.show(id);
-  if (item === undefined) throw new ConsoleError("MESH_NO_ITEM", `the inbox has no ${id}`);
+  if (item === undefined) throw new ConsoleError("MESH_NO_ITEM", `the inbox has no item ${id}`);
   return item;
 }
 
@@ -105,7 +105,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       deadlineOf(item),
       escapeControls(item.text),
     ]);
-    return table(COLUMNS, rows, "nobody is waited for", style);
+    return table(COLUMNS, rows, "no pending approvals or questions", style);
   }
   const { item } = outcome;
   const pairs: (readonly [string, string])[] = [

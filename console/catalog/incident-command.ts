@@ -81,7 +81,7 @@ export const incidentCommand: MeshCommand = meshCommand({
         const known = commands.find(({ name }) => name === proposal.command);
         const missed = known?.needs === "mesh" && known.failed(data);
         return missed
-          ? { ...shown, state: "failed", error: "it ran, and what was wanted did not come about" }
+          ? { ...shown, state: "failed", error: "the command ran but did not succeed" }
           : { ...shown, state: "done" };
       } catch (error) {
         return { ...shown, state: "failed", error: errorMessageOf(error) };
@@ -136,14 +136,14 @@ function renderIncident({ steps, resolved, target }: IncidentReport, style: Styl
     ...decide.map((question) => `  ${style.yellow("decide")} ${escapeControls(question)}`),
   ]);
   const wanted = steps.some(({ commands }) => commands.some(({ state }) => state === "wanted"));
-  if (wanted) lines.push(`To do what is wanted: incident ${target} --yes`);
-  lines.push(resolved ? style.green(`${target} responds`) : style.red(`${target} is not well`));
+  if (wanted) lines.push(`To run the proposed commands: incident ${target} --yes`);
+  lines.push(resolved ? style.green(`${target} responds`) : style.red(`${target} is unhealthy`));
   return lines.join("\n");
 }
 
 const STATE_WORDS = {
-  wanted: "wanted",
-  person: "yours",
+  wanted: "proposed",
+  person: "manual",
   done: "done",
   failed: "failed",
 } as const;

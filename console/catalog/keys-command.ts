@@ -22,7 +22,7 @@ type Action = (typeof ACTIONS)[number];
 /** Maximum identities listed individually. Above this, only counts are shown. */
 const MAX_LISTED = 1_000;
 
-const UNUSED = "The mesh that runs was started without them: start it again to use them";
+const UNUSED = "The running mesh was started without these keys: restart it to use them";
 
 /** Maximum still-revoked scopes listed by name. */
 const MAX_NAMED = 5;
@@ -148,9 +148,9 @@ export const keysCommand: MeshCommand = meshCommand({
         "scope",
       );
     if (action === "init" && scope !== undefined)
-      throw new UsageError("keys: init makes all identities: expected no scope", "keys", "scope");
+      throw new UsageError("keys: init creates all identities and takes no scope", "keys", "scope");
     if (action !== "init" && (sectors ?? clusters ?? agents) !== undefined)
-      throw new UsageError("keys: --sectors, --clusters and --agents are for init", "keys");
+      throw new UsageError("keys: --sectors, --clusters and --agents apply only to init", "keys");
   },
   run: async ({ mesh, tell }, args): Promise<Outcome> => {
     if (mesh.dataDir === undefined)
@@ -160,8 +160,8 @@ export const keysCommand: MeshCommand = meshCommand({
     if (args.action === "revoke" && args.dryRun !== true && !isUsed && hasKeys(mesh.dataDir))
       throw new MeshError(
         "MESH_KEYS",
-        "keys: nobody was revoked: this mesh was started without these keys and believes all of its agents; " +
-          "start it again, with trust, and then revoke",
+        "keys: nothing was revoked: this mesh was started without these keys and trusts all of its agents; " +
+          "restart it with trust enabled, then revoke",
       );
     const outcome = await act(mesh.dataDir, args, asker, mesh.topology);
     const changed = args.action !== undefined && args.action !== "list" && args.dryRun !== true;
@@ -310,27 +310,27 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   const { action, dryRun, scope, agents, staying, folder, root, meshId } = outcome;
   const many = formatCount(agents - staying.agents, "identity", "identities");
   if (dryRun && action !== "list") {
-    const what = { init: "make", rotate: "renew", revoke: "revoke" }[action];
+    const what = { init: "create", rotate: "renew", revoke: "revoke" }[action];
     const plan = `Would ${what} ${many} (${scope}) in ${folder}; nothing was done`;
     return [plan, ...stayingLines(outcome, style), ...(outcome.notes ?? [])].join("\n");
   }
-  if (meshId === null) return `none in ${folder}: keys init makes them, or put them back`;
+  if (meshId === null) return `no keys in ${folder}: create them with keys init, or restore them`;
   const next = new Date(outcome.nextRotationMs ?? 0).toISOString();
   const facts = [
     `mesh ${meshId}`,
     `root ${root}`,
     statesOf(outcome),
-    `next rotation ${next}, by a mesh that runs with trust`,
+    `next rotation ${next}, if the mesh is running with trust enabled`,
     ...(outcome.unused ? [style.yellow(UNUSED)] : []),
   ];
   if (action === "list") {
     const page = table(COLUMNS, outcome.identities.map(rowOf), "", style);
     return [...(outcome.identities.length > 0 ? [page] : []), many, ...facts].join("\n");
   }
-  const done = { init: "Made", rotate: "Renewed", revoke: "Revoked" }[action];
+  const done = { init: "Created", rotate: "Renewed", revoke: "Revoked" }[action];
   const after =
     action === "revoke"
-      ? [`To let them speak again: mesh-30k keys rotate ${scope}`]
+      ? [`To reinstate them: mesh-30k keys rotate ${scope}`]
       : stayingLines(outcome, style);
   return [`${style.green(done)} ${many} (${scope}) in ${folder}`, ...facts, ...after].join("\n");
 }
@@ -340,9 +340,9 @@ function stayingLines({ staying: { agents, by } }: Outcome, style: Style): strin
   const more = by.length > MAX_NAMED ? ` and ${formatNumber(by.length - MAX_NAMED)} more` : "";
   return [
     style.yellow(
-      `${formatCount(agents, "agent", "agents")} revoked as before: ${by.slice(0, MAX_NAMED).join(", ")}${more}`,
+      `${formatCount(agents, "agent", "agents")} still revoked: ${by.slice(0, MAX_NAMED).join(", ")}${more}`,
     ),
-    "To let them speak again: mesh-30k keys rotate, with one of these",
+    "To reinstate them: mesh-30k keys rotate, with one of these",
   ];
 }
 

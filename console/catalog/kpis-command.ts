@@ -92,7 +92,7 @@ export function kpiTable(kpis: Indicators, style: Style): string {
     measured(name, indicator),
     skipped(indicator),
   ]);
-  return table(COLUMNS, rows, "this mesh measures nothing", style);
+  return table(COLUMNS, rows, "this mesh does not record KPIs", style);
 }
 
 function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], style: Style): string {

@@ -105,7 +105,7 @@ function renderBroadcast(outcome: BroadcastOutcome, style: Style): string {
     lines.push(style.yellow(`${formatNumber(outcome.refused)} refused it, the first with ${code}`));
   }
   if (!achieved) {
-    const wanted = `${formatShare(quorum, 1)} of the agents were to acknowledge`;
+    const wanted = `${formatShare(quorum, 1)} of the agents had to acknowledge`;
     lines.push(`${style.red("quorum missed")}: ${wanted}`);
   }
   return lines.join("\n");

@@ -40,7 +40,7 @@ export const modeCommand: MeshCommand = meshCommand({
     if (action === "set" && mode === undefined)
       throw new UsageError("mode: set needs a <mode>", "mode");
     if (action !== "set" && mode !== undefined)
-      throw new UsageError("mode: a <mode> goes with set only", "mode");
+      throw new UsageError("mode: a <mode> applies only to set", "mode");
   },
   run: async ({ mesh }, { action = "show", mode }): Promise<Outcome> => {
     const status = mesh.mode.status();

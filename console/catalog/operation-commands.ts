@@ -194,7 +194,7 @@ function progressLine(
   const which = count === 1 ? command : `${command} ${formatNumber(nth)}/${formatNumber(count)}`;
   const torn = conflict === 0 ? "" : `, ${formatNumber(conflict)} in conflict`;
   const counts = `${formatNumber(ready)} of ${formatNumber(addressed)} agents READY`;
-  return `${which}: ${counts}${torn}; ${tier}, ${formatNumber(sectors)} sectors heard`;
+  return `${which}: ${counts}${torn}; ${tier}, ${formatNumber(sectors)} sectors reported`;
 }
 
 function missed({ achieved, count }: OperationDocument): boolean {

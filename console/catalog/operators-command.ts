@@ -59,7 +59,7 @@ export function authorizerOf({ watch }: MeshSession, command: string): Authorize
   if (watch !== undefined) return watch.authorizer;
   throw new ConsoleError(
     "CONSOLE_NO_GATE",
-    `${command}: this mesh is not served: it keeps no operators`,
+    `${command}: this mesh has no console or HTTP server, so it has no operators`,
   );
 }
 
@@ -121,9 +121,13 @@ export const operatorsCommand: MeshCommand = meshCommand({
       throw new UsageError(`operators: ${wrong}`, "operators", "name");
     }
     if (role !== undefined && action !== "invite")
-      throw new UsageError("operators: --role goes with invite only", "operators", "role");
+      throw new UsageError("operators: --role applies only to invite", "operators", "role");
     if ((from ?? within) !== undefined && action !== "limit")
-      throw new UsageError("operators: --from and --hours go with limit only", "operators", "from");
+      throw new UsageError(
+        "operators: --from and --hours apply only to limit",
+        "operators",
+        "from",
+      );
     // A host name or a typo would never match, so the operator's next login would look like theft.
     const wrong = from?.find((each) => clientAddress(each) === undefined);
     if (wrong === undefined) return;
@@ -177,8 +181,8 @@ function mayChange({ mesh }: MeshSession, name: string): void {
   if (!held || suspended.includes(name)) return;
   throw new MeshError(
     "MESH_HELD",
-    "operators: the mesh is frozen because of an operator: until that is lifted nobody is invited, and only who is " +
-      "suspended is removed",
+    "operators: the mesh is frozen because of an operator threat: until it is lifted, invitations are disabled and only " +
+      "suspended operators can be removed",
   );
 }
 
@@ -204,15 +208,15 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   const { action, dryRun, operators, hasBreakGlass, invitation, url, breakGlass } = outcome;
   if (dryRun && action !== "list") return `Would ${action}; nothing was done`;
   if (invitation !== undefined) {
-    const how = url ? `Open ${style.bold(url)}` : `Its word is ${style.bold(invitation)}`;
-    return `${how}\ngood once, for ${INVITED_MS / 60_000} minutes; whoever has it can enrol`;
+    const how = url ? `Open ${style.bold(url)}` : `Invitation code: ${style.bold(invitation)}`;
+    return `${how}\nvalid once, for ${INVITED_MS / 60_000} minutes; anyone who has it can enrol`;
   }
   if (breakGlass !== undefined) {
     return [
-      style.bold("Write this down and lock it away: it is not shown again."),
+      style.bold("Store this securely: it is not shown again."),
       `Passphrase: ${breakGlass.passphrase}`,
       `For an authenticator app: ${breakGlass.uri}`,
-      "With both, somebody may look and freeze, nothing else.",
+      "Together they allow read-only access and freeze, nothing else.",
     ].join("\n");
   }
   const rows = operators.map(({ name, role, authenticators, synced, sinceMs, limits }) => [
@@ -224,7 +228,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     limits.from?.join(", ") ?? "anywhere",
     limits.hours === undefined ? "any" : `${limits.hours.join("-")} UTC`,
   ]);
-  const none = "nobody is enrolled: operators invite NAME --role admin";
+  const none = "no operators are enrolled: operators invite NAME --role admin";
   const page = table(COLUMNS, rows, none, style);
   return `${page}\nbreak-glass ${hasBreakGlass ? "is set up" : "is not set up"}`;
 }

@@ -80,9 +80,9 @@ export const quarantineCommand: MeshCommand = meshCommand({
       throw new UsageError(`quarantine: ${wrong}`, "quarantine");
     }
     if (to !== undefined && action !== "release")
-      throw new UsageError("quarantine: --to goes with release only", "quarantine");
+      throw new UsageError("quarantine: --to applies only to release", "quarantine");
     if (reason !== undefined && action !== "discard")
-      throw new UsageError("quarantine: --reason goes with discard only", "quarantine");
+      throw new UsageError("quarantine: --reason applies only to discard", "quarantine");
   },
   run: async (
     { mesh, tell },
@@ -97,7 +97,9 @@ export const quarantineCommand: MeshCommand = meshCommand({
         return { data: await heldOf(quarantine, id) };
       case "release":
         if (to !== "caller" && mesh.status().state === "frozen")
-          tell?.("the mesh is frozen: what is for an agent waits, as this command does, for thaw");
+          tell?.(
+            "the mesh is frozen: messages to agents, and this command, wait until it is thawed",
+          );
         return {
           released: await quarantine.release(id, { ...who, ...(to !== undefined && { to }) }),
         };
@@ -116,7 +118,7 @@ export const quarantineCommand: MeshCommand = meshCommand({
 async function heldOf(quarantine: Quarantine, id: string): Promise<QuarantinedData> {
   const data = await quarantine.show(id);
   if (data === undefined)
-    throw new ConsoleError("MESH_NOT_QUARANTINED", `nothing is held of ${id}`);
+    throw new ConsoleError("MESH_NOT_QUARANTINED", `nothing is quarantined for ${id}`);
   return data;
 }
 
@@ -127,7 +129,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       formatMoment(atMs),
       formatBytes(bytes),
     ]);
-    return table(COLUMNS, rows, "nothing is held", style);
+    return table(COLUMNS, rows, "nothing is quarantined", style);
   }
   if ("data" in outcome) {
     const { conflictId, atMs, bytes, agent, messageId, value } = outcome.data;
@@ -143,15 +145,15 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   }
   if ("discarded" in outcome) {
     return outcome.wasHeld
-      ? `${outcome.discarded}: its data is thrown away, its record stays`
-      : style.red(`nothing is held of ${outcome.discarded}`);
+      ? `${outcome.discarded}: data discarded, conflict record kept`
+      : style.red(`nothing is quarantined for ${outcome.discarded}`);
   }
   const { conflictId, delivery, value } = outcome.released;
   switch (delivery) {
     case "accepted":
-      return `${conflictId}: ${style.green("told to its agent again")}`;
+      return `${conflictId}: ${style.green("redelivered to its agent")}`;
     case "refused":
-      return `${conflictId}: ${style.red("its agent refused it")}; it stays`;
+      return `${conflictId}: ${style.red("its agent refused it")}; it stays in quarantine`;
     case "handed-out":
       return whole(value);
   }

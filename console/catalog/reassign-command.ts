@@ -50,7 +50,8 @@ function renderReassigned({ tasks, released }: ReassignResult, style: Style): st
 }
 
 function taskLine({ from, to, state, elapsedMs }: Reassignment, style: Style): string {
-  if (to === undefined) return `${style.red("Nobody else")} can take the task of ${from}: it stays`;
+  if (to === undefined)
+    return `${style.red("No other agent")} can take the task of ${from}: not reassigned`;
   const given = `Task of ${from} reassigned to ${style.green(to)}`;
   const after = `${(elapsedMs / 1_000).toFixed(elapsedMs < 100 ? 3 : 1)} seconds`;
   switch (state) {

@@ -55,7 +55,7 @@ function moduleOf(written: string): string {
 export function renderReload({ module, outcome, agents, why }: ReloadResult, style: Style): string {
   const name = escapeControls(decodeURIComponent(module.split("/").at(-1) ?? module));
   const count = formatCount(agents, "agent");
-  if (outcome === "reloaded") return `${name} ${style.green("reloaded")}: ${count} changed over`;
-  const back = outcome === "refused" ? "nothing was changed" : `${count} changed back`;
+  if (outcome === "reloaded") return `${name} ${style.green("reloaded")}: ${count} updated`;
+  const back = outcome === "refused" ? "nothing was changed" : `${count} rolled back`;
   return `${name} ${style.red(outcome)}, ${back}: ${escapeControls(why ?? "")}`;
 }

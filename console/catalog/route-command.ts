@@ -82,10 +82,10 @@ export const routeCommand: MeshCommand = meshCommand({
     const surplus = target ?? capability ?? reason;
     if (action === "list" && surplus !== undefined) {
       const got = JSON.stringify(surplus);
-      throw new UsageError(`route: list takes nothing more, got ${got}`, "route", "target");
+      throw new UsageError(`route: list takes no arguments, got ${got}`, "route", "target");
     }
     if (action === "allow" && reason !== undefined) {
-      throw new UsageError("route: a reason goes with avoid only", "route", "reason");
+      throw new UsageError("route: a reason applies only to avoid", "route", "reason");
     }
   },
   run: ({ mesh }, { action = "list", target, capability, reason }): Outcome => {
@@ -140,12 +140,12 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       formatMoment(sinceMs),
       escapeControls(reason ?? "–"),
     ]);
-    return table(COLUMNS, rows, "nothing is avoided", style);
+    return table(COLUMNS, rows, "no routing exclusions", style);
   }
   const { capability } = outcome;
   const only = capability === undefined ? "" : ` for ${capability}`;
   if ("avoided" in outcome && !outcome.changed)
-    return `Traffic${only} avoids ${style.yellow(outcome.avoided)} already`;
+    return `Traffic${only} already avoids ${style.yellow(outcome.avoided)}`;
   const mapped = capability !== undefined && /^CLASS_/.test(targetOf(outcome));
   if (mapped && "avoided" in outcome)
     return (
@@ -158,7 +158,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   if (outcome.heldFor !== undefined) {
     const { allowed, heldFor } = outcome;
     return style.yellow(
-      `${allowed} is held until ${heldFor} is resolved: conflicts show ${heldFor}`,
+      `${allowed} stays excluded until ${heldFor} is resolved: conflicts show ${heldFor}`,
     );
   }
   return outcome.wasAvoided

@@ -74,7 +74,7 @@ function renderSaid({ understanding, typed, proposed }: Said, style: Style): str
   if (typed === undefined) return notUnderstood(understanding, style);
   const effect = understanding.changes
     ? style.yellow("changes the mesh")
-    : style.green("only looks");
+    : style.green("read-only");
   const by = proposed ? ", proposed by the model" : "";
   return `${style.bold(typed)}  (${effect}${by})`;
 }
@@ -83,6 +83,6 @@ function renderSaid({ understanding, typed, proposed }: Said, style: Style): str
 export function notUnderstood({ nearest }: Understanding, style: Style): string {
   const offer = nearest.map((line) => style.bold(line)).join(", ");
   return offer === ""
-    ? "not understood; `help` lists what there is"
+    ? "not understood; `help` lists the commands"
     : `not understood; did you mean: ${offer}?`;
 }

@@ -91,7 +91,7 @@ export const scaleCommand: MeshCommand = meshCommand({
     if (!counts && count !== undefined)
       throw new UsageError(`scale: ${action} takes no count, got ${count}`, "scale", "count");
     if (action === "remove" && stableBeats !== undefined)
-      throw new UsageError("scale: --stable-beats goes with add and admit only", "scale");
+      throw new UsageError("scale: --stable-beats applies only to add and admit", "scale");
     if (action === "status" && (within ?? timeout ?? stableBeats ?? dryRun) !== undefined)
       throw new UsageError(
         "scale: status takes no --within, --timeout, --stable-beats or --dry-run",
@@ -162,7 +162,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
 
 function renderStatus(status: ScaleStatus, style: Style): string {
   const lines = [
-    `${style.bold(formatNumber(status.agents))} agents in ${formatNumber(status.places)} places: ` +
+    `${style.bold(formatNumber(status.agents))} agents in ${formatNumber(status.places)} slots: ` +
       `${formatNumber(status.vacant)} can be added`,
   ];
   if (status.under !== undefined)
@@ -185,13 +185,13 @@ function renderGrow(result: GrowResult, style: Style): string {
       `- First ${listed(result.examples)}`,
       ...flight(result),
     ].join("\n");
-  if (action === "admit" && asked === 0) return "Nobody is held back: nothing to admit";
+  if (action === "admit" && asked === 0) return "No agents are held back: nothing to admit";
   const lines = [
     action === "add"
       ? `Added ${formatCount(started, "agent")} in ${formatDuration(elapsedMs)}: ${whereOf(result.clusters, "new")}`
-      : `Looked at ${formatCount(asked, "agent")} for ${formatDuration(elapsedMs)}`,
+      : `Observed ${formatCount(asked, "agent")} for ${formatDuration(elapsedMs)}`,
     `- ${style.green(formatNumber(admitted))} in the routing pool`,
-    `- Conflicts while they came in: ${formatNumber(conflicts)}`,
+    `- Conflicts during onboarding: ${formatNumber(conflicts)}`,
   ];
   if (heldBack.length > 0)
     lines.push(
@@ -216,7 +216,9 @@ function renderShrink(result: Shrinking, style: Style): string {
     `Removed ${formatCount(removed, "agent")} in ${formatDuration(elapsedMs)}: ${whereOf(result.clusters, "whole")}`,
   ];
   if (busy.length > 0)
-    lines.push(`- ${style.yellow(formatCount(busy.length, "agent"))} did not finish and stay:`);
+    lines.push(
+      `- ${style.yellow(formatCount(busy.length, "agent"))} did not drain in time and stay:`,
+    );
   for (const { address, waiting } of busy.slice(0, SHOWN))
     lines.push(`    ${address}, ${formatNumber(waiting)} waiting`);
   return lines.join("\n");
@@ -239,7 +241,7 @@ function whereOf(clusters: readonly ScaledCluster[], whole: string): string {
 
 function flight({ inFlight, vacant }: GrowResult | ShrinkResult): readonly string[] {
   const messages = `${formatCount(inFlight, "message")} in flight`;
-  return [`- ${messages}; ${formatNumber(vacant)} places are free now`];
+  return [`- ${messages}; ${formatNumber(vacant)} slots are free now`];
 }
 
 function listed(addresses: readonly string[]): string {

@@ -61,7 +61,7 @@ export const sessionsCommand: MeshCommand = meshCommand({
   check: ({ action = "list", which }) => {
     if ((action === "kill") === (which !== undefined)) return;
     const wrong =
-      action === "kill" ? "kill needs a session, an operator, or all" : "list takes no more";
+      action === "kill" ? "kill needs a session, an operator, or all" : "list takes no arguments";
     throw new UsageError(`sessions: ${wrong}`, "sessions", "which");
   },
   run: (session, { action = "list", which = "", dryRun = false }): Outcome => {
@@ -93,7 +93,7 @@ function renderOutcome({ action, dryRun, sessions, atMs }: Outcome, style: Style
     new Date(beganMs).toISOString(),
     formatDuration(Math.max(0, endMs - atMs)),
   ]);
-  const page = table(COLUMNS, rows, "nobody is logged in", style);
+  const page = table(COLUMNS, rows, "no open sessions", style);
   if (action === "list" || sessions.length === 0) return page;
   return `${page}\n${dryRun ? "would be ended; nothing was done" : style.red("ended")}`;
 }

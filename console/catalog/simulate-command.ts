@@ -132,7 +132,7 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
       ["seed", "seeds"],
     ]) {
       if (names.has(one) && names.has(other))
-        throw new UsageError(`simulate: --${one} and --${other} exclude each other`, "simulate");
+        throw new UsageError(`simulate: --${one} and --${other} cannot be combined`, "simulate");
     }
     if (names.has("jobs") && !names.has("seeds"))
       throw new UsageError("simulate: --jobs needs --seeds", "simulate");
@@ -242,7 +242,7 @@ function readShape<S extends { readonly workers: number; readonly topology: { se
   const { sectors = 1 } = shape.topology;
   if (workers > sectors)
     throw new UsageError(
-      `simulate: workers: expected at most one a sector, of which there are ${sectors}, got ${workers}`,
+      `simulate: workers: expected at most ${sectors} (one per sector), got ${workers}`,
       "simulate",
     );
   return { ...shape, workers };
@@ -276,7 +276,7 @@ function runPage(run: RunDocument, style: Style): string {
       [
         "Messages",
         `${formatNumber(accepted)} accepted = ${formatNumber(handled)} handled + ${formatNumber(expired)} expired` +
-          ` + ${formatNumber(deadLettered)} dead-lettered; ${formatNumber(redelivered)} delivered again`,
+          ` + ${formatNumber(deadLettered)} dead-lettered; ${formatNumber(redelivered)} redelivered`,
       ],
       ["Events", `${formatNumber(run.events)}, SHA-256 ${run.digest}`],
       [

@@ -84,13 +84,13 @@ export const threatsCommand: MeshCommand = meshCommand({
       throw new UsageError(`threats: ${wrong}`, "threats", "id");
     }
     if (action !== "lift" && by !== undefined)
-      throw new UsageError("threats: --by goes with lift only", "threats", "by");
+      throw new UsageError("threats: --by applies only to lift", "threats", "by");
     if (action !== "lift" && reason !== undefined)
-      throw new UsageError("threats: a reason goes with lift only", "threats", "reason");
+      throw new UsageError("threats: a reason applies only to lift", "threats", "reason");
     if (action !== "lift" && rootSecret !== undefined)
-      throw new UsageError("threats: --root-secret goes with lift only", "threats", "rootSecret");
+      throw new UsageError("threats: --root-secret applies only to lift", "threats", "rootSecret");
     if (action !== "list" && limit !== undefined)
-      throw new UsageError("threats: --limit goes with list only", "threats", "limit");
+      throw new UsageError("threats: --limit applies only to list", "threats", "limit");
   },
   run: async (session, args): Promise<Outcome> => {
     const { action = "list", id = "", by, reason, limit = 50 } = args;
@@ -133,7 +133,7 @@ async function lifterOf(
       return { signedBy: who.name };
     throw new ConsoleError(
       "MESH_NOT_HERE",
-      `threats: ${id} is lifted at the console of the mesh's machine, and not over ${beyond}`,
+      `threats: ${id} can only be lifted at the console on the mesh's machine, not over ${beyond}`,
     );
   }
   const { held, suspended } = mesh.threats.status();
@@ -156,7 +156,7 @@ function renderList(
     formatMoment(detectedMs),
     escapeControls(responses.at(-1) ?? "–"),
   ]);
-  return [table(COLUMNS, rows, "no threat was found", style), ...inForce(status, style)].join("\n");
+  return [table(COLUMNS, rows, "no threats detected", style), ...inForce(status, style)].join("\n");
 }
 
 /** The threat responses that are currently in force. */

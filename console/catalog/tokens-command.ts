@@ -49,7 +49,7 @@ export const tokensCommand: MeshCommand = meshCommand({
       complete: "address",
     },
     capabilities: {
-      schema: words("names of what is guarded, separated by commas", MAX_TOKEN_NAMES).optional(),
+      schema: words("names of guarded actions, separated by commas", MAX_TOKEN_NAMES).optional(),
       help: "capabilities that the token allows; narrow: the same or fewer",
       value: "name,…",
     },
@@ -76,12 +76,12 @@ export const tokensCommand: MeshCommand = meshCommand({
   check: ({ action, to, capabilities, audience, ttl }) => {
     if ((action === "narrow") !== (to !== undefined)) {
       const wrong =
-        to === undefined ? "narrow needs --to, the next holder" : "--to goes with narrow only";
+        to === undefined ? "narrow needs --to, the next holder" : "--to applies only to narrow";
       throw new UsageError(`tokens: ${wrong}`, "tokens", "to");
     }
     if ((action === "show") === (capabilities !== undefined)) {
       const wrong =
-        capabilities === undefined ? `${action} needs --capabilities` : "show takes a token alone";
+        capabilities === undefined ? `${action} needs --capabilities` : "show takes only a token";
       throw new UsageError(`tokens: ${wrong}`, "tokens", "capabilities");
     }
     if (action === "show" && (audience ?? ttl) !== undefined)
@@ -125,6 +125,6 @@ function renderToken(written: string, token: ReadToken, style: Style): string {
       ["from", formatMoment(notBeforeMs)],
       ["until", formatMoment(notAfterMs)],
     );
-  if (from !== undefined) pairs.push(["granted by", from.join(", passed on by ")]);
+  if (from !== undefined) pairs.push(["granted by", from.join(", delegated by ")]);
   return `${facts(pairs, style)}\n${written}`;
 }

@@ -58,7 +58,7 @@ export const traceCommand: MeshCommand = meshCommand({
   check: ({ target, limit, within }) => {
     const misplaced = limit === undefined ? within && "within" : "limit";
     if (isOperation(target) || misplaced === undefined) return;
-    const expected = "expected the id of an operation with it, or last";
+    const expected = "requires an operation id or last";
     throw new UsageError(`trace: ${misplaced}: ${expected}, got ${target}`, "trace", misplaced);
   },
   run: ({ mesh }, { target, limit, within }): Promise<Trace | OperationTrace> => {
@@ -79,9 +79,9 @@ function isOperation(target: string): boolean {
 
 function renderTrace({ hops, effects, reachedOrigin, elapsedMs }: Trace, style: Style): string {
   const lines = [
-    ...(reachedOrigin ? [] : [style.yellow("what came before is forgotten")]),
-    table(COLUMNS, hops.map(cellsOf), "nothing is remembered", style),
-    style.dim(`${formatMs(elapsedMs)} from the first to the last`),
+    ...(reachedOrigin ? [] : [style.yellow("earlier hops are no longer retained")]),
+    table(COLUMNS, hops.map(cellsOf), "no hops recorded", style),
+    style.dim(`${formatMs(elapsedMs)} from the first hop to the last`),
   ];
   if (effects.length > 0)
     lines.push(style.bold("It led to"), table(COLUMNS, effects.map(cellsOf), "", style));

@@ -68,9 +68,9 @@ function renderUndone({ dryRun, undone, by, kept }: Undone, style: Style): strin
   const what = undone.length === 1 ? undone[0] : formatCount(undone.length, "change");
   const how = ways.length === 1 ? ` ${ways[0]}` : ways.map((way) => `\n- ${way}`).join("");
   const lines = dryRun
-    ? [`Would take ${what} back:${how}${ways.length === 1 ? "; " : "\n"}nothing was done`]
-    : [`${what} taken back:${how}`];
-  const stays = kept.map((each) => `${each} stays: it cannot be taken back`);
+    ? [`Would undo ${what}:${how}${ways.length === 1 ? "; " : "\n"}nothing was done`]
+    : [`${what} undone:${how}`];
+  const stays = kept.map((each) => `${each} stays: it cannot be undone`);
   return [...lines, ...stays, ...(dryRun ? metBy(by) : [])].join("\n");
 }
 

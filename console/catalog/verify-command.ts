@@ -61,7 +61,10 @@ export const evidenceCommand: MeshCommand = meshCommand({
   changes: false,
   run: async ({ mesh }, { address, within = WITHIN_MS }): Promise<Evidence | NoEvidence> => {
     if (mesh.trust === undefined)
-      throw new MeshError("MESH_EVIDENCE", "evidence: nothing is signed here: its trust is off");
+      throw new MeshError(
+        "MESH_EVIDENCE",
+        "evidence: this mesh signs nothing because trust is off",
+      );
     const evidence = await mesh.trust.evidence(address, { withinMs: within });
     if (evidence !== undefined) return evidence;
     const message = `no message from or to ${address} crossed a thread in ${formatDuration(within)}`;
@@ -210,19 +213,19 @@ function renderVerdict(verdict: Verdict, style: Style): string {
         ? "no payload"
         : `${proven.payload.length / 2} bytes of msgpack, SHA-256 ${proven.payloadSha256}`;
   return [
-    `${style.green("HOLDS")}: ${proven.kind} from ${from} to ${target ?? `row ${proven.target}`}`,
+    `${style.green("VALID")}: ${proven.kind} from ${from} to ${target ?? `row ${proven.target}`}`,
     `sequence ${proven.sequence}, priority ${proven.priority}, ${new Date(proven.createdMs).toISOString()}`,
     content,
     `signed by thread ${proven.thread} in its incarnation ${proven.epoch}; ${voucher}`,
     `mesh ${proven.meshId}, root ${proven.root}`,
     ...(rootCompared
       ? []
-      : [style.yellow("Nobody has compared the root: give --root, or compare it by eye")]),
+      : [style.yellow("The root was not checked: pass --root, or compare it manually")]),
     ...(revocationsCompared
       ? []
       : [
           style.yellow(
-            "Whether the sender was revoked since is not known: only the file's own list was there",
+            "Later revocations were not checked: only the revocation list in the file was available",
           ),
         ]),
   ].join("\n");

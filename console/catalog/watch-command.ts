@@ -72,9 +72,9 @@ function readOnlyCommand(commands: readonly Command[], line: string): Looking {
   const { command, invocation } = readLineOf("watch", commands, line);
   const refuse = (why: string): UsageError =>
     new UsageError(`watch: ${command.name} ${why}`, "watch", "line");
-  if (command.needs !== "mesh") throw refuse("tells nothing of a mesh");
-  if (command.show !== undefined) throw refuse("watches by itself");
-  if (invocation.help) throw refuse("--help tells the same each time");
+  if (command.needs !== "mesh") throw refuse("does not report on a running mesh");
+  if (command.show !== undefined) throw refuse("already refreshes automatically");
+  if (invocation.help) throw refuse("--help never changes");
   if (changesWith(command, invocation.args)) throw refuse("changes the mesh");
   return { command, args: invocation.args };
 }

@@ -132,7 +132,11 @@ function checkLine({ commands }: MeshSession, line: string): void {
     throw new UsageError(`what-if: line: expected a ${expected}, got ${got}`, "what-if", "line");
   }
   if (invocation.help || invocation.args.dryRun === true)
-    throw new UsageError("what-if: line: expected one that does something", "what-if", "line");
+    throw new UsageError(
+      "what-if: line: expected a command without --help or --dry-run",
+      "what-if",
+      "line",
+    );
 }
 
 function lossOf({ mesh }: MeshSession, target: string): Loss {

@@ -48,7 +48,10 @@ export async function runWhatIf(
 ): Promise<WhatIfResult> {
   signal.throwIfAborted();
   if (inFlight)
-    throw new ConsoleError("CONSOLE_REHEARSAL", "what-if: another is being simulated: wait for it");
+    throw new ConsoleError(
+      "CONSOLE_REHEARSAL",
+      "what-if: another simulation is running: wait for it to finish",
+    );
   inFlight = true;
   try {
     return await runSimulation(task, signal, tell);
@@ -74,7 +77,10 @@ function runSimulation(
       child.kill("SIGKILL");
       reject(new ConsoleError("CONSOLE_REHEARSAL", `what-if: ${why}`));
     };
-    const timer = setTimeout(() => end(`not simulated within ${MAX_MS / 1000} s`), MAX_MS);
+    const timer = setTimeout(
+      () => end(`the simulation did not finish within ${MAX_MS / 1000} s`),
+      MAX_MS,
+    );
     const onAbort = (): void => {
       child.kill("SIGKILL");
       reject(signal.reason);
@@ -88,7 +94,7 @@ function runSimulation(
         else if ("data" in said) resolve(said.data);
         else reject(new ConsoleError(said.error.code, said.error.message));
       },
-      () => end("the answer is too long"),
+      () => end("the result is too large"),
     );
     child.stdout.on("data", (chunk: Buffer) => lines.push(chunk));
     child.stderr.on("data", (chunk: Buffer) => {

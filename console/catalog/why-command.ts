@@ -81,11 +81,11 @@ function renderWhy(why: Why, style: Style): string {
   const lines = [
     `${style.bold(why.address)} (${why.agentClass}), ${styleState(why.state, style)}, on ${why.worker}`,
   ];
-  if (current === undefined) lines.push("- Idle: no turn has begun");
+  if (current === undefined) lines.push("- Idle: no message in progress");
   else {
-    const how = current.suspended ? "awaiting something, its thread free for others" : "running";
+    const how = current.suspended ? "suspended in await, not blocking its thread" : "running";
     lines.push(
-      `- Task: ${current.message === undefined ? "not to be had" : escapeControls(current.message)}`,
+      `- Task: ${current.message === undefined ? "unavailable" : escapeControls(current.message)}`,
     );
     if (current.waitsFor !== undefined)
       lines.push(`- Waiting on: ${escapeControls(current.waitsFor)}`);
@@ -93,7 +93,7 @@ function renderWhy(why: Why, style: Style): string {
     lines.push(`- Duration: ${formatDuration(current.sinceMs)} (${how})`);
   }
   if (waitedFor !== undefined)
-    lines.push(`- Its last message ran out of time, waiting on: ${escapeControls(waitedFor)}`);
+    lines.push(`- Its last message timed out, waiting on: ${escapeControls(waitedFor)}`);
   if (queue.depth > 0) {
     const head = queue.head === undefined ? "" : `, next: ${escapeControls(queue.head)}`;
     lines.push(`- Queue: ${formatCount(queue.depth, "message")}${head}`);

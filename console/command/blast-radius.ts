@@ -134,7 +134,7 @@ export function renderBlastRadius(radius: BlastRadius, style: Style): string {
   const some = radius.examples.join(", ");
   const choice = radius.drawnFrom ?? touched;
   const more = choice > radius.examples.length ? ", …" : "";
-  const drawn = radius.drawnFrom === undefined ? "" : `drawn from ${formatNumber(choice)}: `;
+  const drawn = radius.drawnFrom === undefined ? "" : `sampled from ${formatNumber(choice)}: `;
   const affected =
     touched === 0
       ? "touches no agent"

@@ -220,7 +220,7 @@ describe("errors name key, value, what was expected and where it stood", () => {
     [
       "traces that are a file",
       { flags: { traces: "conf/agent.js" } },
-      /^traces: expected an existing folder, .*is not one$/,
+      /^traces: expected an existing folder, .*is not a folder$/,
     ],
     [
       "traces that are not there",
@@ -235,7 +235,7 @@ describe("errors name key, value, what was expected and where it stood", () => {
     [
       "more workers than sectors",
       { flags: { sectors: "2" }, env: { MESH_WORKERS: "3" } },
-      /^workers: expected at most one a sector, of which there are 2, got 3 \(MESH_WORKERS\)$/,
+      /^workers: expected at most 2 \(one per sector\), got 3 \(MESH_WORKERS\)$/,
     ],
     [
       "a file that is not YAML",

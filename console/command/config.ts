@@ -173,7 +173,7 @@ function checkPath(
   const found = existsSync(full) ? statSync(full) : undefined;
   const fits = kind === "file" ? found?.isFile() : found?.isDirectory();
   if (!fits) {
-    const why = found === undefined ? `${full} does not exist` : `${full} is not one`;
+    const why = found === undefined ? `${full} does not exist` : `${full} is not a ${kind}`;
     problems.push(problem(key, `expected an existing ${kind}`, written, `; ${why}`));
   }
   return full;
@@ -234,7 +234,7 @@ function checkSize(settings: Record<string, unknown>, source: string, problems: 
   // Sectors are never split, so extra workers would be idle.
   if (Number(workers) > Number(sectors)) {
     problems.push(
-      `workers: expected at most one a sector, of which there are ${sectors}, got ${workers} (${source})`,
+      `workers: expected at most ${sectors} (one per sector), got ${workers} (${source})`,
     );
   }
 }
@@ -263,7 +263,7 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
   if (document.errors.length > 0 || document.contents === null) return entries;
   if (!isMap(document.contents)) {
     problems.push(
-      `config: expected keys and values, got ${briefly(path)}: it holds something else`,
+      `config: expected keys and values, got ${briefly(path)}: it is not a YAML mapping`,
     );
     return entries;
   }

@@ -60,7 +60,7 @@ export interface MeshConnection {
 
 /** The error message for a CLI-only command that was sent to a mesh. */
 export function elsewhere({ name }: FrontEndCommand): string {
-  return `${name}: not for a running mesh: run it on the command line`;
+  return `${name}: cannot be sent to a running mesh: run it on the command line`;
 }
 
 /** Finds a mesh command by name. Throws UsageError if there is none. */

@@ -31,7 +31,8 @@ export function checkNamedFiles(
 
 /** Describes what is allowed instead of this path; undefined if the path is allowed. */
 function expectedOf(use: FileUse, path: string, dataDir = ""): string | undefined {
-  if (use === "elsewhere" || dataDir === "") return "nothing: name it at the mesh's own machine";
+  if (use === "elsewhere" || dataDir === "")
+    return "no path: pass it at the console on the mesh's machine";
   const isCut = path.endsWith(".mesh");
   if (use === "reads") {
     const isInside = path.startsWith(dataDir + sep);

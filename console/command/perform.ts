@@ -202,7 +202,7 @@ function messageWithCode(error: unknown): string {
 function usageHint(frontEnd: FrontEnd, error: UsageError): string {
   const command = frontEnd.commands.find(({ name }) => name === error.command);
   if (command === undefined) return `\n${overview(frontEnd.commands)}`;
-  return `Usage: ${usageOf(command)}\n\`mesh-30k ${command.name} --help\` tells more.`;
+  return `Usage: ${usageOf(command)}\n\`mesh-30k ${command.name} --help\` shows the details.`;
 }
 
 function printData(frontEnd: FrontEnd, command: Command, data: unknown, form: Form): void {

@@ -364,7 +364,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   joinSecret: setting(
     "shared secret that authenticates nodes; prefer MESH_JOIN_SECRET (default: read from ~/.mesh-30k/join.secret)",
     "words",
-    text("the same words for all nodes"),
+    text("a secret shared by all nodes"),
   ),
   joinCreds: { ...joining("credentials file (.creds) for the NATS server"), path: "file" },
   joinUser: setting("user name for the NATS server", "name", text("a name")),

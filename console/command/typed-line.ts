@@ -24,11 +24,14 @@ export function readTyped(commands: readonly Command[], line: string): TypedLine
   const [name = "", ...words] = wordsOf(line);
   const command = commandNamed(commands, name.replace(/^\./, ""));
   if (!isForRepl(command)) {
-    throw new UsageError(`${command.name}: not inside a REPL: run it on the command line`);
+    throw new UsageError(`${command.name}: not available in a REPL: run it on the command line`);
   }
   const invocation = readWords(command, words);
   if (invocation.data !== undefined) {
-    throw new UsageError(`${command.name}: --data: this REPL has its mesh already`, command.name);
+    throw new UsageError(
+      `${command.name}: --data: this REPL is already connected to a mesh`,
+      command.name,
+    );
   }
   return { command, invocation, words };
 }

@@ -105,7 +105,7 @@ export async function remember(mesh: Mesh, more: readonly UndoEntry[]): Promise<
 export function lastUndoEntries(mesh: Mesh): readonly UndoEntry[] {
   const [running] = runningStepsOf(mesh);
   if (running !== undefined)
-    throw new MeshError("CONSOLE_UNDER_WAY", `undo: ${running.command} is still under way`);
+    throw new MeshError("CONSOLE_UNDER_WAY", `undo: ${running.command} is still running`);
   const last = lastOf(undoEntriesOf(mesh));
   if (last.length === 0)
     throw new MeshError(
@@ -113,7 +113,7 @@ export function lastUndoEntries(mesh: Mesh): readonly UndoEntry[] {
       "nothing has been changed from a console of this mesh",
     );
   if (last.every(({ inverse }) => inverse == null))
-    throw new MeshError("CONSOLE_NO_INVERSE", `undo: ${last[0].command} cannot be taken back`);
+    throw new MeshError("CONSOLE_NO_INVERSE", `undo: ${last[0].command} cannot be undone`);
   return last;
 }
 

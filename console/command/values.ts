@@ -61,7 +61,7 @@ export function share(minimum: number, maximum: number): ValueType<number> {
 /** Reads an HTTP or HTTPS URL such as `http://127.0.0.1:8080/v1`. Rejects URLs that contain credentials. */
 export function httpUrl(): ValueType<URL> {
   return value(
-    "an http or https URL without a user in it, such as http://127.0.0.1:8080/v1",
+    "an http or https URL without credentials, such as http://127.0.0.1:8080/v1",
     { type: "string", format: "uri" },
     (raw): URL | undefined => {
       if (raw instanceof URL) return raw;

@@ -98,12 +98,12 @@ export class ControlConnection {
   #take(request: CallRequest): void {
     const { id } = request;
     if (this.#inFlight.has(id)) {
-      this.#fail(id, "CONSOLE_REQUEST", `a request with the id ${id} is already under way`);
+      this.#fail(id, "CONSOLE_REQUEST", `a request with the id ${id} is already in progress`);
     } else if (this.#inFlight.size >= MAX_IN_FLIGHT) {
       this.#fail(
         id,
         "CONSOLE_BUSY",
-        `${MAX_IN_FLIGHT} requests are under way, and no more are taken`,
+        `${MAX_IN_FLIGHT} requests are in progress, which is the limit: retry later`,
       );
     } else if (request.everyMs === undefined) void this.#call(request);
     else this.#watch(request, request.everyMs);

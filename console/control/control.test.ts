@@ -136,7 +136,7 @@ describe("a round trip", () => {
       ["agents", { sort: "x" }, /agents: unknown argument "sort"/],
       ["inspect", {}, /inspect: address: expected an address .*got nothing/],
       ["statu", {}, /unknown command "statu"; did you mean "status"\?/],
-      ["start", {}, /start: not for a running mesh: run it on the command line/],
+      ["start", {}, /start: cannot be sent to a running mesh: run it on the command line/],
     ];
     for (const [command, args, expected] of cases) {
       const error = await failure(line.call(command, args));
@@ -314,7 +314,7 @@ describe("what is not a request", () => {
     await next();
     const ask = `{"id":1,"command":"ask","arguments":{"address":"${AGENT}","message":1}}\n`;
     socket.write(ask + ask);
-    assert.match((await next()).error?.message ?? "", /id 1 is already under way/);
+    assert.match((await next()).error?.message ?? "", /id 1 is already in progress/);
   });
 
   test("more requests at once than are taken are refused, not queued", async () => {
@@ -428,7 +428,7 @@ describe("the socket's file", () => {
     data = join(file, "data");
     const error = await failure(open());
     assert.equal(error.exitCode, 2);
-    assert.match(error.message, /^data: expected a folder that can be made and written, got /);
+    assert.match(error.message, /^data: expected a folder that can be created and written, got /);
   });
 });
 

@@ -124,7 +124,7 @@ function accept(
   { commands, mesh, size, authorizer }: ControlOptions,
 ): void {
   if (connections.size >= MAX_CLIENTS) {
-    const message = `${MAX_CLIENTS} consoles are connected already, and no more are taken`;
+    const message = `${MAX_CLIENTS} consoles are connected, which is the limit: close one and retry`;
     socket.on("error", () => {});
     socket.end(`${JSON.stringify({ id: null, error: { code: "CONSOLE_BUSY", message } })}\n`);
     return;

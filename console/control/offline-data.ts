@@ -25,7 +25,7 @@ export async function readLog<T>(
   }
   const { log } = logFiles(dataDir);
   if (!existsSync(log)) {
-    const message = `no mesh runs on ${dataDir}, and none has left a log of conflicts there`;
+    const message = `no mesh is running in ${dataDir}, and there is no conflict log there`;
     throw new ConsoleError("CONSOLE_NO_LOG", message, EXIT.unavailable);
   }
   const file = new SqliteLog(dataDir, { toRead: true });

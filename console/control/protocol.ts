@@ -85,7 +85,7 @@ export function readRequest(line: string): Request | string {
   try {
     document = JSON.parse(line);
   } catch {
-    return "not JSON: expected one request a line";
+    return "not JSON: expected one request per line";
   }
   const read = requestOf(document);
   if (read !== undefined) return read;

@@ -179,13 +179,13 @@ describe("a model that fails is named with the reason, and nothing is understood
       '{"error":{"message":"no such\\u001b[2J model"}}',
       /answered 404: no such \[2J model/,
     ],
-    ["words", 200, "<html>", /answered what is no JSON/],
+    ["words", 200, "<html>", /answered with invalid JSON/],
     ["flood", 200, " ".repeat(300_000), /answered more than 262144 bytes/],
     [
       "wrong arguments",
       200,
       '{"choices":[{"message":{"tool_calls":[{"function":{"name":"restart","arguments":"{}"}}]}}]}',
-      /proposed what cannot be run: restart: address: expected/,
+      /proposed an invalid command: restart: address: expected/,
     ],
   ] as const) {
     test(name, async () => {

@@ -118,7 +118,7 @@ export async function proposedBy(
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     throw new LanguageModelError(
-      `the model at ${model.url.host} proposed what cannot be run: ${errorMessageOf(error)}`,
+      `the model at ${model.url.host} proposed an invalid command: ${errorMessageOf(error)}`,
     );
   }
 }
@@ -167,7 +167,7 @@ async function ask(model: LanguageModel, body: unknown, signal?: AbortSignal): P
   } catch (error) {
     if (error instanceof LanguageModelError || signal?.aborted) throw error;
     if (late.aborted) throw failed(`did not answer within ${waitMs / 1_000}s`);
-    if (error instanceof SyntaxError) throw failed("answered what is no JSON");
+    if (error instanceof SyntaxError) throw failed("answered with invalid JSON");
     const cause = (error as { cause?: unknown }).cause ?? error;
     throw failed(`could not be reached: ${errorMessageOf(cause)}`);
   }

@@ -54,7 +54,8 @@ export class Reader {
   /** Loads the model trained by the build. A checkout that runs from source finds it in dist/. */
   static load(): Reader {
     const file = packageUrl("dist/console/grammar/learned.json.gz");
-    if (!existsSync(file)) throw new Error("plain words need what `npm run build` learns");
+    if (!existsSync(file))
+      throw new Error("the plain-language model is not built: run `npm run build`");
     return new Reader(JSON.parse(gunzipSync(readFileSync(file)).toString()) as WrittenReader);
   }
 

@@ -15,7 +15,7 @@ describe("a token", () => {
   test("is good once", () => {
     const token = confirmations.issue(STEP);
     confirmations.redeem(token, STEP);
-    assert.throws(() => confirmations.redeem(token, STEP), /not used yet/);
+    assert.throws(() => confirmations.redeem(token, STEP), /an unused token/);
   });
 
   test("stands for the same step, in whatever order its members are written", () => {
@@ -34,8 +34,8 @@ describe("a token", () => {
   ]) {
     test(`stands for nothing else, and is used up by the try: ${JSON.stringify(other)}`, () => {
       const token = confirmations.issue(STEP);
-      assert.throws(() => confirmations.redeem(token, other), /another command, other arguments/);
-      assert.throws(() => confirmations.redeem(token, STEP), /not used yet/);
+      assert.throws(() => confirmations.redeem(token, other), /a different command, arguments/);
+      assert.throws(() => confirmations.redeem(token, STEP), /an unused token/);
     });
   }
 
@@ -49,7 +49,7 @@ describe("a token", () => {
 
   test("of another client is none", () => {
     const token = new Confirmations(() => nowMs).issue(STEP);
-    assert.throws(() => confirmations.redeem(token, STEP), /given here/);
+    assert.throws(() => confirmations.redeem(token, STEP), /from this session/);
   });
 });
 
@@ -57,6 +57,6 @@ test("the oldest token is forgotten when too many are open", () => {
   const tokens = Array.from({ length: MAX_OPEN_CONFIRMATIONS + 1 }, () =>
     confirmations.issue(STEP),
   );
-  assert.throws(() => confirmations.redeem(tokens[0], STEP), /given here/);
+  assert.throws(() => confirmations.redeem(tokens[0], STEP), /from this session/);
   for (const token of tokens.slice(1)) confirmations.redeem(token, STEP);
 });

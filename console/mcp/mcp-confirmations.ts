@@ -44,12 +44,12 @@ export class Confirmations {
     this.#open.delete(token);
     const advice = "call without confirm for a new one";
     if (open === undefined)
-      throw refusal(`confirm: expected a token that was given here and not used yet; ${advice}`);
+      throw refusal(`confirm: expected an unused token from this session; ${advice}`);
     if (this.#nowMs() >= open.untilMs)
       throw refusal(`confirm: the token is older than ${CONFIRM_WITHIN_MS / 1_000} s; ${advice}`);
     if (open.digest !== stepDigest(step))
       throw refusal(
-        `confirm: the token was given for another command, other arguments or another change; ${advice}`,
+        `confirm: the token was issued for a different command, arguments or effect; ${advice}`,
       );
   }
 }

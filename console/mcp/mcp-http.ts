@@ -93,7 +93,7 @@ export class McpHttp {
 
   #known(id: string | string[]): Open {
     for (const open of this.#open) if (open.end.id === id) return open;
-    const message = `${SESSION_HEADER}: no such session, or it has ended: begin another one`;
+    const message = `${SESSION_HEADER}: no such session, or it has ended: start a new one`;
     throw new HttpError(404, "CONSOLE_NO_SESSION", message, SESSION_HEADER);
   }
 
@@ -116,7 +116,7 @@ export class McpHttp {
 
   /** Registers a session that its client has initialized. */
   #keep(open: Open): void {
-    if (this.#isClosed) throw new HttpError(503, "CONSOLE_STOPPING", "the mesh stops");
+    if (this.#isClosed) throw new HttpError(503, "CONSOLE_STOPPING", "the mesh is stopping");
     const idlest = this.#expectCapacity();
     if (idlest !== undefined) this.#end(idlest);
     this.#open.add(open);
@@ -133,7 +133,7 @@ export class McpHttp {
       if (idlest === undefined || open.lastMs < idlest.lastMs) idlest = open;
     }
     if (idlest !== undefined) return idlest;
-    const busy = `${MAX_MCP_SESSIONS} MCP clients are at work, and no more are taken`;
+    const busy = `${MAX_MCP_SESSIONS} MCP clients are active, which is the limit: retry later`;
     throw new HttpError(503, "CONSOLE_BUSY", busy, undefined, { "retry-after": "5" });
   }
 

@@ -20,7 +20,7 @@ describe("data", () => {
     assert.deepEqual(cut.truncated, { member: "rows", kept, of: 5_000 });
     assert.deepEqual(cut.rows, rows.slice(0, kept));
     assert.deepEqual({ ...(bounded.shown as object), truncated: cut.truncated }, cut);
-    assert.match(note, /^… [\d,]+ of 5,000 are shown: ask for less/);
+    assert.match(note, /^… [\d,]+ of 5,000 are shown: narrow the request/);
     const { length } = JSON.stringify(cut);
     assert.isAtMost(length, MAX_DATA);
     assert.isAbove(length, MAX_DATA - 400, "as much is kept as fits");
@@ -56,7 +56,7 @@ describe("text", () => {
   test("that is too long ends with a whole line and says how much is missing", () => {
     const text = "0123456789\n".repeat(5_000);
     const cut = boundedText(text);
-    assert.match(cut, /9\n… [\d,]+ more characters are left out: ask for less/);
+    assert.match(cut, /9\n… [\d,]+ more characters are left out: narrow the request/);
     const kept = cut.slice(0, cut.indexOf("\n…"));
     assert.isTrue(text.startsWith(kept));
     assert.isAtMost(kept.length, MAX_TEXT);

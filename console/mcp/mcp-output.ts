@@ -6,7 +6,7 @@ export const MAX_TEXT = 32_768;
 /** Maximum characters of a result's data as JSON. */
 export const MAX_DATA = 131_072;
 
-const ASK_FOR_LESS = "ask for less, with a limit or an address";
+const ASK_FOR_LESS = "narrow the request with a limit or an address";
 
 /** Truncates text at a line end and appends a note that says so. */
 export function boundedText(text: string): string {

@@ -42,7 +42,10 @@ describe("the list", () => {
 
   for (const cursor of ["", "-100", "50", "1e2", "99900", "next"]) {
     test(`refuses the cursor ${JSON.stringify(cursor)}`, () => {
-      assert.throws(() => listResources(FULL, cursor), /^cursor: expected one of this list, got /);
+      assert.throws(
+        () => listResources(FULL, cursor),
+        /^cursor: expected a cursor from this list, got /,
+      );
     });
   }
 });

@@ -64,7 +64,7 @@ const WHOLE: readonly McpResource[] = [
   {
     uri: "mesh://status",
     name: "status",
-    description: "How the mesh is: agents, sectors, impedance, mode, workers",
+    description: "Mesh status: agents, sectors, impedance, mode, workers",
     mimeType: MIME_TYPE,
   },
   {
@@ -93,7 +93,10 @@ export function listResources(
   const total = Math.min(WHOLE.length + size.sectors + clusters, MAX_LISTED);
   const from = Number(cursor);
   if (!/^\d{1,5}$/.test(cursor) || from % PAGE !== 0 || from > total)
-    throw new ConsoleError("CONSOLE_CURSOR", `cursor: expected one of this list, got ${cursor}`);
+    throw new ConsoleError(
+      "CONSOLE_CURSOR",
+      `cursor: expected a cursor from this list, got ${cursor}`,
+    );
   const until = Math.min(from + PAGE, total);
   const resources = Array.from({ length: until - from }, (_, i) => resourceAt(from + i, size));
   return until < total ? { resources, nextCursor: String(until) } : { resources };
@@ -111,7 +114,7 @@ function resourceAt(place: number, size: Size): McpResource {
 
 function resourceOf(kind: Kind["name"], address: string): McpResource {
   const uri = `mesh://${kind}/${address}`;
-  return { uri, name: address, description: `All about ${address}`, mimeType: MIME_TYPE };
+  return { uri, name: address, description: `Details of ${address}`, mimeType: MIME_TYPE };
 }
 
 /** The command and arguments that read a resource; undefined if the URI is unknown. */

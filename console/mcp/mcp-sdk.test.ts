@@ -113,8 +113,8 @@ describe("a tool that looks", () => {
     assert.lengthOf(few.data.data as unknown[], 3);
     const all = await call(client, "agents", { limit: 2_000 });
     assert.deepInclude(all.data.truncated, { member: "data", of: 2_000 });
-    assert.match(all.text, /more characters are left out: ask for less, with a limit/);
-    assert.match(all.text, /\n… \d+ of 2,000 are shown: ask for less[^\n]*$/);
+    assert.match(all.text, /more characters are left out: narrow the request with a limit/);
+    assert.match(all.text, /\n… \d+ of 2,000 are shown: narrow the request[^\n]*$/);
   });
 
   test("and lists what it may also change needs no confirmation for that", async () => {
@@ -144,7 +144,7 @@ test("an unknown tool, and a command that needs no mesh, are errors of the proto
   const client = await connect();
   const cases = [
     ["launch", /-32602: unknown tool "launch"/],
-    ["start", /-32602: start: not for a running mesh: run it on the command line/],
+    ["start", /-32602: start: cannot be sent to a running mesh: run it on the command line/],
   ] as const;
   for (const [name, why] of cases)
     assert.match(await call(client, name).then(() => assert.fail(name), String), why);
@@ -167,7 +167,10 @@ describe("a tool that changes, for a client that cannot ask", () => {
     assert.match(done.text, /killed; its supervisor takes over$/);
     assert.deepEqual(done.data, { killed: AGENT });
     assert.deepEqual(fake.calls, [`kill ${AGENT}`]);
-    assert.match((await call(client, "kill", confirmed)).text, /^confirm: expected a token/);
+    assert.match(
+      (await call(client, "kill", confirmed)).text,
+      /^confirm: expected an unused token/,
+    );
     assert.lengthOf(fake.calls, 1);
   });
 
@@ -176,11 +179,11 @@ describe("a tool that changes, for a client that cannot ask", () => {
     const token = async (): Promise<unknown> =>
       (await call(client, "kill", { target: AGENT })).data.confirm;
     const other = { target: "sector-2/cluster-1/agent-1", confirm: await token() };
-    assert.match((await call(client, "kill", other)).text, /for another command/);
+    assert.match((await call(client, "kill", other)).text, /for a different command/);
     const restart = { address: AGENT, confirm: await token() };
-    assert.match((await call(client, "restart", restart)).text, /for another command/);
+    assert.match((await call(client, "restart", restart)).text, /for a different command/);
     const mine = { target: AGENT, confirm: await token() };
-    assert.match((await call(stranger, "kill", mine)).text, /given here/);
+    assert.match((await call(stranger, "kill", mine)).text, /from this session/);
     nowMs += 120_000;
     assert.match((await call(client, "kill", mine)).text, /older than 120 s/);
     for (const confirm of ["", "yes", true, null])
@@ -209,10 +212,10 @@ describe("a tool that changes, for a client that cannot ask", () => {
     const line = localLine(fake.mesh, COMMANDS);
     await line.call("route", { action: "avoid", target: AGENT });
     const shown = await call(client, "undo");
-    assert.match(shown.text, /^Would take route back: route allow/);
+    assert.match(shown.text, /^Would undo route: route allow/);
     await line.call("route", { action: "avoid", target: "sector-2" });
     const late = await call(client, "undo", { confirm: shown.data.confirm });
-    assert.match(late.text, /or another change/);
+    assert.match(late.text, /arguments or effect/);
     assert.lengthOf(fake.avoided, 2);
     const { confirm } = (await call(client, "undo")).data;
     assert.isFalse((await call(client, "undo", { confirm })).isError);
@@ -259,7 +262,7 @@ describe("a tool that changes, for a client that can ask", () => {
       const client = await connect(() => answer);
       const { text, isError } = await call(client, "kill", { target: AGENT });
       assert.isTrue(isError);
-      assert.equal(text, "kill: not done, the person did not agree");
+      assert.equal(text, "kill: not run, the user declined");
       assert.isEmpty(fake.calls);
     });
   }
@@ -278,7 +281,7 @@ describe("a tool that changes, for a client that can ask", () => {
       void line.call("route", { action: "avoid", target: "sector-2" });
       return yes;
     });
-    assert.match((await call(client, "undo")).text, /^undo: not done, it would be another change/);
+    assert.match((await call(client, "undo")).text, /^undo: not run, its effect has changed/);
     assert.lengthOf(fake.avoided, 2);
   });
 
@@ -361,7 +364,7 @@ describe("resources", () => {
       ["sector", "cluster", "agent"].map((kind) => `mesh://${kind}/{+address}`),
     );
     const error = await client.listResources({ cursor: "x" }).then(() => "", String);
-    assert.match(error, /-32602: cursor: expected one of this list, got x/);
+    assert.match(error, /-32602: cursor: expected a cursor from this list, got x/);
   });
 
   test("are the JSON of their command", async () => {

@@ -22,9 +22,9 @@ const MAX_REQUEST_BYTES = 10 * 1_048_576;
 const RESOURCE_NOT_FOUND = -32_002;
 
 const INSTRUCTIONS =
-  "Looks after a running mesh of agents. Start with status; agents have addresses such as " +
-  "sector-7/cluster-4/agent-12, and why and inspect tell about one. What changes the mesh is shown first and " +
-  "done only when it is confirmed.";
+  "Manages a running mesh of agents. Start with status; agents have addresses such as " +
+  "sector-7/cluster-4/agent-12, and why and inspect describe one. Commands that change the mesh are previewed " +
+  "first and run only after confirmation.";
 
 type Sdk = typeof import("@modelcontextprotocol/sdk/types.js") &
   Pick<typeof import("@modelcontextprotocol/sdk/server/index.js"), "Server"> &
@@ -208,7 +208,7 @@ async function ask(server: Server, message: string, extra: Extra): Promise<boole
       message,
       requestedSchema: {
         type: "object",
-        properties: { yes: { type: "boolean", title: "Do it", default: false } },
+        properties: { yes: { type: "boolean", title: "Run the command", default: false } },
         required: ["yes"],
       },
     },

@@ -123,7 +123,7 @@ export class McpSession {
 
   async #bounded<T>(task: () => Promise<T>): Promise<T> {
     if (this.#inFlight >= MAX_CALLS) {
-      const message = `${MAX_CALLS} calls are under way, and no more are taken: wait for one to end`;
+      const message = `${MAX_CALLS} calls are in progress, which is the limit: wait for one to finish`;
       throw new ConsoleError("CONSOLE_BUSY", message);
     }
     this.#inFlight++;
@@ -226,15 +226,15 @@ function questionOf(command: MeshCommand, args: Record<string, unknown>, plan: u
     rest > 0
       ? `${written.slice(0, MAX_WRITTEN)}… and ${formatNumber(rest)} more characters`
       : written;
-  return `${shown}\n\n${boundedText(command.render(plan, PLAIN))}\n\nShall this be done?`;
+  return `${shown}\n\n${boundedText(command.render(plan, PLAIN))}\n\nRun this command?`;
 }
 
 function declined({ name }: MeshCommand): ConsoleError {
-  return new ConsoleError("CONSOLE_DECLINED", `${name}: not done, the person did not agree`);
+  return new ConsoleError("CONSOLE_DECLINED", `${name}: not run, the user declined`);
 }
 
 function changedMeanwhile({ name }: MeshCommand): ConsoleError {
-  const message = `${name}: not done, it would be another change by now; call again`;
+  const message = `${name}: not run, its effect has changed since the preview; call again`;
   return new ConsoleError("CONSOLE_CONFIRM", message);
 }
 

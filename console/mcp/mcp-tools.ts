@@ -34,7 +34,7 @@ function toolOf(command: MeshCommand, asks: boolean): McpTool {
   const isConfirmed = changes && !asks;
   // Omit the details of full-screen commands, which describe their keys.
   const more = details === undefined || command.show !== undefined ? [] : [details];
-  const rule = asks ? "What changes the mesh is done when the person has agreed." : CONFIRM_RULE;
+  const rule = asks ? "Changes to the mesh run only after the user confirms." : CONFIRM_RULE;
   return {
     name,
     title: name,
@@ -47,8 +47,8 @@ function toolOf(command: MeshCommand, asks: boolean): McpTool {
 }
 
 const CONFIRM_RULE =
-  "What changes the mesh takes two calls: the first does nothing, tells whom it would touch and gives a " +
-  `token; the second, with the same arguments and the token as \`${CONFIRM}\`, does it.`;
+  "A change to the mesh requires two calls: the first only shows the affected agents and returns a " +
+  `token; the second, with the same arguments and the token as \`${CONFIRM}\`, runs the command.`;
 
 const CONFIRM_SCHEMA = Object.freeze({
   type: "string",

@@ -121,14 +121,14 @@ class AuditRun {
     const { head: noted } = this.#expected;
     this.fault ??= this.#check?.end();
     if (this.fault === undefined && segments === 0 && this.#anchor.count > 0)
-      this.fault = `cut off: the anchor says that there were ${this.#anchor.count} entries, and there is no log`;
+      this.fault = `truncated: the anchor records ${this.#anchor.count} entries, but the log is missing`;
     if (this.fault === undefined && !this.#let.has(this.#begin))
-      this.fault = `entry ${this.#begin}: everything up to it is gone, and the log has not let it go itself`;
+      this.fault = `entry ${this.#begin}: all entries up to this one are missing, and the log did not prune them`;
     if (this.fault === undefined && noted !== undefined && !this.#seen)
       this.fault =
         noted.count <= this.#begin
-          ? `entry ${noted.count}: let go since it was noted, so that nothing can be held against it: note a newer head`
-          : `entry ${noted.count}: not the one whose hash was noted`;
+          ? `entry ${noted.count}: pruned since it was noted, so it cannot be checked: note a newer head`
+          : `entry ${noted.count}: does not match the noted hash`;
     const head = this.#check?.head ?? EMPTY_CHAIN;
     return {
       ok: this.fault === undefined,
@@ -147,7 +147,7 @@ class AuditRun {
   #opening(name: string, line: string): void {
     const head = readHead(line);
     if (head === undefined) {
-      this.fault = `${name}: its first line is not that of a segment`;
+      this.fault = `${name}: the first line is not a segment header`;
       return;
     }
     const { log, before } = head;
@@ -160,7 +160,7 @@ class AuditRun {
       this.#log = log;
     }
     const { count, hash } = this.#check.head;
-    if (log !== this.#log) this.fault = `${name}: of another log`;
+    if (log !== this.#log) this.fault = `${name}: belongs to another log`;
     else if (Number(name.slice(0, 16)) !== before.count + 1)
       this.fault = `${name}: its name is not the number of its first entry, ${before.count + 1}`;
     else if (before.count !== count || before.hash !== hash)
@@ -172,7 +172,7 @@ class AuditRun {
     const before = check.head;
     const read = readLine(line);
     if (read === undefined) {
-      this.fault = `entry ${before.count + 1}: not a line of an audit log`;
+      this.fault = `entry ${before.count + 1}: not a valid audit log line`;
       return;
     }
     if (!check.add(read.number, read.text, read.hash)) {
@@ -189,7 +189,7 @@ class AuditRun {
     if (read.number === noted?.count) {
       this.#seen = true;
       if (read.hash !== noted.hash)
-        this.fault = `entry ${read.number}: not the one whose hash was noted`;
+        this.fault = `entry ${read.number}: does not match the noted hash`;
     }
     if (entry.kind === "log") this.#own(entry, before, read.number);
     else this.#unsigned++;
@@ -209,7 +209,7 @@ class AuditRun {
     const { what, more = {} } = entry;
     if (what === "rotated") this.#let.add(Number(more.through));
     if (what === "recovered" && more.isFault === true)
-      this.fault = `entry ${number}: before it the log was not what it had been: ${String(more.found)}`;
+      this.fault = `entry ${number}: the log was altered before this entry: ${String(more.found)}`;
     if (what !== "checkpoint") return;
     const signer = this.#signerOf(entry, before);
     if (signer === undefined || signer !== this.#signer) {

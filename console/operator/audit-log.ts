@@ -314,7 +314,7 @@ function lastSegment(
   if (name === undefined) {
     if (anchor.count === 0) return undefined;
     const log = randomBytes(16).toString("hex");
-    const note = `the anchor says that there were ${anchor.count} entries, and there is no log`;
+    const note = `the anchor records ${anchor.count} entries, but the log is missing`;
     return { last: { log, path: undefined, head: anchor }, note };
   }
   const path = join(paths.folder, name);
@@ -341,7 +341,7 @@ function lastSegment(
     const behind = at !== undefined && at.count >= anchor.count ? at : anchor;
     const log = head?.log ?? randomBytes(16).toString("hex");
     const last = { log, path: undefined, head: behind };
-    return { last, note: `${name} is not what it was` };
+    return { last, note: `${name} was altered` };
   }
   const isWhole = end === text.length;
   if (isWhole && unsigned === undefined) return { last: { log: head.log, path, head: at } };

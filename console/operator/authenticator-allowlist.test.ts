@@ -58,18 +58,21 @@ describe("an authenticator is enrolled", () => {
   test("of the makes that are listed only", async () => {
     const listed = loadAllowlist([AAGUID.toUpperCase()], undefined);
     assert.equal(await enrolled({ aaguid }, listed), AAGUID);
-    assert.match(await enrolled(undefined, listed), /certain makes only .*0{12}/);
+    assert.match(
+      await enrolled(undefined, listed),
+      /model .*0{12} is not in this mesh's allowlist/,
+    );
   });
 
   test("only when it proves its make, where certificates of makers are given", async () => {
     for (const allowlist of [loadAllowlist([AAGUID], roots), loadAllowlist(undefined, roots)]) {
       assert.equal(await enrolled(await certified(maker), allowlist), AAGUID);
-      assert.match(await enrolled({ aaguid }, allowlist), /no certificate of its maker/);
+      assert.match(await enrolled({ aaguid }, allowlist), /no vendor certificate/);
       assert.notEqual(await enrolled(await certified(stranger), allowlist), AAGUID);
     }
     assert.match(
       await enrolled(await certified(maker), loadAllowlist([AAGUID.replace("2", "3")], roots)),
-      /certain makes only/,
+      /not in this mesh's allowlist/,
     );
   });
 });

@@ -225,7 +225,7 @@ export class Authorizer {
     const role = this.tokenRole;
     if (role === "none") {
       throw this.refuse(
-        new RefusedError("token", "CONSOLE_LOGIN", "the token opens nothing here: log in"),
+        new RefusedError("token", "CONSOLE_LOGIN", "the token is not accepted here: log in"),
         { what: "token", who: "token", face },
       );
     }
@@ -405,7 +405,7 @@ async function noStepUp({ command }: Step): Promise<void> {
   throw new RefusedError(
     "step-up",
     "CONSOLE_STEP_UP",
-    `${command}: needs a fresh assertion of an operator for this very command: log in to the dashboard, ` +
+    `${command}: requires an operator to confirm this command with an authenticator: log in to the dashboard, ` +
       "or run it at the control socket",
   );
 }

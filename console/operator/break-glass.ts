@@ -92,7 +92,7 @@ export class BreakGlass {
     if (kept === undefined)
       throw new ConsoleError("CONSOLE_BREAK_GLASS", "break-glass: it is not set up");
     if (this.#busy)
-      throw new ConsoleError("CONSOLE_BUSY", "break-glass: another try is being checked");
+      throw new ConsoleError("CONSOLE_BUSY", "break-glass: another attempt is being checked");
     this.#busy = true;
     try {
       if (passphrase.length > MAX_PASSPHRASE) return "passphrase";
@@ -175,6 +175,6 @@ function readFrom(path: string): Kept {
   }
   throw new ConsoleError(
     "CONSOLE_BREAK_GLASS",
-    `${path}: expected what operators break-glass wrote`,
+    `${path}: expected a file written by operators break-glass`,
   );
 }

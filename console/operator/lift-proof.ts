@@ -77,9 +77,11 @@ export class LiftProofs {
     if (keysIn !== undefined)
       ways.push("--root-secret FILE, with the passphrase or the key file that opens the root key");
     if (others.length > 0)
-      ways.push(`threats lift ${id} by ${others.join(" or ")} in the dashboard first, signed for`);
+      ways.push(
+        `threats lift ${id} by ${others.join(" or ")} in the dashboard first, confirmed with an authenticator`,
+      );
     if (ways.length > 0) {
-      const message = `threats: ${id} is of an operator: expected ${ways.join(", or ")}`;
+      const message = `threats: ${id} concerns an operator: expected ${ways.join(", or ")}`;
       const refused = new RefusedError("step-up", "CONSOLE_STEP_UP", message);
       throw this.#authorizer.refuseCommand(refused, caller, step);
     }
@@ -94,7 +96,7 @@ export class LiftProofs {
 
 /** Why a file does not prove possession of the root key; undefined if it does. */
 function rootFault(keysIn: string | undefined, path: string): string | undefined {
-  if (keysIn === undefined) return "this mesh uses no kept keys, and has no root key to prove";
+  if (keysIn === undefined) return "this mesh uses no stored keys, so it has no root key to check";
   let shown: Uint8Array;
   try {
     shown = readOwnFile(path);
@@ -103,5 +105,5 @@ function rootFault(keysIn: string | undefined, path: string): string | undefined
     return "expected the path of a file that only you can read (mode 0600)";
   }
   if (opensRoot(keysIn, shown)) return undefined;
-  return "expected the passphrase or the key file that opens keys/root.sealed, got another";
+  return "expected the passphrase or the key file that opens keys/root.sealed, got one that does not";
 }

@@ -80,7 +80,7 @@ export class LoginSessions {
       throw new RefusedError(
         "session",
         "CONSOLE_BUSY",
-        `${MAX_SESSIONS} operators are logged in, and no more are taken: see sessions list`,
+        `${MAX_SESSIONS} operators are logged in, which is the limit: see sessions list`,
       );
     }
     const token = randomBytes(32).toString("base64url");
@@ -166,19 +166,23 @@ export function endMsOf({ beganMs, lastMs }: LoginSession): number {
 }
 
 const WORDS: Readonly<Record<SessionEnd, string>> = {
-  idle: `was not used for ${IDLE_MS / 60_000} minutes`,
+  idle: `was idle for ${IDLE_MS / 60_000} minutes`,
   absolute: `is ${ABSOLUTE_MS / 3_600_000} hours old`,
   killed: "was killed",
   moved: "was used from another address",
   replaced: "was replaced by a later login of the same operator",
   enrolled: "ended when its operator enrolled another authenticator",
   logout: "was logged out",
-  removed: "is of an operator who was removed",
+  removed: "belongs to an operator who was removed",
 };
 
 function noSession(how: SessionEnd | undefined): RefusedError {
-  const why = how === undefined ? "is not known here" : WORDS[how];
-  return new RefusedError("session", "CONSOLE_SESSION", `session: this one ${why}: log in again`);
+  const why = how === undefined ? "is unknown" : WORDS[how];
+  return new RefusedError(
+    "session",
+    "CONSOLE_SESSION",
+    `session: this session ${why}: log in again`,
+  );
 }
 
 function hashOf(token: string): string {

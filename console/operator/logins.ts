@@ -312,7 +312,7 @@ export class Logins {
       throw new RefusedError(
         "step-up",
         "CONSOLE_STEP_UP",
-        `${step.command}: needs a fresh assertion of ${who} for this very command`,
+        `${step.command}: requires ${who} to confirm this command with an authenticator`,
         { step },
       );
     }
@@ -347,7 +347,7 @@ export class Logins {
   #expectFree({ from }: Visit): void {
     if (!this.#authorizer.isHeld) return;
     const message =
-      "invitation: the mesh is frozen because of an operator: nobody is enrolled until that is lifted";
+      "invitation: the mesh is frozen because of an operator threat: enrolment is disabled until it is lifted";
     const about = { what: "enrol", who: "nobody", face: "dashboard", more: { from } } as const;
     throw this.#authorizer.refuse(new RefusedError("invitation", "MESH_HELD", message), about);
   }
@@ -377,12 +377,12 @@ function checkName(name: string): void {
   if (NOT_OPERATORS.includes(name))
     throw new ConsoleError(
       "CONSOLE_USAGE",
-      `name: expected another one than ${name}: the audit log calls somebody else so`,
+      `name: ${name} is reserved in the audit log: choose another name`,
     );
   if (NAME.test(name)) return;
   throw new ConsoleError(
     "CONSOLE_USAGE",
-    `name: expected up to 32 small letters, digits and . _ -, got ${JSON.stringify(name.slice(0, 64))}`,
+    `name: expected up to 32 lowercase letters, digits and . _ -, got ${JSON.stringify(name.slice(0, 64))}`,
   );
 }
 
@@ -390,7 +390,7 @@ function badInvitation(): RefusedError {
   return new RefusedError(
     "invitation",
     "CONSOLE_INVITATION",
-    "invitation: expected one that is not used and less than 15 minutes old: operators invite makes another",
+    "invitation: expected an unused invitation less than 15 minutes old: create one with operators invite",
   );
 }
 
@@ -398,7 +398,7 @@ function notAsked(what: string): RefusedError {
   return new RefusedError(
     "assertion",
     "CONSOLE_ASSERTION",
-    `authenticator: this ${what} was not asked for, was used already, or took too long`,
+    `authenticator: this ${what} was not requested, was already used, or has expired`,
   );
 }
 
@@ -411,7 +411,7 @@ function unknownAuthenticator(): RefusedError {
 }
 
 function breakGlassOnly(command: string): RefusedError {
-  const message = `${command}: break-glass may look and freeze, nothing else`;
+  const message = `${command}: break-glass allows only read-only commands and freeze`;
   return new RefusedError("role", "CONSOLE_FORBIDDEN", message);
 }
 
@@ -419,7 +419,7 @@ function wrongCode(fault: BreakGlassFault): RefusedError {
   // Do not reveal which of the two was wrong. A replayed code is reported, since that helps the user.
   const why =
     fault === "replayed"
-      ? "this code was used already: wait for the next"
+      ? "this code was already used: wait for the next"
       : "passphrase or code is wrong";
   return new RefusedError("code", "CONSOLE_CODE", `break-glass: ${why}`);
 }

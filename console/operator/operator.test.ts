@@ -107,7 +107,7 @@ describe("the copy of an audit log in a store", () => {
         entries.unshift(entry);
       },
       async list(limit) {
-        if (this.isAway) throw new Error("out of reach");
+        if (this.isAway) throw new Error("unreachable");
         return entries.slice(0, limit).map((entry) => ({ entry }));
       },
     };

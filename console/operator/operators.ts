@@ -93,7 +93,7 @@ export class Operators {
     if ((known?.authenticators.length ?? 0) >= MAX_AUTHENTICATORS)
       throw full(`${name} has ${MAX_AUTHENTICATORS} authenticators`);
     if (this.holder(authenticator.id) !== undefined)
-      throw new ConsoleError("CONSOLE_OPERATORS", "this authenticator is enrolled already");
+      throw new ConsoleError("CONSOLE_OPERATORS", "this authenticator is already enrolled");
     const operator = {
       ...known,
       name,
@@ -147,7 +147,7 @@ export class Operators {
 }
 
 function full(what: string): ConsoleError {
-  return new ConsoleError("CONSOLE_OPERATORS", `${what}, and no more are taken: operators remove`);
+  return new ConsoleError("CONSOLE_OPERATORS", `${what}, which is the limit: see operators remove`);
 }
 
 function readFrom(path: string): readonly Operator[] {

@@ -136,13 +136,13 @@ async function expectAllowedModel(
   { aaguid, attestationObject }: { aaguid: string; attestationObject: Uint8Array<ArrayBuffer> },
 ): Promise<void> {
   if (aaguids?.includes(aaguid) === false)
-    throw refused(`this mesh takes certain makes only (--authenticators), and not ${aaguid}`);
+    throw refused(`model ${aaguid} is not in this mesh's allowlist (--authenticators)`);
   if (roots.length === 0) return;
   const { decodeAttestationObject } = await import("@simplewebauthn/server/helpers");
   // With self-attestation or none, an authenticator can claim any model.
   if (decodeAttestationObject(attestationObject).get("attStmt").get("x5c") === undefined)
     throw refused(
-      "this mesh takes those only that prove their make, and this one has no certificate of its maker",
+      "this mesh requires attestation of the model, and this authenticator has no vendor certificate",
     );
 }
 
@@ -170,7 +170,7 @@ export async function verifyAssertion(
     }),
   );
   // The library throws for every other failure.
-  if (!verified.verified) throw refused("its signature does not hold");
+  if (!verified.verified) throw refused("its signature is invalid");
   return verified.authenticationInfo.newCounter;
 }
 

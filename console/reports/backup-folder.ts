@@ -126,10 +126,7 @@ export async function verifyBackup(path: string): Promise<Backup> {
       throw broken(path, `${name} cannot be read: ${errorMessageOf(error)}`);
     });
     if (found.sha256 !== sha256)
-      throw broken(
-        path,
-        `${name} is not as it was written: ${bytes} bytes then, ${found.bytes} now`,
-      );
+      throw broken(path, `${name} is corrupt: ${bytes} bytes were written, ${found.bytes} found`);
   }
   await readCut(join(path, STATE));
   return { ...manifest, path };
@@ -200,21 +197,21 @@ async function readManifest(path: string): Promise<Manifest> {
   try {
     const file = join(path, MANIFEST);
     const { size } = await stat(file);
-    if (size > MAX_MANIFEST_BYTES) throw new Error(`${size} bytes are too many`);
+    if (size > MAX_MANIFEST_BYTES) throw new Error(`${size} bytes exceed the limit`);
     sealed = JSON.parse(await readFile(file, "utf8"));
   } catch (error) {
     throw broken(path, `expected a ${MANIFEST}: ${errorMessageOf(error)}`);
   }
   const { manifest, sha256 } = sealed;
   if (manifest === undefined || sealOf(manifest) !== sha256)
-    throw broken(path, `${MANIFEST} is not as it was written`);
+    throw broken(path, `${MANIFEST} is corrupt`);
   if (manifest.version !== VERSION)
     throw broken(path, `expected version ${VERSION} of a backup, got ${manifest.version}`);
   const files = manifest.files ?? [];
   // Names become paths, so reject any that could escape the directory.
   const foreign = files.find(({ name }) => basename(name) !== name || name === "..");
   if (foreign !== undefined || !files.some(({ name }) => name === STATE))
-    throw broken(path, `${MANIFEST} does not name the files of a backup`);
+    throw broken(path, `${MANIFEST} does not list the files of a backup`);
   return manifest as Manifest;
 }
 

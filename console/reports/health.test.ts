@@ -378,14 +378,14 @@ describe("the command", () => {
     host.mesh.status_ = made.status_;
     const well = await host.say("health");
     assert.equal(well.code, 0, well.out);
-    assert.match(well.out, /HEALTHY: nothing needs you today/);
+    assert.match(well.out, /HEALTHY: no action needed/);
     (open as unknown[]).push(conflictOf(4));
     const ill = await host.say("health");
     assert.equal(ill.code, 1);
     assert.match(ill.out, /critical +unresolved conflicts +1 critical.*\n +→ conflicts show c-1/);
     assert.match(
       ill.out,
-      /CRITICAL: 1 of \d+ lines need you now. In this order:\n {2}1. conflicts show c-1/,
+      /CRITICAL: 1 of \d+ checks need action now. In this order:\n {2}1. conflicts show c-1/,
     );
     assert.deepInclude(await host.json("health"), { verdict: "critical" });
   });

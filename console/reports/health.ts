@@ -147,7 +147,7 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
     ...silent.map(({ name, silentMs = 0 }) => `${name} silent for ${formatDuration(silentMs)}`),
     ...lost.map(({ name }) => `${name} lost`),
     ...(unhosted > 0
-      ? [`nobody runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`]
+      ? [`no node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`]
       : []),
     ...(connected ? [] : ["no NATS server answers"]),
   ].join("; ");
@@ -221,10 +221,10 @@ function storeLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   const { store } = mesh.status();
   if (store === undefined || (store.reachable && store.kind !== "postgres")) return [];
   const { at = store.kind, trouble, waiting, lost } = store;
-  if (trouble === undefined) return [line("store", "ok", `${at} can be reached`, "")];
+  if (trouble === undefined) return [line("store", "ok", `${at} is reachable`, "")];
   const found =
-    `out of reach for ${formatDuration(nowMs - trouble.sinceMs)}, ` +
-    `${formatNumber(waiting)} entries wait, ${formatNumber(lost)} did not find room: ${trouble.error}`;
+    `unreachable for ${formatDuration(nowMs - trouble.sinceMs)}, ` +
+    `${formatNumber(waiting)} entries queued, ${formatNumber(lost)} dropped: ${trouble.error}`;
   return [line("store", "critical", found, "status --json")];
 }
 
@@ -253,11 +253,11 @@ function keyLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   const why = rotationError === undefined ? "" : `: ${rotationError}`;
   if (nowMs >= endMs)
     return [
-      line("keys", "critical", `ended, and no signed message is delivered${why}`, "keys rotate"),
+      line("keys", "critical", `expired, so no signed messages are delivered${why}`, "keys rotate"),
     ];
   if (rotationError === undefined)
-    return [line("keys", "ok", `renewed by themselves from ${dayOf(nextRotationMs)} on`, "")];
-  const found = `due, and cannot be renewed; from ${dayOf(endMs)} on no signed message is delivered${why}`;
+    return [line("keys", "ok", `renewed automatically from ${dayOf(nextRotationMs)}`, "")];
+  const found = `due, but renewal failed; delivery of signed messages stops on ${dayOf(endMs)}${why}`;
   const grade = endMs - nowMs < LAST_DAYS_OF_KEYS * DAY_MS ? "critical" : "attention";
   return [line("keys", grade, found, "keys rotate")];
 }
@@ -270,7 +270,7 @@ async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
       (["open", "review"] as const).map((state) => conflicts.list({ state, limit: MAX_CONFLICTS })),
     );
   } catch (error) {
-    const found = `not known, their log cannot be read: ${firstLine((error as Error).message)}`;
+    const found = `unknown, the conflict log cannot be read: ${firstLine((error as Error).message)}`;
     return [line("unresolved conflicts", "critical", found, "status --json")];
   }
   const unresolved = lists.flat();
@@ -285,7 +285,7 @@ async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
   const found =
     unresolved.length === 0
       ? "none"
-      : `${formatNumber(unresolved.length)}, none critical; ${formatNumber(waiting)} wait for a person`;
+      : `${formatNumber(unresolved.length)}, none critical; ${formatNumber(waiting)} awaiting review`;
   return [line("unresolved conflicts", grade, found, "conflicts list --state review")];
 }
 
@@ -329,7 +329,7 @@ function firstLine(error: string): string {
 }
 
 function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly HealthLine[] {
-  const none = `none for 5 minutes on end, of ${formatNumber(looked)} agents looked at`;
+  const none = `none for 5 consecutive minutes, of ${formatNumber(looked)} agents checked`;
   const high = clusters
     .slice(0, NAMED)
     .map(
@@ -360,7 +360,8 @@ function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly H
 
 function copiesLine(copies: KeptCopies | undefined, uptimeMs: number, nowMs: number): HealthLine {
   if (copies === undefined) {
-    const found = "this mesh has no data folder: what it learns ends with its process";
+    const found =
+      "this mesh has no data folder: its latency statistics are lost when the process exits";
     return line("backups", "attention", found, "backup --to DIR");
   }
   const { backups, frozen, logBytes } = copies;
@@ -370,7 +371,7 @@ function copiesLine(copies: KeptCopies | undefined, uptimeMs: number, nowMs: num
   const found =
     `newest of ${formatNumber(backups.count)} backups: ${age(backups)}; ` +
     `newest of ${formatNumber(frozen.count)} frozen files: ${age(frozen)}; ` +
-    (logBytes === undefined ? "no log of conflicts" : `log of conflicts ${formatBytes(logBytes)}`);
+    (logBytes === undefined ? "no conflict log" : `conflict log ${formatBytes(logBytes)}`);
   // Without any backup, measure from the start, so that a mesh under a day old gets no warning.
   const sinceMs = newestMs > 0 ? nowMs - newestMs : uptimeMs;
   return line("backups", sinceMs > DAY_MS ? "attention" : "ok", found, "backup");

@@ -120,12 +120,12 @@ class Walk {
     ];
     if (why.blockedBy !== undefined) {
       const { address, sinceMs } = why.blockedBy;
-      found.push(`${worker} is held by ${address} for ${formatDuration(sinceMs)}`);
+      found.push(`${worker} is blocked by ${address} for ${formatDuration(sinceMs)}`);
     }
     const isSilent = silentMs > SILENT_MS;
     this.#wasIll = !this.#answers || isSilent || active < total;
     if (this.#answers && !isSilent && active < total)
-      found.push("the sector can be reached: what fails are agents in it");
+      found.push("the sector is reachable: individual agents in it are failing");
     if (this.#answers && isSilent)
       found.push("its worker answers, but its coordinator does not report");
     const frozen = frozenAt(this.#mesh, this.#target);
@@ -146,9 +146,15 @@ class Walk {
     const { coordinator, worker } = await this.#mesh.inspect(target);
     if (coordinator === undefined) {
       const found = [
-        `${worker} does not answer: other nodes take its sectors when its lease is over`,
+        `${worker} does not answer: other nodes take its sectors when its lease expires`,
       ];
-      return { step, state: "critical", found, proposals: [], decide: [`what keeps ${worker}`] };
+      return {
+        step,
+        state: "critical",
+        found,
+        proposals: [],
+        decide: [`what is blocking ${worker}`],
+      };
     }
     const { heldBy, home, backup } = coordinator;
     const found = [`${heldBy} coordinates it; its home is ${home}, its backup ${backup}`];
@@ -156,17 +162,17 @@ class Walk {
     if (works && heldBy === home) return { step, state: "ok", found, proposals: [], decide: [] };
     if (works) {
       found.push("the backup has taken over");
-      const proposals = [this.#recovery(target, "its home has it back")];
+      const proposals = [this.#recovery(target, "its home worker coordinates it again")];
       return { step, state: "attention", found, proposals, decide: [] };
     }
     found.push(`silent for ${formatDuration(silentMs)}`);
     const proposals = [
       this.#answers
-        ? this.#recovery(target, "its coordinator begins anew")
+        ? this.#recovery(target, "its coordinator is restarted")
         : this.#recovery(this.#worker, "a successor takes over its agents, leads and messages"),
     ];
     const decide = [
-      `what kept the original: inspect ${target}, why on the agent that holds its worker`,
+      `what blocked the original: inspect ${target}, why on the agent that blocks its worker`,
     ];
     return { step, state: "critical", found, proposals, decide };
   }
@@ -182,17 +188,17 @@ class Walk {
           `${address}: ${formatNumber(active)} of ${formatNumber(total)} active, reported ${agoOf(silentMs)}`,
       );
     if (failing.length === 0) {
-      const all = `${formatNumber(clusters.length)} clusters work`;
+      const all = `${formatNumber(clusters.length)} clusters are healthy`;
       return { step, state: "ok", found: [all], proposals: [], decide: [] };
     }
     if (isWidespread(failing.length, clusters.length)) {
-      found.push("too many to take them one by one: step 4");
+      found.push("too many to handle one by one: see step 4");
       return { step, state: "critical", found, proposals: [], decide: [] };
     }
     const named = failing.slice(0, MAX_CLUSTERS);
     const proposals = named.flatMap(({ address }) => [
       this.#isolation(address, "operations and delegations go to healthy clusters"),
-      this.#recovery(address, "its agents begin anew"),
+      this.#recovery(address, "its agents are restarted"),
     ]);
     const decide = named.map(
       ({ address }) => `when ${address} is healthy again: circuits reset ${address}`,
@@ -218,7 +224,7 @@ class Walk {
     const cause =
       causes.length > 0
         ? "what the errors above have in common"
-        : "no error is known: look outside";
+        : "no error was recorded: look for an external cause";
     const decide = [
       `the common cause (network, a bad configuration, a dependency): ${cause}`,
       `when it is fixed and the sector is healthy: circuits reset ${this.#target}`,
@@ -237,7 +243,7 @@ class Walk {
     const found = [
       `${formatNumber(active)} of ${formatNumber(total)} agents active now`,
       ...kept,
-      isWell ? "the sector is healthy" : "not over: walk the runbook again in a minute",
+      isWell ? "the sector is healthy" : "not resolved: run the runbook again in a minute",
     ];
     const decide = this.#wasIll
       ? [
@@ -306,7 +312,7 @@ class Walk {
 /** Proposes a thaw for a person to run, because the mesh does not know the reason for the freeze. */
 function thawOf({ scope }: Frozen): Proposal {
   const args = scope === "all" ? {} : { scope };
-  return { command: "thaw", args, why: "when whoever froze it agrees", person: true };
+  return { command: "thaw", args, why: "once the operator who froze it agrees", person: true };
 }
 
 function agoOf(silentMs: number): string {

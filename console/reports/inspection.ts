@@ -77,7 +77,7 @@ function rowFacts(found: Inspection, style: Style): [string, string][] {
 
 function currentOf({ current }: Inspection, style: Style): string {
   if (current === undefined) return "none";
-  const how = current.suspended ? ", awaiting something" : "";
+  const how = current.suspended ? ", suspended in await" : "";
   return style.yellow(`number ${current.sequence}, for ${formatDuration(current.sinceMs)}${how}`);
 }
 
@@ -125,14 +125,14 @@ function summaryFacts({ cluster, sector, lead, coordinator }: Inspection): [stri
 }
 
 function leadOf({ heldBy, term, adoptedBy, caresFor }: LeadReport): string {
-  const adopted = adoptedBy === undefined ? "" : `; failed, in the care of ${adoptedBy}`;
-  const guests = caresFor.length === 0 ? "" : `; cares for ${caresFor.join(", ")} too`;
-  return `held by ${heldBy ?? "nobody"}, term ${formatNumber(term)}${adopted}${guests}`;
+  const adopted = adoptedBy === undefined ? "" : `; failed, adopted by ${adoptedBy}`;
+  const guests = caresFor.length === 0 ? "" : `; also leads ${caresFor.join(", ")}`;
+  return `held by ${heldBy ?? "no agent"}, term ${formatNumber(term)}${adopted}${guests}`;
 }
 
 function ownState({ state }: Inspection, style: Style): string {
   if ("value" in state) return escapeLines(state.value, "");
-  return style.red(`not to be had: ${escapeControls(state.unavailable)}`);
+  return style.red(`unavailable: ${escapeControls(state.unavailable)}`);
 }
 
 function oneLine(error: string): string {

@@ -78,7 +78,7 @@ export function renderForecast(forecast: Forecast, style: Style): string {
       ["scheduled", `${formatNumber(scheduled)} of ${formatNumber(selected)} selected`],
       ["skipped", formatNumber(skipped) + skipReasons(forecast.skippedBy)],
       ["expected READY", ready],
-      ["quorum", `${formatShare(forecast.quorumProbability, 1)} probable`],
+      ["quorum", `${formatShare(forecast.quorumProbability, 1)} likely`],
       ["earliest quorum", earliest(earliestQuorumMs, earliestInMs)],
     ],
     style,
@@ -137,12 +137,12 @@ function errors(name: string, quantiles: ErrorQuantiles, within50?: number): [st
 }
 
 function phaseLine({ addressed, ready, threshold, degraded }: PhaseDocument, style: Style): string {
-  const line = `${formatNumber(ready)} of ${formatNumber(addressed)} ready, ${formatShare(threshold, 1)} wanted`;
+  const line = `${formatNumber(ready)} of ${formatNumber(addressed)} ready, ${formatShare(threshold, 1)} required`;
   return degraded ? `${line}, ${style.yellow("degraded")}` : line;
 }
 
 function earliest(atMs: number, inMs: number): string {
-  if (!known(atMs)) return "not to be reached";
+  if (!known(atMs)) return "unreachable";
   return `in ${formatDuration(Math.max(0, inMs))}, at ${formatMoment(atMs)}`;
 }
 

@@ -250,7 +250,7 @@ export function renderPlace(report: PlaceReport, style: Style): string {
   for (const { what, command } of barriers.slice(0, MAX_BARRIERS))
     lines.push(`- ${style.yellow(escapeControls(what))} (${style.cyan(command)})`);
   if (barriers.length > MAX_BARRIERS)
-    lines.push(`- and ${formatNumber(barriers.length - MAX_BARRIERS)} more, which --json lists`);
+    lines.push(`- and ${formatNumber(barriers.length - MAX_BARRIERS)} more (--json lists all)`);
   if (report.recommendation !== null) lines.push(`Recommendation: ${report.recommendation}`);
   else if (agents.active === agents.total && barriers.length === 0)
     lines.push(styleState("healthy", style));

@@ -24,5 +24,5 @@ export function silenceOf(nodes: NodesStatus | undefined): Silence {
 /** Appends to a page a warning about nodes whose data may be missing. */
 export function renderSilence(page: string, { silent }: Silence, style: Style): string {
   if (silent === undefined) return page;
-  return `${page}\n${style.red(`${silent.join("; ")}: what only they know is missing`)}`;
+  return `${page}\n${style.red(`${silent.join("; ")}: their data is missing`)}`;
 }

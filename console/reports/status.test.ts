@@ -72,7 +72,7 @@ describe("the box of spec 7.1", () => {
       PLAIN,
     );
     assert.include(box, "Node one: 1 sectors, here, orchestrator ");
-    assert.include(box, "Node two: 1 sectors, 0.5ms away, has not answered for 4.0s");
+    assert.include(box, "Node two: 1 sectors, 0.5ms latency, has not answered for 4.0s");
     assert.match(box, /Node three: lost since /);
   });
 

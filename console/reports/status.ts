@@ -91,7 +91,7 @@ function storeLine({ store }: StatusDocument, style: Style): string[] {
   if (trouble === undefined) return [`Store: ${name}`];
   const since = formatMoment(trouble.sinceMs);
   return [
-    `Store: ${name}, ${style.red("out of reach")} since ${since}, ${formatNumber(waiting)} entries wait`,
+    `Store: ${name}, ${style.red("unreachable")} since ${since}, ${formatNumber(waiting)} entries queued`,
   ];
 }
 
@@ -103,7 +103,7 @@ function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
   if (nodes === undefined) return [];
   const { nodes: all, lost, unhosted, connected, copied } = nodes;
   const lines = all.slice(0, SHOWN_NODES).map(({ name, here, sectors: own, ...node }) => {
-    const way = node.latencyMs === undefined ? "" : `, ${node.latencyMs.toFixed(1)}ms away`;
+    const way = node.latencyMs === undefined ? "" : `, ${node.latencyMs.toFixed(1)}ms latency`;
     const role = node.orchestrator ? ", orchestrator" : "";
     const leaves = node.state === "draining" ? `, ${style.yellow("leaves")}` : "";
     const silence =
@@ -122,7 +122,8 @@ function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
       style.red(`No node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`),
     );
   if (!connected) lines.push(style.red("No NATS server answers: this node is alone"));
-  else if (copied === false) lines.push(style.yellow("Its journal is not at the server yet"));
+  else if (copied === false)
+    lines.push(style.yellow("Its journal is not replicated to the server yet"));
   return lines;
 }
 

@@ -130,7 +130,7 @@ export function renderFrame(frame: TopFrame, style: Style): string {
     "",
     ...workersOf(workerDetails, nodes).map((worker) => workerLine(worker, style)),
     "",
-    table(columns, cells, `no ${per} fits`, style),
+    table(columns, cells, `no ${per} matches`, style),
   ].join("\n");
 }
 

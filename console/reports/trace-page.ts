@@ -19,8 +19,8 @@ const COLUMNS: readonly Column[] = [
 ];
 
 const LEGEND =
-  "after the beginning: SECTOR had it, its LEADS had their parts, the agent was PLANNED to be and was SENT to, " +
-  "READY, ACTED; all of its CLUSTER had answered; its sector REPORTED; MAIN had that";
+  "time from the start until: the SECTOR and its LEADS received it; the send was PLANNED and SENT; the agent was " +
+  "READY and ACTED; its whole CLUSTER answered; its sector REPORTED; MAIN received the report";
 
 /** The page of `trace` for an operation. */
 export function renderOperationTrace(trace: OperationTrace, style: Style): string {
@@ -44,10 +44,10 @@ export function renderOperationTrace(trace: OperationTrace, style: Style): strin
     table(
       COLUMNS,
       paths.map((path) => cellsOf(path, after, style)),
-      "no agent of it is there",
+      "the operation has no agents there",
       style,
     ),
-    ...(trace.agentTimes ? [] : [style.yellow("times of agents are not known")]),
+    ...(trace.agentTimes ? [] : [style.yellow("per-agent times are not available")]),
     style.dim(LEGEND),
   ].join("\n");
 }
@@ -80,7 +80,7 @@ function signed(ms: number): string {
 function stateOf(state: OperationTrace["state"], style: Style): string {
   switch (state) {
     case "running":
-      return style.yellow("is out");
+      return style.yellow("in flight");
     case "reported":
       return "all sectors have reported";
     case "timeout":
@@ -88,7 +88,7 @@ function stateOf(state: OperationTrace["state"], style: Style): string {
     case "gate-failed":
       return style.red("too few sectors confirmed");
     case "aborted":
-      return style.red("called off");
+      return style.red("cancelled");
     case "mesh-stopped":
       return style.red("the mesh stopped");
   }

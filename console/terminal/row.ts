@@ -47,7 +47,7 @@ export function agentCells(row: AgentRow, style: Style): string[] {
 /** A table of agents. */
 export function agentTable(rows: readonly AgentRow[], style: Style): string {
   const cells = rows.map((row) => agentCells(row, style));
-  return table(AGENT_COLUMNS, cells, "no agent fits", style);
+  return table(AGENT_COLUMNS, cells, "no agents match", style);
 }
 
 /** Strips the `CLASS_` prefix: `CLASS_D_GPU` becomes `D_GPU`. */

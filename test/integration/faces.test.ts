@@ -310,10 +310,10 @@ async function answersAtHome(name: string): Promise<void> {
     assert.isNotEmpty(still(person.out));
     assert.deepEqual(still(await repl.type(lines[0])), still(person.out));
   } else {
-    const why = `error: ${name}: not inside a REPL: run it on the command line\n`;
+    const why = `error: ${name}: not available in a REPL: run it on the command line\n`;
     assert.equal(await repl.type(name), why);
   }
-  const why = `${name}: not for a running mesh: run it on the command line`;
+  const why = `${name}: cannot be sent to a running mesh: run it on the command line`;
   const { status, document } = await post(name, {});
   assert.equal(status, 404);
   assert.deepInclude((document as { error: object }).error, { message: why });

@@ -159,7 +159,7 @@ describe("the command", () => {
     );
     expect(lines[5]).toMatch(/^sector-2\/cluster-\d\/agent-\d +acted( +-?[\d.,]+ms){9}$/);
     await expect(command({ target: LATE, limit: 2 })).rejects.toThrow(
-      /^trace: limit: expected the id of an operation/,
+      /^trace: limit: requires an operation id/,
     );
     await expect(command({ target: "1-a-1" })).rejects.toThrow(/no record of/);
   });

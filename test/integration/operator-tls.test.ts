@@ -127,7 +127,7 @@ test("where a login is required the token opens nothing, unless it is said what"
   const headers = { authorization: `Bearer ${"t".repeat(43)}` };
   const refused = await fetch(`${place}/v1/commands/status`, { headers });
   assert.equal(refused.status, 401);
-  assert.match(await refused.text(), /the token opens nothing here: log in/);
+  assert.match(await refused.text(), /the token is not accepted here: log in/);
   person.signals.emit("SIGTERM");
   await ended;
   const words = ["--require-login", "--http-token-file", "token", "--token-role", "observe"];

@@ -160,7 +160,7 @@ describe("trust", () => {
       const list = (await keys(mesh, { action: "list" })) as { root: string };
       const good = await verify(file, "--root", list.root);
       expect([good.code, good.talk]).toEqual([0, ""]);
-      expect(good.out).toMatch(/^HOLDS: (tell|ask) from /);
+      expect(good.out).toMatch(/^VALID: (tell|ask) from /);
       const foreign = await verify(file, "--root", "0".repeat(32));
       expect([foreign.code, foreign.out]).toEqual([1, "DOES NOT HOLD: root\n"]);
       await writeFile(file, JSON.stringify({ ...((await told) as object), index: 1 }));
@@ -174,7 +174,7 @@ describe("trust", () => {
       await say(0);
       await writeFile(file, JSON.stringify(await own));
       expect((await verify(file, "--data", dataDir)).out).toContain(
-        `HOLDS: tell from ${NEAR} to ${FAR}`,
+        `VALID: tell from ${NEAR} to ${FAR}`,
       );
       expect((await verify(file)).out).toContain("the sender's own identity delegated to the key");
       await until(
@@ -208,9 +208,7 @@ describe("trust", () => {
       await until("a dead letter", () => mesh.deadLetters.list({ reason: "revoked" }).length === 1);
       expect(mesh.trust?.status().refused.revoked).toBe(2);
       // Earlier evidence no longer verifies, whatever was left out of it.
-      expect((await verify(file)).out).toContain(
-        "Whether the sender was revoked since is not known",
-      );
+      expect((await verify(file)).out).toContain("Later revocations were not checked");
       for (const part of [{}, { identity: [] }]) {
         await writeFile(file, JSON.stringify({ ...((await own) as object), ...part }));
         const dead = await verify(file, "--data", dataDir);
@@ -322,7 +320,7 @@ describe("trust", () => {
     await using mesh = await startMesh("puppet", { dataDir });
     expect(await keys(mesh, { action: "init" })).toMatchObject({ agents: 40, unused: true });
     await expect(keys(mesh, { action: "revoke", scope: NEAR })).rejects.toThrow(
-      /nobody was revoked: this mesh was started without these keys/,
+      /nothing was revoked: this mesh was started without these keys/,
     );
     expect(await keys(mesh, { action: "list", scope: NEAR })).toMatchObject({
       states: { valid: 1 },

@@ -29,7 +29,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "a stolen cookie, when nobody has used the session for 15 minutes",
     reason: "session",
     status: 401,
-    says: /was not used for 15 minutes: log in again/,
+    says: /was idle for 15 minutes: log in again/,
     attack: async (at) => {
       const { cookie } = await at.enrol("alice", "admin");
       at.nowMs += IDLE_MS - 1;
@@ -87,7 +87,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "the cookie of an operator who was removed",
     reason: "session",
     status: 401,
-    says: /is of an operator who was removed/,
+    says: /belongs to an operator who was removed/,
     attack: async (at) => {
       const { cookie } = await at.enrol("alice", "admin");
       await at.say({
@@ -115,7 +115,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an assertion that logged somebody in before",
     reason: "assertion",
     status: 403,
-    says: /was not asked for, was used already/,
+    says: /was not requested, was already used/,
     attack: async (at) => {
       const { key } = await at.enrol("alice", "admin");
       const { json } = await at.ask("/v1/login/options");
@@ -128,7 +128,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an assertion that was taken too late",
     reason: "assertion",
     status: 403,
-    says: /took too long/,
+    says: /has expired/,
     attack: async (at) => {
       const { key } = await at.enrol("alice", "admin");
       const { json } = await at.ask("/v1/login/options");
@@ -185,7 +185,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an invitation that was used before",
     reason: "invitation",
     status: 403,
-    says: /expected one that is not used/,
+    says: /expected an unused invitation/,
     attack: async (at) => {
       const invitation = at.authorizer.logins.invite("alice", "admin");
       const body = { invitation };
@@ -202,7 +202,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an enrolment that one invitation began and another one is to pay for",
     reason: "invitation",
     status: 403,
-    says: /expected one that is not used/,
+    says: /expected an unused invitation/,
     attack: async (at) => {
       const invitation = at.authorizer.logins.invite("alice", "admin");
       const { json } = await at.ask("/v1/login/enrol-options", { body: { invitation } });
@@ -215,7 +215,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "a code of break-glass that somebody has seen being typed",
     reason: "code",
     status: 403,
-    says: /used already/,
+    says: /already used/,
     attack: async (at) => {
       const { passphrase, code } = await at.breakGlass();
       const body = { passphrase, code: code() };
@@ -367,7 +367,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an admin who destroys without an assertion",
     reason: "step-up",
     status: 403,
-    says: /kill: needs a fresh assertion of alice for this very command/,
+    says: /kill: requires alice to confirm this command with an authenticator/,
     attack: async (at) => {
       const { cookie } = await at.enrol("alice", "admin");
       return at.run("kill", { target: "worker-1" }, { cookie });
@@ -393,7 +393,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an assertion for a command, twice",
     reason: "assertion",
     status: 403,
-    says: /was used already/,
+    says: /was already used/,
     isTold: true,
     attack: async (at) => {
       const { key, cookie } = await at.enrol("alice", "admin");
@@ -415,7 +415,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an assertion for a command, whose signature is of something else",
     reason: "assertion",
     status: 403,
-    says: /its signature does not hold/,
+    says: /its signature is invalid/,
     isTold: true,
     attack: (at) =>
       killSignedBy(at, (key, asked) => {
@@ -429,7 +429,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an assertion that was asked for in a session before",
     reason: "assertion",
     status: 403,
-    says: /not asked for/,
+    says: /not requested/,
     isTold: true,
     attack: async (at) => {
       const { key, cookie } = await at.enrol("alice", "admin");
@@ -442,7 +442,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "an assertion of another operator for a command",
     reason: "assertion",
     status: 403,
-    says: /not enrolled here|not asked for/,
+    says: /not enrolled here|not requested/,
     isTold: true,
     attack: async (at) => {
       const { cookie } = await at.enrol("alice", "admin");
@@ -459,7 +459,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "a login assertion as one for a command",
     reason: "assertion",
     status: 403,
-    says: /not asked for/,
+    says: /not requested/,
     isTold: true,
     attack: async (at) => {
       const { key, cookie } = await at.enrol("alice", "admin");

@@ -236,7 +236,7 @@ test("a foreign key placed next to the signer's is not trusted", async () => {
   open().close();
   // Back again, so that nobody sees it.
   writeFileSync(join(folder, "signer.pub"), key);
-  assert.match((await faultOf()) ?? "", /not what it had been/);
+  assert.match((await faultOf()) ?? "", /altered before this entry/);
 });
 
 test("the log is bounded, and says itself what it has let go", async () => {
@@ -250,9 +250,9 @@ test("the log is bounded, and says itself what it has let go", async () => {
   assert.isAbove(verdict.first, 1);
   const early = { count: 1, hash: "0".repeat(64) };
   const noted = await checkAudit(auditPaths(dataDir), { head: early });
-  assert.match(noted.fault ?? "", /let go since it was noted/);
+  assert.match(noted.fault ?? "", /pruned since it was noted/);
   rmSync(join(folder, segmentsOf(folder)[0]));
-  assert.match((await faultOf()) ?? "", /has not let it go itself/);
+  assert.match((await faultOf()) ?? "", /did not prune them/);
 });
 
 test("a last line that was cut short is dropped, and the log goes on", async () => {
@@ -321,5 +321,5 @@ test("killing the process removes nothing from the log, which includes commands 
   truncateSync(path, readFileSync(path, "utf8").indexOf('"begun"'));
   const cut = cli("audit", "verify");
   assert.equal(cut.status, 1);
-  assert.match(cut.stdout, /NOT what was written: entry \d+/);
+  assert.match(cut.stdout, /NOT intact: entry \d+/);
 });

@@ -127,7 +127,7 @@ test("a backup that is not as it was written is refused before anything is writt
     await writeFile(file, changed);
     const { code, talk } = await restore(backup.path, "--data", join(root, "never"));
     expect(code).toBe(1);
-    expect(talk).toMatch(name === "manifest.json" ? /manifest\.json/ : `${name} is not as it was`);
+    expect(talk).toMatch(name === "manifest.json" ? /manifest\.json/ : `${name} is corrupt`);
     await writeFile(file, bytes);
   }
   expect(await readdir(root)).not.toContain("never");

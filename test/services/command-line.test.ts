@@ -223,7 +223,7 @@ test("a copy that was killed is not stopped: the id of its process may be anothe
   writeFileSync(join(data, "mesh.pid"), `${stranger.child.pid}\n`);
   const { code, talk } = await run("fork", "--stop", "fork-1");
   assert.equal(code, 2);
-  assert.match(talk, /fork-1 has ended already/);
+  assert.match(talk, /fork-1 has already stopped/);
   await stranger.says(/mesh ready/);
 });
 
@@ -243,7 +243,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
     assert.deepInclude(copy, { state: "running", workers: 2 });
     assert.equal(copy.agents.total, 12);
     assert.equal(JSON.parse((await run("status", "--json")).out).state, "frozen");
-    assert.match((await run("thaw")).out, /^MESH THAWED\n12 agents go on after/);
+    assert.match((await run("thaw")).out, /^MESH THAWED\n12 agents resumed after/);
     const { out: difference } = await run("diff", file);
     assert.match(difference, /messages in flight in both/);
     assert.match((await run("fork", "--stop", id)).out, /^fork-1 is stopping/);
@@ -256,7 +256,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
     const live = await run("fork", "--workers", "1");
     assert.match(
       live.out,
-      /^fork-2 runs beside the original.*\nthe original stood still for \d/,
+      /^fork-2 runs alongside the original.*\nthe original was paused for \d/,
       live.talk,
     );
     assert.equal(JSON.parse((await run("status", "--json")).out).state, "running");
@@ -265,14 +265,14 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
       JSON.parse((await run("status", "--json", "--data", beside)).out).agents.total,
       12,
     );
-    assert.match((await run("undo")).out, /^fork taken back: fork --stop fork-2/);
+    assert.match((await run("undo")).out, /^fork undone: fork --stop fork-2/);
     const dry = await run("fork", "--dry-run");
     assert.equal(dry.code, 0, dry.talk);
     const missing = await run("fork", "nowhere.mesh");
     assert.match(missing.talk, /nowhere.mesh does not exist/);
     // A file that is no frozen mesh: the copy says so, and the asker hears it.
     const wrong = await run("fork", join(cwd, ".mesh-30k", "mesh.pid"));
-    assert.match(wrong.talk, /the copy has not started: .*this is not a frozen mesh/);
+    assert.match(wrong.talk, /the copy failed to start: .*this is not a frozen mesh/);
     assert.notInclude(readdirSync(join(cwd, ".mesh-30k", "forks")), "fork-3");
   } finally {
     try {

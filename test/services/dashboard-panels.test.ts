@@ -130,7 +130,7 @@ describe("the inbox", () => {
       { name: "inbox", action: "approve", id: "i-1", comment: "seen", by: "dashboard" },
     ]);
     await page.click("#dialog-cancel");
-    await reads("#inbox", /Nobody waits/);
+    await reads("#inbox", /No pending approvals/);
   });
 
   test("a question that is left undecided changes nothing", async () => {
@@ -180,7 +180,7 @@ test("thaw is offered while something is frozen, and freeze while not all is", a
   await reads("#status", /FROZENall, 24 agents/);
   assert.isTrue(await page.locator("#freeze").isHidden());
   await page.click("#thaw");
-  await reads("#dialog-body", /go on where they stopped, with 10 messages/);
+  await reads("#dialog-body", /resume where they stopped, with 10 messages/);
 });
 
 describe("the newest operation", () => {

@@ -142,7 +142,7 @@ test("the first operator enrols from the dashboard, signs for what destroys, sig
   fake.status_ = { frozen: [{ scope: "all" }] } as never;
   await page.click("#thaw");
   await page.click("#dialog-confirm");
-  await reads("#dialog-body", /thawed: 24 agents go on/);
+  await reads("#dialog-body", /thawed: 24 agents resumed/);
   assert.deepEqual(fake.calls, ["thaw"]);
   await page.click("#dialog-cancel");
 
@@ -172,7 +172,7 @@ test("an authenticator that does not verify its user gets nobody in, and enrols 
   await reads(".entrance", /Sign in/);
   await wire.send("WebAuthn.setUserVerified", { authenticatorId, isUserVerified: false });
   await page.click(".entrance button.primary");
-  await reads(".entrance [role=alert]", /did not verify you/);
+  await reads(".entrance [role=alert]", /could not verify you/);
   assert.deepEqual(authorizer.logins.sessions.list(authorizer.nowMs()), []);
   await shoot("not-verified");
 
@@ -182,7 +182,7 @@ test("an authenticator that does not verify its user gets nobody in, and enrols 
   await page.goto("about:blank");
   await page.goto(`${server.loginOrigin}/#invitation=${invitation}`);
   await page.click(".entrance button.primary");
-  await reads(".entrance [role=alert]", /did not verify you|authenticator/);
+  await reads(".entrance [role=alert]", /could not verify you|authenticator/);
   assert.isUndefined(authorizer.logins.operators.named("mallory"));
 });
 
