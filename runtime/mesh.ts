@@ -67,6 +67,7 @@ import { createLog, droppedLinesCounter } from "../platform/log.ts";
 import { RecentLog, recentLogMemory } from "../platform/recent-log.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import { openTelemetry } from "../platform/telemetry.ts";
+import { startTicker } from "../platform/ticker.ts";
 import { systemDebugger } from "../platform/worker-stack.ts";
 import { Watchdog } from "../supervisors/watchdog.ts";
 import type { MeshPlan } from "../thread/memory.ts";
@@ -128,7 +129,7 @@ export class ThreadedMesh implements Mesh {
   readonly #droppedLines = droppedLinesCounter();
   #duty: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | undefined;
-  #ticks: NodeJS.Timeout | undefined;
+  #stopTicker: (() => void) | undefined;
 
   constructor(
     settings: Settings,
@@ -339,11 +340,13 @@ export class ThreadedMesh implements Mesh {
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
     onProgress?.({ ready: total, total });
     const { log } = this.#mainServices.dispatcher.ports;
-    this.#ticks = setInterval(() => {
-      this.#mainServices.tick();
-      this.nodes?.tick();
-    }, TICK_MS);
-    this.#ticks.unref();
+    this.#stopTicker = startTicker(
+      () => TICK_MS,
+      () => {
+        this.#mainServices.tick();
+        this.nodes?.tick();
+      },
+    );
     this.#trust?.begin(log);
     this.#signal?.addEventListener("abort", this.#abort, { once: true });
     this.#desks.open(this);
@@ -527,7 +530,7 @@ export class ThreadedMesh implements Mesh {
     this.#signal?.removeEventListener("abort", this.#abort);
     this.#watchdog.stop();
     this.#reloads.close();
-    clearInterval(this.#ticks);
+    this.#stopTicker?.();
     this.#trust?.end();
     await this.#pool.stop(STOP_GRACE_MS);
     haltMain(this.#mainServices);

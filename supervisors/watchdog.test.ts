@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { lieDown } from "../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../mailbox/lanes.ts";
 import {
   CONTROL_CURRENT,
@@ -9,6 +10,7 @@ import {
   ThreadState,
 } from "../mailbox/layout.ts";
 import { planThreads } from "../test/support/two-threads.ts";
+import { stalledMs } from "../thread/stalls.ts";
 import { type Hang, Watchdog } from "./watchdog.ts";
 
 /** Not a whole number of looks: from when it is counted then makes a look of difference. */
@@ -82,6 +84,55 @@ test("time in which the process was suspended does not count, and the rest does"
   expect(hangs).toEqual([]);
   to(60_000 + LIMIT_MS + 200);
   expect(hangs).toHaveLength(1);
+});
+
+/** An idle thread that answers the doorbell, and a watchdog that chooses its own intervals. */
+function idle() {
+  const plan = planThreads(options, 1, 64 * 1024);
+  const control = controlOf(plan.memory.control, 1);
+  const since = controlDoublesOf(plan.memory.control, 1);
+  const seen = { nowMs: 1, looks: 0, hangAtMs: 0 };
+  const dog = new Watchdog(plan, { nowMs: () => seen.nowMs }, 2_000, () => {
+    seen.hangAtMs ||= seen.nowMs;
+  });
+  control[CONTROL_STATE] = ThreadState.RUNNING;
+  const to = (ms: number, answers: boolean): void => {
+    while (seen.nowMs < ms) {
+      lieDown(control);
+      const asleep = control.slice();
+      seen.nowMs += dog.nextIntervalMs();
+      seen.looks++;
+      dog.look();
+      if (answers && control.some((word, at) => word !== asleep[at])) control[CONTROL_CYCLES]++;
+    }
+  };
+  to(10_000, true);
+  return { control, since, seen, to, main: controlDoublesOf(plan.memory.control, 0) };
+}
+
+test("an idle mesh is polled twice a second, which is neither a hang nor a pause", () => {
+  const { seen, to, main } = idle();
+  seen.looks = 0;
+  to(seen.nowMs + 60_000, true);
+  expect(seen).toMatchObject({ looks: 120, hangAtMs: 0 });
+  expect(stalledMs(main, 0, seen.nowMs)).toBe(0);
+});
+
+test("in an idle mesh, a turn that hangs is found as soon as in a busy one", () => {
+  const { control, since, seen, to } = idle();
+  const startMs = seen.nowMs + 1;
+  begin(control, since, startMs);
+  to(startMs + 5_000, false);
+  expect(seen.hangAtMs - startMs).toBeGreaterThanOrEqual(2_000);
+  expect(seen.hangAtMs - startMs).toBeLessThanOrEqual(2_080);
+});
+
+test("in an idle mesh, a thread that hangs outside a turn is found", () => {
+  const { seen, to } = idle();
+  const startMs = seen.nowMs;
+  to(startMs + 5_000, false);
+  expect(seen.hangAtMs - startMs).toBeGreaterThanOrEqual(1_000);
+  expect(seen.hangAtMs - startMs).toBeLessThanOrEqual(2_580);
 });
 
 test("a thread that moves is left alone, whatever it does", () => {

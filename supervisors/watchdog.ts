@@ -13,6 +13,7 @@ import {
   CONTROL_TURNS,
   ThreadState,
 } from "../mailbox/layout.ts";
+import { startTicker } from "../platform/ticker.ts";
 import type { DebuggerPort } from "../platform/worker-stack.ts";
 import { noteDebuggerPause } from "../thread/debugger-pauses.ts";
 import type { MeshPlan } from "../thread/memory.ts";
@@ -38,6 +39,8 @@ interface Seen {
   booted: number;
   epoch: number;
   movedMs: number;
+  /** The polling interval that ended at `movedMs`, ms. */
+  intervalMs: number;
   /** Time since `movedMs` for which the process was suspended, ms. */
   pausedMs: number;
   /** Whether a debugger held the thread when the inspector was last asked; undefined before its first answer. */
@@ -48,6 +51,9 @@ interface Seen {
 
 /** Maximum polling interval, ms. Both the start of a hang and its deadline can be noticed this much late. */
 const LOOK_MS = 80;
+/** The polling interval while no thread runs a turn, ms, and how long that must have lasted. */
+const IDLE_LOOK_MS = 500;
+const IDLE_AFTER_MS = 2_000;
 /** An idle thread is woken to prove that it is alive after this share of the limit without progress. */
 const RING_SHARE = 0.5;
 /** With an open inspector, a thread without progress is checked for a breakpoint this often, ms. */
@@ -59,7 +65,7 @@ const START_PATIENCE = 5;
  * Polls each thread's control words. Reports a thread that has started no turn or cycle within the limit, or that hangs
  * in an agent's `init` during startup. The only cost to the threads is an occasional doorbell, which makes a sleeping
  * thread prove that it can wake. Time in which the whole process was suspended, or a debugger held the thread, does not
- * count.
+ * count. An idle mesh is polled less often; a turn records its own start, so its limit is as exact as before.
  */
 export class Watchdog {
   readonly #plan: MeshPlan;
@@ -71,7 +77,10 @@ export class Watchdog {
   readonly #pauses: StallLog;
   readonly #main: Float64Array;
   readonly #debugger: DebuggerPort | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #intervalMs: number;
+  /** When a thread was last seen to work, or to need watching, ms. */
+  #activeMs: number;
+  #stopTicker: (() => void) | undefined;
 
   constructor(
     plan: MeshPlan,
@@ -84,6 +93,8 @@ export class Watchdog {
     this.#clock = clock;
     this.#limitMs = limitMs;
     this.#everyMs = Math.max(10, Math.min(LOOK_MS, limitMs / 4));
+    this.#intervalMs = this.#everyMs;
+    this.#activeMs = clock.nowMs();
     this.#onHang = onHang;
     this.#debugger = debug;
     this.#main = controlDoublesOf(plan.memory.control, 0);
@@ -91,12 +102,23 @@ export class Watchdog {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.look(), this.#everyMs);
-    this.#timer.unref();
+    this.#stopTicker = startTicker(
+      () => this.nextIntervalMs(),
+      () => this.look(),
+    );
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#stopTicker?.();
+  }
+
+  /** Chooses the time until the next {@link look}, ms. Call it at most once between two looks. */
+  nextIntervalMs(): number {
+    const isIdle = this.#clock.nowMs() - this.#activeMs >= IDLE_AFTER_MS;
+    const idleMs = Math.max(this.#everyMs, Math.min(IDLE_LOOK_MS, this.#limitMs / 4));
+    this.#intervalMs = isIdle ? idleMs : this.#everyMs;
+    this.#pauses.delayPulse(this.#intervalMs - this.#everyMs);
+    return this.#intervalMs;
   }
 
   /** Checks all threads once. */
@@ -108,6 +130,7 @@ export class Watchdog {
     if (pausedMs > 0)
       for (const seen of this.#seen) if (seen) seen.pausedMs += pausedMs - this.#everyMs;
     const debug = this.#debugger?.isOpen() === true ? this.#debugger : undefined;
+    if (debug !== undefined) this.#activeMs = nowMs;
     // The main thread itself may have been at a breakpoint.
     if (debug !== undefined && pausedMs > 0) noteDebuggerPause(this.#main, nowMs - pausedMs, nowMs);
     for (let thread = 1; thread < this.#plan.threads; thread++) this.#lookAt(thread, nowMs, debug);
@@ -123,6 +146,8 @@ export class Watchdog {
     const state = Atomics.load(control, CONTROL_STATE);
     const starting = state === ThreadState.STARTING && current !== 0;
     const seen = this.#seen[thread];
+    if (current !== 0 || state !== ThreadState.RUNNING || seen?.turns !== turns)
+      this.#activeMs = nowMs;
     if (
       seen === undefined ||
       !(starting || state === ThreadState.RUNNING) ||
@@ -131,20 +156,31 @@ export class Watchdog {
       seen.booted !== booted ||
       seen.epoch !== epoch
     ) {
-      this.#seen[thread] = { turns, cycles, booted, epoch, movedMs: nowMs, pausedMs: 0 };
+      const intervalMs = this.#intervalMs;
+      this.#seen[thread] = {
+        turns,
+        cycles,
+        booted,
+        epoch,
+        movedMs: nowMs,
+        intervalMs,
+        pausedMs: 0,
+      };
       return;
     }
     const sinceMs = controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];
     // A turn records its start time, which is after the last poll that did not see it. For anything else, we know only
     // that it had started by the poll that first saw it.
-    const earliestMs = current === 0 || starting ? seen.movedMs : seen.movedMs - this.#everyMs;
+    const earliestMs = current === 0 || starting ? seen.movedMs : seen.movedMs - seen.intervalMs;
     const movedMs = Math.min(seen.movedMs, Math.max(sinceMs, earliestMs));
     if (debug !== undefined && this.#mayBeDebugged(debug, control, seen, movedMs, nowMs)) return;
     const stillMs = nowMs - movedMs - seen.pausedMs;
     const limitMs = this.#limitMs * (starting ? START_PATIENCE : 1);
     if (stillMs < limitMs) {
       // An idle thread proves that it is alive by waking.
-      if (stillMs >= limitMs * RING_SHARE) ringDoorbell(control);
+      const overdueMs = stillMs - limitMs * RING_SHARE;
+      if (overdueMs >= -this.#intervalMs / 2) ringDoorbell(control);
+      if (overdueMs >= this.#intervalMs / 2) this.#activeMs = nowMs;
       return;
     }
     seen.movedMs = nowMs;

@@ -13,7 +13,7 @@ import {
 
 /** A worker that catches up within this time has not stalled, ms. */
 const LEAST_STALL_MS = 10;
-/** A longer gap between two pulses of the main thread is a pause, ms. Pulses come at most 80 ms apart. */
+/** A longer gap between two pulses of the main thread is a pause, ms. Pulses come at most 80 ms apart, or say so. */
 export const LEAST_PAUSE_MS = 250;
 
 /**
@@ -54,6 +54,11 @@ export class StallLog {
     if (pausedMs > 0) this.#add(lastMs, nowMs);
     this.#control[CONTROL_PULSE_F64] = nowMs;
     return pausedMs;
+  }
+
+  /** Announces that the next pulse comes `ms` later than usual, which is no pause. */
+  delayPulse(ms: number): void {
+    this.#control[CONTROL_PULSE_F64] += ms;
   }
 
   #add(fromMs: number, toMs: number): void {

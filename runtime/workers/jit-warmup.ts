@@ -89,6 +89,13 @@ export async function warmUp(
   return stage.readyCount;
 }
 
+/**
+ * The meshes of this thread's warm-ups, three at most. They stay reachable for two reasons. V8 discards optimized code
+ * when the last object of a shape that it has seen is collected. And once glibc has freed a buffer of several MiB, it
+ * serves all smaller ones from pools that it does not give back.
+ */
+const stages: Stage[] = [];
+
 /** The main dispatcher and one worker of the warm-up mesh. */
 class Stage {
   /** A realistic time with a fraction: code optimized for integers would deoptimize on the first real time. */
@@ -111,6 +118,7 @@ class Stage {
       spawnCapacity: SPAWNS,
       classes: { CLASS_A_EDGE: 1 },
     };
+    stages.push(this);
     this.#pause = pause;
     const agents = SECTORS * CLUSTERS * agentsPerCluster;
     this.#everybody = Int32Array.from({ length: agents }, (_, agent) => agent);

@@ -19,6 +19,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { warnOfConversion } from "../../platform/conversion-warning.ts";
+import { memoryLimitBytes, youngGenerationMib } from "../../platform/heap.ts";
 import type { LogOptions } from "../../platform/log.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
@@ -28,14 +29,6 @@ import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
-
-/**
- * Limit of a worker's young generation (three semi-spaces), MiB. V8 grows to it only when needed. Each minor collection
- * pauses the thread to copy the live objects. 96 MiB holds what 15,000 turns allocate in half a second, so no
- * collection falls between an operation's releases (`duty.ts` collects before them). At the 99th percentile, releases
- * are 0.4 ms late with 96 MiB, 8.2 ms with 48 and 4.3 ms with 12 (bench `release`).
- */
-const YOUNG_GENERATION_MB = 96;
 
 /** Delay from the start of a mesh until the spare thread is created, ms. */
 const SPARE_AFTER_MS = 1_000;
@@ -136,7 +129,7 @@ export class ShardPool {
       idleTimeout: Number.POSITIVE_INFINITY,
       // The default parks idle workers in Atomics.wait, which would stop their timers and sockets.
       atomics: "disabled",
-      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB },
+      resourceLimits: { maxYoungGenerationSizeMb: youngGenerationMib(workers, memoryLimitBytes()) },
       recordTiming: false,
     });
     // Without a listener an error of the pool itself would end the process.

@@ -4,6 +4,7 @@ import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import type { Trust } from "../../api/mesh/trust-api.ts";
+import { startTicker } from "../../platform/ticker.ts";
 import type { Session, TrustPlan } from "../lanes/trust-plan.ts";
 import type { Accused } from "./forgery-detector.ts";
 import { joinedRoot } from "./join-secret.ts";
@@ -13,6 +14,8 @@ import type { PassOnRequest } from "./token-issuer.ts";
 
 /** Poll interval, ms. Another process may revoke keys without notice, and that must take effect within a second. */
 const TICK_MS = 500;
+/** The same without stored keys or signed lanes, where only sessions need renewing. */
+const RENEWAL_TICK_MS = 5_000;
 
 /** What the trust service needs from the mesh. */
 export interface TrustServicePorts {
@@ -43,7 +46,7 @@ export class TrustService {
   readonly #ports: TrustServicePorts;
   /** The public API. */
   readonly trust: Trust;
-  #ticks: NodeJS.Timeout | undefined;
+  #stopTicker: (() => void) | undefined;
 
   /** `nodes` holds the options for joining other nodes, with which this node then shares a root. */
   constructor(
@@ -83,11 +86,16 @@ export class TrustService {
 
   /** Starts the timer that renews due keys, picks up key changes, and reports forging threads. */
   begin(log: Log): void {
-    this.#ticks = setInterval(() => this.#tick(log), TICK_MS).unref();
+    const { kept, level } = this.#trust.status();
+    const periodMs = kept || level !== "nodes" ? TICK_MS : RENEWAL_TICK_MS;
+    this.#stopTicker = startTicker(
+      () => periodMs,
+      () => this.#tick(log),
+    );
   }
 
   end(): void {
-    clearInterval(this.#ticks);
+    this.#stopTicker?.();
   }
 
   #tick(log: Log): void {

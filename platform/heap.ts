@@ -1,0 +1,44 @@
+/** Sizes and shrinks the JavaScript heaps of worker threads. */
+import { totalmem } from "node:os";
+
+const MIB = 1024 * 1024;
+/**
+ * The largest young generation (three semi-spaces), MiB. V8 grows to it only when needed. Each minor collection pauses
+ * the thread to copy the live objects. 96 MiB holds what 15,000 turns allocate in half a second, so no collection falls
+ * between an operation's releases. At the 99th percentile, releases are 0.4 ms late with 96 MiB, 8.2 ms with 48 and
+ * 4.3 ms with 12 (bench `release`).
+ */
+const MOST_YOUNG_MIB = 96;
+const LEAST_YOUNG_MIB = 12;
+/** Left to the system and the rest of the mesh, MiB. Young generations share a quarter of the memory beyond it. */
+const RESERVED_MIB = 768;
+
+/** The memory that this process may use, bytes: its container's limit, or else the machine's. */
+export function memoryLimitBytes(): number {
+  // Without a limit, Node reports nothing, 0, or more than the total.
+  return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
+}
+
+/** The limit of each worker's young generation, MiB: 96, halved until all of them suit the machine, to 12 at least. */
+export function youngGenerationMib(workers: number, memoryBytes: number): number {
+  const share = (memoryBytes / MIB - RESERVED_MIB) / 4 / workers;
+  let young = MOST_YOUNG_MIB;
+  while (young > share && young > LEAST_YOUNG_MIB) young /= 2;
+  return young;
+}
+
+/**
+ * Collects this thread's garbage and returns its empty pages to the system, which V8 on its own does after up to 100 s.
+ * Blocks the thread for tens of milliseconds. Does nothing where Node has no inspector, or denies it.
+ */
+export async function shrinkHeap(): Promise<void> {
+  try {
+    // `gc()` does not shrink the young generation. This session is local to the thread and opens no port.
+    const { Session } = await import("node:inspector/promises");
+    const session = new Session();
+    session.connect();
+    await session.post("HeapProfiler.collectGarbage").finally(() => session.disconnect());
+  } catch {
+    // The memory is returned later.
+  }
+}
