@@ -6,6 +6,8 @@
  * An anomaly is behavior that no fault explains: contradicting peers, self-reporting what measurements refute, or
  * sending without permission. Crashes, silence and slowness are not anomalies; the failure classes cover them.
  */
+
+import { evictOldest } from "./bounded-map.ts";
 import type { Topology } from "./topology.ts";
 
 /** Thresholds of the anomaly tree; tests may override them. */
@@ -102,7 +104,7 @@ export class AnomalyTree {
     this.#weak.delete(agent);
     if (times.length >= weakToRogue) return true;
     this.#weak.set(agent, times);
-    bound(this.#weak);
+    evictOldest(this.#weak, MOST_AGENTS);
     return false;
   }
 
@@ -110,7 +112,7 @@ export class AnomalyTree {
     const isNew = !since.has(index);
     since.delete(index);
     since.set(index, nowMs);
-    bound(since);
+    evictOldest(since, MOST_AGENTS);
     return isNew;
   }
 
@@ -127,8 +129,4 @@ function countWithin(since: Since, parent: number, size: number): number {
   let count = 0;
   for (const index of since.keys()) if (Math.floor(index / size) === parent) count++;
   return count;
-}
-
-function bound(map: Map<number, unknown>): void {
-  if (map.size > MOST_AGENTS) map.delete(map.keys().next().value as number);
 }

@@ -1,3 +1,4 @@
+import { setNewest } from "../coordination/bounded-map.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import { failureClass } from "./failure-classes.ts";
 
@@ -23,10 +24,7 @@ export class FailureDetector {
   note(agent: number, handled: number): SilenceVerdict {
     const known = this.#silent.get(agent);
     const count = known !== undefined && known.handled === handled ? known.count + 1 : 1;
-    this.#silent.delete(agent);
-    this.#silent.set(agent, { handled, count });
-    if (this.#silent.size > COUNTED)
-      this.#silent.delete(this.#silent.keys().next().value as number);
+    setNewest(this.#silent, agent, { handled, count }, COUNTED);
     if (count < this.#escalateAt) return "retry";
     return count === this.#escalateAt ? "escalated" : "known";
   }

@@ -2,6 +2,7 @@
 import type { Probe } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
+import { setNewest } from "../../coordination/bounded-map.ts";
 import type { ConflictDetail } from "../../coordination/conflict.ts";
 import { retryAfterMs } from "../../platform/back-off.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
@@ -191,10 +192,7 @@ export class A2aPeers {
     const options = { fetchImpl, legacyCompat: { enabled: true } };
     const card = new sdk.DefaultAgentCardResolver(options).resolve(folderOf(url));
     const known: KnownCard = { card, trouble, atMs, fetched: undefined, isLive: false, rttMs: 0 };
-    this.#cards.delete(url);
-    if (this.#cards.size >= MAX_CARDS)
-      this.#cards.delete(this.#cards.keys().next().value as string);
-    this.#cards.set(url, known);
+    setNewest(this.#cards, url, known, MAX_CARDS);
     card.then(
       (fetched) => {
         known.rttMs = clock.nowMs() - atMs;

@@ -14,6 +14,7 @@ import type {
 import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
+import { evictOldest } from "../../coordination/bounded-map.ts";
 import { seededRandom, systemClock, systemSeed } from "../../platform/clock.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { createSigner } from "../shared/request-signature.ts";
@@ -104,8 +105,7 @@ function putAside(
       state.waiting.delete(itemId);
       state.settled.set(itemId, outcome);
       // The caller may have given up. The decision remains in the inbox log.
-      if (state.settled.size > MAX_WAITING)
-        state.settled.delete(state.settled.keys().next().value as string);
+      evictOldest(state.settled, MAX_WAITING);
       wake(ctx);
     };
     (host.call(question) as Promise<InboxItem>).then(settle, settle);

@@ -10,6 +10,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../adapters/a2a/a2a-sdk.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Tasks } from "../../api/mesh/task-api.ts";
+import { setNewest } from "../../coordination/bounded-map.ts";
 import type { Command } from "../command/command.ts";
 import { HttpError, SAFE_HEADERS, sendJson } from "../http/http-answer.ts";
 import { checkDepth, readBody } from "../http/http-arguments.ts";
@@ -130,10 +131,7 @@ export class A2aHttp {
     if (known !== undefined && atMs - known.atMs < LOOK_MS) return known.look;
     try {
       const look = mesh.tasks.forecast(where === "" ? undefined : where);
-      this.#looks.delete(where);
-      if (this.#looks.size >= MAX_LOOKS)
-        this.#looks.delete(this.#looks.keys().next().value as string);
-      this.#looks.set(where, { atMs, look });
+      setNewest(this.#looks, where, { atMs, look }, MAX_LOOKS);
       return look;
     } catch (error) {
       if (codeOf(error) !== "MESH_INVALID_OPTION") throw error;

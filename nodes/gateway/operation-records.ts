@@ -1,4 +1,5 @@
 import type { CutGather } from "../../api/mesh/cut.ts";
+import { evictOldest } from "../../coordination/bounded-map.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import type { Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../operations/sector/sector-progress.ts";
@@ -57,7 +58,7 @@ export class OperationRecords {
     record.about = about;
     record.whom.push(...whom);
     this.#ids.add(about.messageId);
-    forgetOldest(this.#ids);
+    evictOldest(this.#ids, MAX_IDS);
   }
 
   find(node: string, operation: number): OperationRecord | undefined {
@@ -123,7 +124,7 @@ export class OperationRecords {
   /** Records the outcomes of an operation from a lost node's journal. */
   learn(messageId: string, outcomes: ReadonlyMap<number, number>): void {
     this.#outcomes.set(messageId, outcomes);
-    forgetOldest(this.#outcomes);
+    evictOldest(this.#outcomes, MAX_IDS);
   }
 
   /** Marks in a share the agents that had finished according to the previous host's journal. */
@@ -143,12 +144,6 @@ export class OperationRecords {
 
 function keyOf(node: string, operation: number): string {
   return `${node} ${operation}`;
-}
-
-function forgetOldest(known: Set<string> | Map<string, unknown>): void {
-  if (known.size <= MAX_IDS) return;
-  const [oldest] = known.keys();
-  known.delete(oldest);
 }
 
 export function bytesOf(words: Int32Array): Uint8Array {

@@ -1,5 +1,5 @@
 import { digestOf, hexOf } from "../../actors/messaging/shared-payloads.ts";
-
+import { setNewest } from "../../coordination/bounded-map.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
@@ -58,10 +58,8 @@ export class Resends {
   #remember(gather: Gather): Damaged {
     const known = this.#damaged.get(gather.operation);
     if (known !== undefined) return known;
-    const [oldest] = this.#damaged.keys();
-    if (this.#damaged.size >= MAX_REMEMBERED && oldest !== undefined) this.#damaged.delete(oldest);
     const damaged: Damaged = { gather, sent: new Map() };
-    this.#damaged.set(gather.operation, damaged);
+    setNewest(this.#damaged, gather.operation, damaged, MAX_REMEMBERED);
     return damaged;
   }
 

@@ -1,3 +1,4 @@
+import { setNewest } from "../../coordination/bounded-map.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
@@ -77,11 +78,7 @@ export class Attempts {
   #of(part: SectorOperation): PriorOutcomes {
     const key = keyOf(part);
     const known = this.#known.get(key) ?? new PriorOutcomes(part.agents);
-    // Reinsert, so that it becomes the newest entry.
-    this.#known.delete(key);
-    this.#known.set(key, known);
-    const [oldest] = this.#known.keys();
-    if (this.#known.size > MAX_REMEMBERED) this.#known.delete(oldest);
+    setNewest(this.#known, key, known, MAX_REMEMBERED);
     return known;
   }
 }

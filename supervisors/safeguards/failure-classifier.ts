@@ -3,6 +3,7 @@ import type { FailureClass, FailureCount, FailureReport } from "../../api/mesh/f
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
+import { setNewest } from "../../coordination/bounded-map.ts";
 import { FailureGrowth } from "../../coordination/failure-growth.ts";
 import { isBeating } from "../../coordination/heartbeat.ts";
 import { FLAG_SPIKING, type Registry } from "../../coordination/registry.ts";
@@ -219,10 +220,7 @@ export class FailureClassifier implements FailureReport {
   #consecutiveFailures(agent: number, atMs: number): number {
     const before = this.#crashes.get(agent);
     const onEnd = before !== undefined && atMs - before.atMs < REPLACED_MS ? before.onEnd + 1 : 1;
-    this.#crashes.delete(agent);
-    this.#crashes.set(agent, { atMs, onEnd });
-    if (this.#crashes.size > REMEMBERED)
-      this.#crashes.delete(this.#crashes.keys().next().value as number);
+    setNewest(this.#crashes, agent, { atMs, onEnd }, REMEMBERED);
     return onEnd;
   }
 

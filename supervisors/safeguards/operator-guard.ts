@@ -1,5 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
+import { evictOldest } from "../../coordination/bounded-map.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import {
   type Enrolment,
@@ -149,8 +150,7 @@ export class OperatorGuard {
     if (this.#suspended.get(who.name) === threat.id) return;
     this.#suspended.set(who.name, threat.id);
     if (who.local) this.#local.add(who.name);
-    if (this.#suspended.size > MOST_SUSPENDED)
-      this.#suspended.delete(this.#suspended.keys().next().value as string);
+    evictOldest(this.#suspended, MOST_SUSPENDED);
     this.#holds.add(threat.id);
     book.respond(threat.id, `${who.name} is suspended`, false);
     this.#freeze(threat.id);

@@ -8,6 +8,7 @@
  */
 
 import type { ActKind } from "../../api/mesh/trust-types.ts";
+import { setNewest } from "../../coordination/bounded-map.ts";
 import { ActBaseline, type KeptBaseline } from "./act-baseline.ts";
 import { ActWindow } from "./act-window.ts";
 
@@ -290,10 +291,7 @@ export class OperatorWatch {
 
   #known(name: string): Known {
     const known = this.#operators.get(name) ?? new Known();
-    this.#operators.delete(name);
-    this.#operators.set(name, known);
-    if (this.#operators.size > MOST_OPERATORS)
-      this.#operators.delete(this.#operators.keys().next().value as string);
+    setNewest(this.#operators, name, known, MOST_OPERATORS);
     return known;
   }
 
