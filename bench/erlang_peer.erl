@@ -21,11 +21,9 @@ main([Question | Sizes]) ->
             halt(1)
     end.
 
-ask("heartbeat", [ClusterSize, Warm, Measured]) -> heartbeat(ClusterSize, Warm, Measured);
 ask("tell", [Warm, Measured]) -> tell(Warm, Measured);
 ask("ask", [One, Many, Outstanding]) -> ask_cross(One, Many, Outstanding);
 ask("ask.local", [One]) -> one_at_a_time(One);
-ask("tree", [Sectors, Clusters, Agents, Rounds]) -> tree(Sectors, Clusters, Agents, Rounds);
 ask("spawn", [Small, Large]) -> spawned("30k", Small) ++ spawned("1M", Large);
 ask("restart", [Clusters, AgentsPerCluster]) -> restart(Clusters, AgentsPerCluster).
 
@@ -67,53 +65,6 @@ consume(I, Total, Producer, Take, State) ->
         _ -> ok
     end,
     consume(I + 1, Total, Producer, Take, Next).
-
-%% --- heartbeats: one a message, and a cluster's rows in one binary; a lead folds a cluster's rows ---
-
-heartbeat(ClusterSize, Warm, Measured) ->
-    Single = throughput(
-        Warm, Measured,
-        fun(I, Lead) ->
-            Lead ! {heartbeat, I rem ClusterSize, 1.0 + I rem 128, 4.0, 0.0, 255}
-        end,
-        fun(I, Fold) ->
-            Agent = I rem ClusterSize,
-            receive {heartbeat, Agent, Latency, Processing, Queued, _} ->
-                note(Agent, ClusterSize, Latency + Processing + Queued, Fold)
-            end
-        end,
-        {0, 0.0, 0.0, 0}),
-    {SinglePerSecond, {_, _, _, SingleClusters}} = Single,
-    SingleClusters = (Warm + Measured) div ClusterSize,
-    Clusters = {Warm div ClusterSize, Measured div ClusterSize},
-    Batched = throughput(
-        element(1, Clusters), element(2, Clusters),
-        fun(I, Lead) ->
-            Latency = 1.0 + I rem 128,
-            Rows = << <<Latency:32/float, 4.0:32/float, 0.0:32/float, 255:32>>
-                      || _ <- lists:seq(1, ClusterSize) >>,
-            Lead ! {heartbeats, I, Rows}
-        end,
-        fun(I, Fold) ->
-            receive {heartbeats, I, Rows} -> note_rows(0, ClusterSize, Rows, Fold) end
-        end,
-        {0, 0.0, 0.0, 0}),
-    {ClustersPerSecond, {_, _, _, Noted}} = Batched,
-    Noted = element(1, Clusters) + element(2, Clusters),
-    [{"perSecond", ClustersPerSecond * ClusterSize}, {"perSecond.single", SinglePerSecond}].
-
-note_rows(_, _, <<>>, Fold) -> Fold;
-note_rows(Agent, Size, <<L:32/float, P:32/float, Q:32/float, _:32, Rest/binary>>, Fold) ->
-    note_rows(Agent + 1, Size, Rest, note(Agent, Size, L + P + Q, Fold)).
-
-%% {Count, Sum, Max, Clusters}
-note(Agent, Size, Score, {Count, Sum, Max, Clusters}) when Agent =:= Size - 1 ->
-    Count = Size - 1,
-    Mean = (Sum + Score) / Size,
-    true = Mean =< max(Max, Score),
-    {0, 0.0, 0.0, Clusters + 1};
-note(_, _, Score, {Count, Sum, Max, Clusters}) ->
-    {Count + 1, Sum + Score, max(Max, Score), Clusters}.
 
 %% --- tell: the message of payload.ts ---
 
@@ -171,50 +122,6 @@ timed(Work) ->
     Start = now_ns(),
     Work(),
     now_ns() - Start.
-
-%% --- tree: one message down to every agent, acknowledgements counted on the way up ---
-
-tree(Sectors, Clusters, Agents, Rounds) ->
-    Main = self(),
-    Total = Sectors * Clusters * Agents,
-    Top = [spawn_link(fun() -> branch(Main, [Clusters, Agents]) end) || _ <- lists:seq(1, Sectors)],
-    [round_trip(Top, Total, I) || I <- lists:seq(1, 5)],
-    Times = lists:sort([timed(fun() -> round_trip(Top, Total, I) end)
-                        || I <- lists:seq(6, Rounds + 5)]),
-    [Branch ! {seen, Rounds + 5} || Branch <- Top],
-    Total = lists:sum([receive {acks, seen, Count} -> Count end || _ <- Top]),
-    [{"p50", percentile(Times, 0.5) / 1.0e6}, {"p99", percentile(Times, 0.99) / 1.0e6}].
-
-round_trip(Top, Total, I) ->
-    [Branch ! {operation, I} || Branch <- Top],
-    Total = lists:sum([receive {acks, I, Count} -> Count end || _ <- Top]),
-    ok.
-
-%% A coordinator or a lead: passes on what comes from above, and adds up what comes from below.
-branch(Parent, [Leaves]) ->
-    Self = self(),
-    gather(Parent, [spawn_link(fun() -> agent(Self, 0) end) || _ <- lists:seq(1, Leaves)]);
-branch(Parent, [Children | Below]) ->
-    Self = self(),
-    gather(Parent, [spawn_link(fun() -> branch(Self, Below) end) || _ <- lists:seq(1, Children)]).
-
-gather(Parent, Children) ->
-    receive
-        {operation, I} = Message -> down(Children, Message), up(Parent, Children, I);
-        {seen, _} = Message -> down(Children, Message), up(Parent, Children, seen)
-    end,
-    gather(Parent, Children).
-
-down(Children, Message) -> [Child ! Message || Child <- Children].
-
-up(Parent, Children, I) ->
-    Parent ! {acks, I, lists:sum([receive {acks, I, Count} -> Count end || _ <- Children])}.
-
-agent(Lead, Seen) ->
-    receive
-        {operation, I} -> Lead ! {acks, I, 1}, agent(Lead, Seen + 1);
-        {seen, Seen} -> Lead ! {acks, seen, 1}, agent(Lead, Seen)
-    end.
 
 %% --- spawn: until each has said that it is there ---
 

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { TopologyOptions } from "../coordination/topology.ts";
 import { startMesh } from "./mesh.ts";
 import { answer, question } from "./processes.ts";
 import { coresOf, usedBy } from "./used.ts";
 
 /** A mesh that has nothing to do but its heartbeats. */
 export interface IdleQuestion {
-  readonly sectors: number;
+  readonly topology: TopologyOptions;
   readonly heartbeatMs: number;
   readonly settleMs: number;
   readonly windowMs: number;
@@ -18,11 +19,11 @@ export interface IdleAnswer {
   readonly rssBytes: number;
 }
 
-const { sectors, heartbeatMs, settleMs, windowMs } = question<IdleQuestion>();
+const { topology, heartbeatMs, settleMs, windowMs } = question<IdleQuestion>();
 answer(await idle());
 
 async function idle(): Promise<IdleAnswer> {
-  await using mesh = await startMesh("agent-count", { topology: { sectors }, heartbeatMs });
+  await using mesh = await startMesh("agent-count", { topology, heartbeatMs });
   await sleep(settleMs);
   const before = mesh.status();
   const used = await usedBy(() => sleep(windowMs));

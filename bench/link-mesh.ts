@@ -4,14 +4,14 @@ import type { Mesh } from "../index.ts";
 import type { TrustLevel } from "../trust/lanes/trust-plan.ts";
 import { startMesh } from "./mesh.ts";
 
-/** A node of two. */
+/** One of two nodes. */
 export interface LinkNode {
   readonly url: string;
   readonly name: string;
-  /** Default: that of a mesh. */
+  /** Default: the mesh's default. */
   readonly trust?: TrustLevel;
   readonly frames?: FrameTransport;
-  /** The same at both. */
+  /** The same on both nodes. */
   readonly topology: TopologyOptions;
 }
 
@@ -25,7 +25,7 @@ export const TWO_AGENTS: TopologyOptions = {
 /** One of the two nodes of a bench. */
 export function linkMesh(
   agent: "agent-tell" | "agent-count",
-  { url: join, name, trust = "all", frames = "core", topology }: LinkNode,
+  { url: join, name, trust = "nodes", frames = "core", topology }: LinkNode,
 ): Promise<Mesh> {
   const nodes = {
     join,
@@ -34,6 +34,6 @@ export function linkMesh(
     expected: 2,
     secret: "what the nodes of the bench all share",
   };
-  // A turn that tells all is long, and on purpose.
+  // The turn that sends all messages is long on purpose.
   return startMesh(agent, { workers: 1, topology, trust, nodes, watchdogMs: 120_000 });
 }

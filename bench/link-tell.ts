@@ -1,12 +1,10 @@
 import assert from "node:assert/strict";
 import { connect } from "@nats-io/transport-node";
 import type { ActorRef } from "../api/actor/ref.ts";
-import type { FrameTransport } from "../api/mesh/node-api.ts";
-import { TRUST_LEVELS, type TrustLevel } from "../trust/lanes/trust-plan.ts";
 import type { TellFigures, TellOrder } from "./agent-tell.ts";
 import { perSecond } from "./exchange.ts";
 import { type Bench, type Measured, type Metric, parameter } from "./harness.ts";
-import { TWO_AGENTS } from "./link-mesh.ts";
+import { type LinkNode, TWO_AGENTS } from "./link-mesh.ts";
 import { onTwoNodes } from "./link-nodes.ts";
 import { otherNode } from "./link-other.ts";
 import { NatsServer } from "./nats-server.ts";
@@ -15,33 +13,37 @@ import { nowMs } from "./threads.ts";
 
 /*
  *   agent of node one ──▶ its main ──[ blocks of 1,024, nats-server ]──▶ main of node two ──▶ agent
- *        teller        ◀──────────────── finished ────────────────             told, proves each
+ *        teller        ◀──────────────── finished ────────────────             told, verifies each
  */
-/** So many that it takes ten seconds: the speed of a machine that others use too changes from one to the next. */
+/** About ten seconds' worth, because the speed of a shared machine varies from second to second. */
 const MESSAGES = parameter("link.tell messages", { smoke: 5_000, full: 1_000_000 });
-/** So many that V8 compiles hardly any more of it: until then it has a sixth of the two cores. */
+/** Enough for V8 to finish compiling, which takes a sixth of the two cores. */
 const WARM = parameter("link.tell warm-up messages", { smoke: 1_024, full: 600_000 });
 const LIMIT_MS = 120_000;
-/** Messages that the bare client has not been told the server has, at most. */
+/** The most messages that the bare client sends between flushes. */
 const FLUSH_EVERY = 4_096;
+
+type Variant = Pick<LinkNode, "trust" | "frames">;
+
+/** By the suffix of their metrics. */
+const VARIANTS: Readonly<Record<string, Variant>> = {
+  "": {},
+  ".unsigned": { trust: "off" },
+  ".jetstream": { frames: "jetstream" },
+};
 
 async function ours(measured: Measured): Promise<void> {
   const client = await clientPerSecond();
-  for (const trust of TRUST_LEVELS) {
-    const rate = await meshPerSecond(trust);
-    const level = trust === "off" ? "" : `.${trust}`;
-    measured(`perSecond${level}`, rate);
-    measured(`share${level}`, (100 * rate) / client);
+  for (const [suffix, options] of Object.entries(VARIANTS)) {
+    const rate = await meshPerSecond(options);
+    measured(`perSecond${suffix}`, rate);
+    measured(`share${suffix}`, (100 * rate) / client);
   }
-  const rate = await meshPerSecond("all", "jetstream");
-  measured("perSecond.jetstream", rate);
-  measured("share.jetstream", (100 * rate) / client);
 }
 
-/** What is signed: nothing, what goes from node to node, and what goes from thread to thread as well. */
-async function meshPerSecond(trust: TrustLevel, frames: FrameTransport = "core"): Promise<number> {
+async function meshPerSecond(options: Variant): Promise<number> {
   let rate = Number.NaN;
-  await onTwoNodes("agent-tell", { trust, frames, topology: TWO_AGENTS }, async (mesh) => {
+  await onTwoNodes("agent-tell", { ...options, topology: TWO_AGENTS }, async (mesh) => {
     const agents = [1, 2].map((sector) => `sector-${sector}/cluster-1/agent-1`);
     const here = agents.find((address) => mesh.nodes?.hostOf(address) === "one") as string;
     const there = agents.find((address) => mesh.nodes?.hostOf(address) === "two") as string;
@@ -57,10 +59,10 @@ async function meshPerSecond(trust: TrustLevel, frames: FrameTransport = "core")
   return rate;
 }
 
-/** Of this run, while one of its two contestants has still to be told. */
+/** This run's result, until both contestants have read it. */
 let measuredClient: number | undefined;
 
-/** Both contestants of a run are told the same: ours is a share of it. */
+/** Measured once per run, because the mesh's result is also reported as a share of it. */
 async function clientPerSecond(): Promise<number> {
   const known = measuredClient;
   measuredClient = known === undefined ? await bareClient() : undefined;
@@ -78,11 +80,11 @@ async function bareClient(): Promise<number> {
         connection.publish("bench", JSON.stringify(taskMessage(FIRST_TASK_NUMBER + number)));
         if (number % FLUSH_EVERY === 0) await connection.flush();
       }
-      // Behind all that was published before it.
+      // Arrives after everything that was published before it.
       const { data } = await connection.request("handled", "", { timeout: LIMIT_MS });
       assert.equal(Number(new TextDecoder().decode(data)), to);
     };
-    // As ours warms up.
+    // The same warm-up as the mesh.
     await publish(0, WARM / 4);
     await publish(WARM / 4, WARM);
     const startMs = nowMs();
@@ -101,13 +103,10 @@ export const linkTell: Bench = {
   question:
     "How many messages of 256 bytes a second go from an agent of one node to one of another, at least once?",
   metrics: {
-    perSecond: RATE,
+    perSecond: { ...RATE, goal: 100_000 },
     share: SHARE,
-    "perSecond.boundary": RATE,
-    "share.boundary": SHARE,
-    // What a mesh does unless it is told otherwise.
-    "perSecond.all": { ...RATE, goal: 100_000 },
-    "share.all": SHARE,
+    "perSecond.unsigned": RATE,
+    "share.unsigned": SHARE,
     "perSecond.jetstream": RATE,
     "share.jetstream": SHARE,
   },

@@ -1,12 +1,9 @@
 import { type ActorRef, createMesh, type Mesh, type MeshOptions } from "../index.ts";
 import { moduleUrl } from "./threads.ts";
 
-/**
- * A silent mesh whose agents are a module of this folder, named without its ending. Without signatures, as the peers
- * that it is measured against; what they cost is the bench `trust`.
- */
+/** Starts a mesh with default options and no log. `agent` is a module below `bench/`, without its extension. */
 export function startMesh(agent: string, options: Omit<MeshOptions, "agent"> = {}): Promise<Mesh> {
-  return createMesh({ agent: moduleUrl(agent), log: "silent", trust: "off", ...options });
+  return createMesh({ agent: moduleUrl(agent), log: "silent", ...options });
 }
 
 /** The first agents of two clusters whose sectors are on different threads. */

@@ -1,37 +1,42 @@
 import { execFile, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { packageUrl } from "../platform/package-files.ts";
 import type { Contestant } from "./harness.ts";
 
-const MODULE = "erlang_peer";
 const LIMIT_MS = 240_000;
 /** More than the largest `spawn` needs. */
 const PROCESSES = 2_097_152;
 
-/**
- * Asks Erlang a question of `erlang_peer.erl`, if it is on this machine. `schedulers` is the number of
- * threads that it may use; by default one a core.
- */
+/** Which Erlang program to run, and how. */
+export interface ErlangOptions {
+  /** Path below `bench/`, without `.erl`. Default `erlang_peer`. */
+  readonly module?: string;
+  /** Scheduler threads. Default: one per core. */
+  readonly schedulers?: number;
+}
+
+/** Runs one benchmark of an Erlang module. Measures nothing if Erlang is not installed. */
 export function erlang(
-  question: string,
+  benchmark: string,
   sizes: readonly number[],
-  options: { readonly schedulers?: number } = {},
+  { module = "erlang_peer", schedulers }: ErlangOptions = {},
 ): Contestant {
   return async (measured) => {
-    const directory = compiled();
+    if (!compiled.has(module)) compiled.set(module, compile(module));
+    const directory = compiled.get(module);
     if (directory === undefined) return;
-    const schedulers = options.schedulers === undefined ? [] : ["+S", String(options.schedulers)];
     const { stdout } = await promisify(execFile)(
       "erl",
       [
-        ...["-noshell", "+P", String(PROCESSES), ...schedulers, "-pa", directory],
-        ...["-run", MODULE, "main", question, ...sizes.map(String)],
+        ...["-noshell", "+P", String(PROCESSES), "-pa", directory],
+        ...(schedulers === undefined ? [] : ["+S", String(schedulers)]),
+        ...["-run", basename(module), "main", benchmark, ...sizes.map(String)],
       ],
-      { timeout: LIMIT_MS, killSignal: "SIGKILL" },
+      { timeout: LIMIT_MS, killSignal: "SIGKILL", cwd: directory },
     );
     for (const line of stdout.trim().split("\n")) {
       const [metric, value] = line.split(" ");
@@ -40,24 +45,17 @@ export function erlang(
   };
 }
 
-let directory: string | undefined;
-let tried = false;
+const compiled = new Map<string, string | undefined>();
 
-/** Where the compiled module lies; undefined when there is no Erlang. Compiled once a process. */
-function compiled(): string | undefined {
-  if (tried) return directory;
-  tried = true;
-  // A machine may have either without the other; both are needed.
+/** Compiles a module into a temporary directory. Returns undefined without `erl` and `erlc`. */
+function compile(module: string): string | undefined {
   const found = [spawnSync("erl", ["-version"]), spawnSync("erlc", [])];
   if (found.some(({ error }) => error !== undefined)) return undefined;
-  const made = mkdtempSync(join(tmpdir(), "mesh-30k-bench-"));
-  process.once("exit", () => rmSync(made, { recursive: true, force: true }));
-  const source = fileURLToPath(packageUrl(`bench/${MODULE}.erl`));
-  const compiler = spawnSync("erlc", ["-o", made, source], {
-    encoding: "utf8",
-  });
+  const directory = mkdtempSync(join(tmpdir(), "mesh-30k-bench-"));
+  process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
+  const source = fileURLToPath(packageUrl(`bench/${module}.erl`));
+  const compiler = spawnSync("erlc", ["-o", directory, source], { encoding: "utf8" });
   if (compiler.status !== 0)
     throw new Error(`erlc failed: ${compiler.error ?? ""}${compiler.stdout}`);
-  directory = made;
   return directory;
 }

@@ -1,10 +1,8 @@
 import { RingBuffer } from "ringbuf.js";
 import { type ExchangeSize, exchange, type FrameTraffic, perSecond } from "./exchange.ts";
-import type { BeatSize } from "./lead.ts";
 import { nsPerOperation } from "./loop.ts";
-import { fillFrame, proveFrame } from "./pattern.ts";
+import { fillFrame, verifyFrame } from "./pattern.ts";
 import { ringbufMemory } from "./peer-ringbuf-ends.ts";
-import type { RingbufHeartbeatData } from "./peer-ringbuf-heartbeat-worker.ts";
 import type { RingbufTaskData } from "./peer-ringbuf-task-worker.ts";
 import type { RingbufData } from "./peer-ringbuf-worker.ts";
 
@@ -23,17 +21,6 @@ export async function framesByRingbuf(
     batch: traffic.batch,
   };
   return perSecond(traffic.measured, await exchange("peer-ringbuf-worker", traffic, data));
-}
-
-/** Heartbeats a second, noted and folded. */
-export async function heartbeatsByRingbuf(
-  beats: ExchangeSize,
-  size: BeatSize,
-  single: boolean,
-  capacityBytes: number,
-): Promise<number> {
-  const data: RingbufHeartbeatData = { memory: ringbufMemory(capacityBytes), size, single };
-  return perSecond(beats.measured, await exchange("peer-ringbuf-heartbeat-worker", beats, data));
 }
 
 /** Task messages a second, as msgpack, one a write. */
@@ -55,6 +42,6 @@ export async function pushPopByRingbuf(frameBytes: number, frames: number): Prom
       buffer.push(frame, frameWords);
     }
     const words = buffer.pop(popped, popped.length);
-    for (let at = 0; at < words; at += frameWords) proveFrame(popped, at, frameWords, next++);
+    for (let at = 0; at < words; at += frameWords) verifyFrame(popped, at, frameWords, next++);
   });
 }

@@ -15,7 +15,7 @@ export const benchCommand: FrontEndCommand = frontEndCommand({
     "Without a name, runs all benchmarks. --json prints one line per metric, and --smoke runs at a small size. " +
     "The benchmarks are in the repository, not in the npm package.",
   parameters: {},
-  examples: ["bench", "bench heartbeat.cross --json", "bench --smoke"],
+  examples: ["bench", "bench workload.ring --json", "bench --smoke"],
   raw: true,
   run: (frontEnd, _, words) => runBenches(frontEnd, words),
   render: () => "",

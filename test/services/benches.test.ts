@@ -91,7 +91,7 @@ for (const subject of BENCHES)
   );
 
 test("a bench that does not exist is refused with the list of those that do", async () => {
-  const { status, stdout, stderr } = await bench("heartbeat", "tell.nobody");
+  const { status, stdout, stderr } = await bench("workload", "tell.nobody");
   expect(status).toBe(2);
   expect(stdout).toBe("");
   expect(stderr).toContain("unknown bench: tell.nobody");

@@ -1,0 +1,135 @@
+%% The workloads of workload.ts in Erlang; the sizes come in the order of their fields there.
+%% Prints the median time of three runs after a warm-up, in ms. A wrong result fails a match.
+-module(erlang_workloads).
+-export([main/1]).
+
+-define(GROUP, 30).
+
+main([Kind | Sizes]) ->
+    Run = prepare(Kind, [list_to_integer(Size) || Size <- Sizes]),
+    [_WarmUp | Times] = [element(1, timer:tc(Run)) || _ <- lists:seq(0, 3)],
+    [_, Median, _] = lists:sort(Times),
+    io:format("ms ~.3f~n", [Median / 1000]),
+    halt(0).
+
+%% Spawns the actors, and returns a function that runs the workload once.
+prepare("ring", [Actors, _Threads, Hops]) ->
+    Main = self(),
+    [First | Rest] = Ring = spawn_many(Actors, fun(_) -> receive Next -> ring(Next, Main) end end),
+    lists:foreach(fun({Pid, Next}) -> Pid ! Next end, lists:zip(Ring, Rest ++ [First])),
+    fun() -> First ! {hop, Hops}, 0 = collect(1) end;
+prepare("counter", [Messages]) ->
+    Main = self(),
+    fun() ->
+        Counter = spawn_link(fun() -> counter(1, 0, Main) end),
+        spawn_link(fun() -> producer(Counter, 0, Messages) end),
+        true = collect(1) =:= sum_below(Messages)
+    end;
+prepare("all-to-all", [Actors, Pings]) ->
+    Main = self(),
+    Players = spawn_many(Actors, fun(Seed) ->
+        receive {peers, Peers} -> player({Peers, Pings, Main}, Seed, 0) end
+    end),
+    send_all(Players, {peers, list_to_tuple(Players)}),
+    fun() -> send_all(Players, play), true = collect(Actors) =:= Actors * Pings end;
+prepare("heartbeats", [Count, Rounds]) ->
+    Main = self(),
+    Leads = spawn_many(Count, fun(_) -> lead(spawn_many(?GROUP, fun member/1), Rounds, Main) end),
+    fun() -> send_all(Leads, lead), true = collect(Count) =:= Count * ?GROUP * Rounds end;
+prepare("spawn-tree", [Leaves]) ->
+    Main = self(),
+    fun() -> spawn(fun() -> branch(Main, 0, Leaves) end), true = collect(1) =:= sum_below(Leaves) end;
+prepare("asks", [Actors, Each]) ->
+    Main = self(),
+    Servers = spawn_many(Actors, fun(_) -> echo() end),
+    fun() ->
+        [spawn_link(fun() -> Main ! {done, ask(Server, 0, Each)} end) || Server <- Servers],
+        true = collect(Actors) =:= Actors * Each
+    end;
+prepare("cascade", [Sectors, Rounds]) ->
+    Root = tree([Sectors, 10, ?GROUP]),
+    Agents = Sectors * 10 * ?GROUP,
+    fun() -> [begin Root ! {down, self()}, Agents = collect(1) end || _ <- lists:seq(1, Rounds)] end.
+
+spawn_many(Count, Body) -> [spawn_link(fun() -> Body(I) end) || I <- lists:seq(1, Count)].
+
+send_all(Pids, Message) -> lists:foreach(fun(Pid) -> Pid ! Message end, Pids).
+
+%% The sum of the next Count results.
+collect(Count) -> collect(Count, 0).
+collect(0, Sum) -> Sum;
+collect(Count, Sum) -> receive {done, Value} -> collect(Count - 1, Sum + Value) end.
+
+sum_below(Count) -> Count * (Count - 1) div 2.
+
+xorshift(Seed) ->
+    A = (Seed bxor (Seed bsl 13)) band 16#ffffffff,
+    B = A bxor (A bsr 17),
+    (B bxor (B bsl 5)) band 16#ffffffff.
+
+ring(Next, Main) ->
+    receive
+        {hop, 0} -> Main ! {done, 0};
+        {hop, N} -> Next ! {hop, N - 1}
+    end,
+    ring(Next, Main).
+
+producer(_, Of, Of) -> ok;
+producer(Counter, N, Of) -> Counter ! {add, N, Of}, producer(Counter, N + 1, Of).
+
+counter(Count, Sum, Main) ->
+    receive
+        {add, N, Count} -> Main ! {done, Sum + N};
+        {add, N, _} -> counter(Count + 1, Sum + N, Main)
+    end.
+
+player(Game, Seed, Sent) ->
+    receive
+        {ping, From} -> From ! pong, player(Game, Seed, Sent);
+        play -> ping_next(Game, Seed, 0);
+        pong -> ping_next(Game, Seed, Sent)
+    end.
+
+ping_next({_, Pings, Main} = Game, Seed, Pings) -> Main ! {done, Pings}, player(Game, Seed, Pings);
+ping_next({Peers, _, _} = Game, Seed, Sent) ->
+    Next = xorshift(Seed),
+    element(1 + Next rem tuple_size(Peers), Peers) ! {ping, self()},
+    player(Game, Next, Sent + 1).
+
+member(Seed) ->
+    Next = xorshift(Seed),
+    receive {poll, Lead} -> Lead ! {beat, Next band 16#ffff, Next bsr 28} end,
+    member(Next).
+
+lead(Members, Rounds, Main) ->
+    receive lead -> Main ! {done, poll(Members, 0, ?GROUP * Rounds)} end,
+    lead(Members, Rounds, Main).
+
+poll(_, Beats, Beats) -> Beats;
+poll(Members, Beats, Total) ->
+    Beats rem ?GROUP =:= 0 andalso send_all(Members, {poll, self()}),
+    receive {beat, _, _} -> poll(Members, Beats + 1, Total) end.
+
+branch(Parent, First, 1) -> Parent ! {done, First};
+branch(Parent, First, Leaves) ->
+    {Self, Each} = {self(), Leaves div 10},
+    [spawn(fun() -> branch(Self, Start, Each) end) || Start <- lists:seq(First, First + Leaves - 1, Each)],
+    Parent ! {done, collect(10)}.
+
+echo() -> receive {echo, From, N} -> From ! {echoed, N + 1} end, echo().
+
+ask(_, Each, Each) -> Each;
+ask(Server, N, Each) ->
+    Server ! {echo, self(), N},
+    receive {echoed, Next} -> Next = N + 1, ask(Server, Next, Each) end.
+
+tree([]) -> spawn_link(fun leaf/0);
+tree([Width | Below]) ->
+    Children = [tree(Below) || _ <- lists:seq(1, Width)],
+    spawn_link(fun() -> relay(Children, Width) end).
+
+leaf() -> receive {down, From} -> From ! {done, 1} end, leaf().
+
+relay(Children, Width) ->
+    receive {down, From} -> send_all(Children, {down, self()}), From ! {done, collect(Width)} end,
+    relay(Children, Width).

@@ -1,0 +1,162 @@
+import { setImmediate } from "node:timers/promises";
+import {
+  type ActorContext,
+  type ActorRef,
+  type Behavior,
+  defineAgent,
+  ready,
+} from "../../index.ts";
+import { nowMs } from "../threads.ts";
+import { xorshift } from "./workload.ts";
+
+/** What an agent has done since it was last linked. */
+export interface Progress {
+  count: number;
+  sum: number;
+  /** When its part of the run ended, on the process's clock; 0 until then. */
+  doneMs: number;
+}
+
+/** The messages of all workloads. */
+export type Message =
+  | { readonly type: "link"; readonly peers: readonly ActorRef[]; readonly seed: number }
+  | { readonly type: "progress" | "pong" }
+  | { readonly type: "echo" | "hop" | "produce" | "play" | "lead" | "plant"; readonly n: number }
+  | { readonly type: "add"; readonly n: number; readonly of: number }
+  | { readonly type: "ping" | "poll"; readonly from: ActorRef }
+  | { readonly type: "beat"; readonly latency: number; readonly queue: number }
+  | { readonly type: "grow"; readonly parent: ActorRef; readonly first: number; readonly n: number }
+  | { readonly type: "total"; readonly n: number };
+
+interface State extends Progress {
+  peers: readonly ActorRef[];
+  seed: number;
+  left: number;
+  open: number;
+}
+
+type Context = ActorContext<Message>;
+
+interface Branch {
+  parent: ActorRef | undefined;
+  open: number;
+  sum: number;
+}
+
+const branch: Behavior<Branch, Message> = defineAgent<Branch, Message>({
+  init: () => ({ parent: undefined, open: 10, sum: 0 }),
+  receive(state, message, ctx) {
+    if (message.type === "grow") {
+      state.parent = message.parent;
+      if (message.n === 1) {
+        state.sum = message.first;
+        state.open = 0;
+      } else {
+        const n = message.n / 10;
+        for (let first = message.first; first < message.first + message.n; first += n)
+          ctx.tell(ctx.spawn(branch), { type: "grow", parent: ctx.self, first, n });
+      }
+    } else if (message.type === "total") {
+      state.sum += message.n;
+      state.open--;
+    }
+    if (state.open > 0) return;
+    ctx.tell(state.parent as ActorRef, { type: "total", n: state.sum });
+    ctx.stop();
+  },
+});
+
+async function produce(counter: ActorRef, of: number, ctx: Context): Promise<undefined> {
+  for (let n = 0; n < of; n++) {
+    const receipt = ctx.tell(counter, { type: "add", n, of });
+    if (receipt.status === "waiting") await receipt;
+    // A handler that never yields would be taken for hung.
+    if (n % 65_536 === 0) await setImmediate();
+  }
+}
+
+function pingNext(state: State, ctx: Context): void {
+  if (state.left-- === 0) {
+    state.doneMs = nowMs();
+    return;
+  }
+  state.seed = xorshift(state.seed);
+  ctx.tell(state.peers[(state.seed >>> 0) % state.peers.length], { type: "ping", from: ctx.self });
+}
+
+function pollMembers(state: State, ctx: Context): void {
+  if (state.left-- === 0) {
+    state.doneMs = nowMs();
+    return;
+  }
+  state.open = state.peers.length;
+  for (const member of state.peers) ctx.tell(member, { type: "poll", from: ctx.self });
+}
+
+/** Plays every role of every workload, through the public API only. */
+const agent: Behavior<State, Message, unknown> = defineAgent<State, Message, unknown>({
+  init: () => ({ count: 0, sum: 0, doneMs: 0, peers: [], seed: 1, left: 0, open: 0 }),
+  receive(state, message, ctx) {
+    switch (message.type) {
+      case "link":
+        Object.assign(state, { count: 0, sum: 0, doneMs: 0 });
+        state.peers = message.peers;
+        state.seed = message.seed;
+        return;
+      case "progress":
+        return ready({ count: state.count, sum: state.sum, doneMs: state.doneMs });
+      case "echo":
+        return ready(message.n + 1);
+      case "hop":
+        state.count++;
+        if (message.n === 0) state.doneMs = nowMs();
+        else ctx.tell(state.peers[0], { type: "hop", n: message.n - 1 });
+        return;
+      case "produce":
+        return produce(state.peers[0], message.n, ctx);
+      case "add":
+        state.sum += message.n;
+        if (++state.count === message.of) state.doneMs = nowMs();
+        return;
+      case "play":
+        state.left = message.n;
+        pingNext(state, ctx);
+        return;
+      case "ping":
+        state.count++;
+        ctx.tell(message.from, { type: "pong" });
+        return;
+      case "pong":
+        pingNext(state, ctx);
+        return;
+      case "lead":
+        state.left = message.n;
+        pollMembers(state, ctx);
+        return;
+      case "poll":
+        state.seed = xorshift(state.seed);
+        ctx.tell(message.from, {
+          type: "beat",
+          latency: state.seed & 0xffff,
+          queue: state.seed >>> 28,
+        });
+        return;
+      case "beat":
+        state.count++;
+        state.sum += message.latency;
+        if (--state.open === 0) pollMembers(state, ctx);
+        return;
+      case "plant":
+        ctx.tell(ctx.spawn(branch), { type: "grow", parent: ctx.self, first: 0, n: message.n });
+        return;
+      case "total":
+        state.sum = message.n;
+        state.doneMs = nowMs();
+        return;
+      default:
+        return;
+    }
+  },
+});
+
+export default agent;

@@ -1,0 +1,43 @@
+/** The classic actor workloads, as sizes. Every runtime implements each of them. */
+export type Workload =
+  /** A token passes `hops` times round a ring of actors, spread over `threads` threads. */
+  | {
+      readonly kind: "ring";
+      readonly actors: number;
+      readonly threads: number;
+      readonly hops: number;
+    }
+  /** A producer sends numbers to a counter on another thread. */
+  | { readonly kind: "counter"; readonly messages: number }
+  /** Every actor pings random others, and waits for each pong. */
+  | { readonly kind: "all-to-all"; readonly actors: number; readonly pings: number }
+  /** Each lead polls its 30 members, round after round. */
+  | { readonly kind: "heartbeats"; readonly leads: number; readonly rounds: number }
+  /** Actors spawn ten children each, down to `leaves`, and add up the leaves' numbers. */
+  | { readonly kind: "spawn-tree"; readonly leaves: number }
+  /** The caller keeps one request open to each actor. */
+  | { readonly kind: "asks"; readonly actors: number; readonly each: number }
+  /** One message reaches sectors × 10 × 30 actors, and all acknowledge it. */
+  | { readonly kind: "cascade"; readonly sectors: number; readonly rounds: number };
+
+/** Members per lead in `heartbeats`, and agents per cluster in `cascade`. */
+export const GROUP = 30;
+
+/** A workload whose actors are running. */
+export interface Prepared {
+  /** Runs it once and returns the time it took, in ms. Throws if the result is wrong. */
+  run(): Promise<number>;
+  stop(): Promise<void>;
+}
+
+/** The next value of a 32-bit xorshift generator: cheap, and the same in every runtime. */
+export function xorshift(seed: number): number {
+  const a = seed ^ (seed << 13);
+  const b = a ^ (a >>> 17);
+  return b ^ (b << 5);
+}
+
+/** 0 + 1 + … + (count − 1). */
+export function sumBelow(count: number): number {
+  return (count * (count - 1)) / 2;
+}
