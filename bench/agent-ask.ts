@@ -3,13 +3,13 @@ import type { ActorRef } from "../api/actor/ref.ts";
 import { ready } from "../api/actor/result.ts";
 import { type RoundTripSize, type RoundTrips, roundTrips } from "./round-trips.ts";
 
-/** Ask `target` so often, and answer with what that took. */
+/** Tells the agent to ask `target` repeatedly and report the timings. */
 export interface AskOrder {
   readonly target: ActorRef<number, number>;
   readonly size: RoundTripSize;
 }
 
-/** The asker and the asked of `ask.cross` and `ask.local`. */
+/** Both sides of `ask.cross` and `ask.local`. */
 const agent: Behavior<null, number | AskOrder, number | RoundTrips> = defineAgent({
   init: () => null,
   receive(_state, message: number | AskOrder, ctx) {

@@ -1,7 +1,7 @@
 import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import { ready } from "../api/actor/result.ts";
 
-/** Work that each message is, ms. */
+/** Work per message, ms. */
 const WORK_MS = 0.1;
 
 /** An agent that works without yielding, and answers what it was sent. */

@@ -2,8 +2,8 @@ import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import { conflict, ready } from "../api/actor/result.ts";
 
 /**
- * `tick` counts; `expect` is in conflict unless so many ticks were counted; `crash` throws, which loses the
- * count; `end` is the last thing that the agent does.
+ * `tick` counts. `expect` answers CONFLICT unless the count matches. `crash` throws, which resets the count. `end`
+ * stops the agent.
  */
 export type CountMessage = "tick" | "crash" | "end" | { readonly expect: number };
 
@@ -11,7 +11,7 @@ interface State {
   ticks: number;
 }
 
-/** An agent that can prove how many messages it has handled since it was made. */
+/** An agent that counts the messages it has handled since it started. */
 const agent: Behavior<State, CountMessage, number> = defineAgent({
   init: (): State => ({ ticks: 0 }),
   receive(state, message: CountMessage, ctx) {

@@ -3,7 +3,7 @@ import { ready } from "../api/actor/result.ts";
 
 export type HangMessage = "hang" | "answer";
 
-/** An agent that answers, or never yields again. Whoever is given the message that did it does not do it twice. */
+/** An agent that answers, or hangs on request. It does not hang on a redelivered message. */
 const agent: Behavior<undefined, HangMessage, number> = defineAgent({
   init: () => undefined,
   receive(_state, message: HangMessage, ctx) {

@@ -1,10 +1,10 @@
 import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import { ready } from "../api/actor/result.ts";
 
-/** A number to be entered, or the question what was entered. */
+/** A number to record, or a request for the totals. */
 export type LedgerMessage = { readonly number: number } | "report";
 
-/** What was entered: how many numbers, and their sum. */
+/** The count and sum of the recorded numbers. */
 export interface LedgerReport {
   readonly count: number;
   readonly sum: number;
@@ -15,7 +15,7 @@ interface State {
   sum: number;
 }
 
-/** An agent whose state outlives its worker: what it was told must be in its sum once, whatever dies. */
+/** An agent whose state survives its worker: each number must be in its sum exactly once. */
 const agent: Behavior<State, LedgerMessage, LedgerReport | undefined> = defineAgent({
   init: (): State => ({ count: 0, sum: 0 }),
   receive(state, message: LedgerMessage) {

@@ -6,7 +6,7 @@ interface State {
   notes: number;
 }
 
-/** An agent that counts what it is told, in a state that outlives the process; `report` asks how many. */
+/** An agent that counts messages in durable state. `report` returns the count. */
 const agent: Behavior<State, TaskMessage | "report", number> = defineAgent({
   init: (): State => ({ notes: 0 }),
   receive(state, message: TaskMessage | "report") {

@@ -1,13 +1,13 @@
 import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import { ready } from "../api/actor/result.ts";
 
-/** How long each agent works: from nothing to `spreadMs`, evenly over the mesh by its index. */
+/** Work times range from 0 to `spreadMs`, evenly by agent index. */
 export interface PacedMessage {
   readonly spreadMs: number;
   readonly agents: number;
 }
 
-/** An agent whose work always takes as long, each another time, so that releases are spread evenly. */
+/** An agent with a fixed work time that differs between agents, so that releases are spread evenly. */
 const agent: Behavior<{ handled: number }, PacedMessage, number> = defineAgent({
   init: () => ({ handled: 0 }),
   async receive(state, { spreadMs, agents }: PacedMessage, ctx) {

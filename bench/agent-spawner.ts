@@ -2,10 +2,10 @@ import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import { ready } from "../api/actor/result.ts";
 import { nowMs } from "./threads.ts";
 
-/** Make so many children and greet each; say how many have been heard of; or collect garbage and say it. */
+/** Spawn and greet children, report how many were greeted, or collect garbage first and then report. */
 export type SpawnerMessage = { readonly spawn: number } | "report" | "collect";
 
-/** Children of this thread that have handled their greeting, and when the last of them had. */
+/** How many children on this thread have handled their greeting, and when the last one did. */
 export interface SpawnerReport {
   readonly here: number;
   readonly lastMs: number;

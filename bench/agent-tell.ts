@@ -4,20 +4,20 @@ import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
 import type { ActorContext } from "../api/actor/context.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import { ready } from "../api/actor/result.ts";
-import { proveTask } from "./cargo.ts";
+import { verifyTask } from "./cargo.ts";
 import type { ExchangeSize } from "./exchange.ts";
 import { FIRST_TASK_NUMBER, type TaskMessage, taskMessage } from "./payload.ts";
 import { nowMs } from "./threads.ts";
 
-/** Tell `target` so many task messages, then ask it what it has seen. */
+/** Tells the agent to send task messages to `target`, then ask for its report. */
 export interface TellOrder extends ExchangeSize {
   readonly target: ActorRef<TellMessage, ToldReport>;
 }
 
-/** A task message, an order to send some, or the question what was seen of them. */
+/** A task message, a request to send some, or a request for the report. */
 export type TellMessage = TaskMessage | TellOrder | "report";
 
-/** What the told agent has seen. */
+/** What the receiver has seen. */
 export interface ToldReport {
   readonly handled: number;
   /** On the clock that all threads share: when the last message was handled. */
@@ -34,7 +34,7 @@ export interface TellFigures {
   readonly heapGrowthBytes: number;
 }
 
-/** A handler that sends for two seconds on end does not yield: the watchdog would replace its worker. */
+/** A handler that sends for two seconds without yielding would trigger the watchdog. */
 const SENDS_A_YIELD = 65_536;
 
 interface State {
@@ -42,7 +42,7 @@ interface State {
   lastMs: number;
 }
 
-/** The teller and the told of `tell.cross`. */
+/** The sender and the receiver of `tell.cross`. */
 const agent: Behavior<State, TellMessage, ToldReport | TellFigures | undefined> = defineAgent({
   init: (): State => ({ handled: 0, lastMs: 0 }),
   receive(state, message, ctx) {
@@ -50,8 +50,8 @@ const agent: Behavior<State, TellMessage, ToldReport | TellFigures | undefined> 
       return ready({ handled: state.handled, lastMs: state.lastMs, heapBytes: heapBytes() });
     }
     if ("target" in message) return follow(message, ctx).then((figures) => ready(figures));
-    proveTask(message, state.handled++);
-    // A look at the clock costs a tenth of a message; only the last one before a report counts.
+    verifyTask(message, state.handled++);
+    // Reading the clock costs a tenth of a message, and only the last reading before a report matters.
     if (state.handled % 1_024 === 0) state.lastMs = nowMs();
     return ready();
   },
@@ -60,7 +60,7 @@ export default agent;
 
 async function follow(order: TellOrder, ctx: ActorContext<TellMessage>): Promise<TellFigures> {
   const { target, warm, measured } = order;
-  // A question is new to the code that has only told, which V8 throws away: that is not to happen as the clock starts.
+  // The first ask deoptimizes code that has seen only tells, so ask during the warm-up.
   const early = Math.floor(warm / 4);
   await tellRange(0, early, target, ctx);
   await report(target, ctx);
@@ -90,7 +90,7 @@ async function tellRange(
   }
 }
 
-/** From the same sender in the same priority, the question arrives behind all that was told. */
+/** The ask has the same sender and priority as the tells, so it arrives after them. */
 async function report(
   target: TellOrder["target"],
   ctx: ActorContext<TellMessage>,

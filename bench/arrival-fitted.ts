@@ -2,9 +2,8 @@ import type { Stream } from "./arrival-traces.ts";
 import { random } from "./random.ts";
 
 /**
- * Streams drawn from quantiles that were fitted to measurements, for where the measurements are not at hand:
- * a table of the streams' medians, and one of the delays of a stream in proportion to its median. Draws are
- * independent, so that nothing is learned from them about drift. Sources: see bench/README.md.
+ * Quantiles fitted to a trace, used when the trace is missing: the streams' medians, and delays relative to a stream's
+ * median. Samples are independent, so they have no drift. Sources are in bench/README.md.
  */
 interface Fit {
   readonly class: string;
@@ -53,7 +52,7 @@ const FITS: Readonly<Record<string, Fit>> = {
 const STREAMS = 30;
 const LENGTH = 250;
 
-/** Streams like those of a trace; none when nothing was fitted to it. */
+/** Synthetic streams for a trace; empty if it has no fit. */
 export function fittedStreams(trace: string): Stream[] {
   const fit = FITS[trace];
   if (fit === undefined) return [];

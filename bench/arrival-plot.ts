@@ -1,6 +1,6 @@
 import type { Score } from "./arrival-replay.ts";
 
-/** Draws scores side by side as an SVG that is readable on light and on dark paper. */
+/** One panel of the SVG, which is readable on light and dark backgrounds. */
 
 interface Panel {
   readonly title: string;

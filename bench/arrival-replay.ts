@@ -3,12 +3,11 @@ import type { Stream } from "./arrival-traces.ts";
 import { random } from "./random.ts";
 
 /**
- * Replays streams: before each message every lead is predicted, after it its delay is observed. Agents take
- * turns, message by message, so what one teaches its class the others have in the next round. `error` is
- * READY − T: above 0 is late.
+ * Replays streams: predicts the lead times before each message and observes its delay afterwards. Agents take turns,
+ * so what one teaches its class reaches the others in the next round. `error` is READY − T; above 0 is late.
  */
 
-/** What is done to what the predictor hears; the truth is scored. */
+/** How the delays reported to the predictor are distorted. The true delays are scored. */
 export type Attack = "none" | "inflate" | "coordinated";
 
 export interface Score {
@@ -27,7 +26,7 @@ export interface Score {
   readonly idle: number;
   /** Mean pinball loss at q = .95, ms. */
   readonly pinball: number;
-  /** Share that acts within 50 ms of T when who is READY early waits for T, at q = .95, %. */
+  /** Share that acts within 50 ms of T when early agents wait for T, at q = .95, %. */
   readonly hold: number;
   /** The same at q = .96, which spends more idle time on it, ms. */
   readonly hold96: number;
@@ -97,7 +96,7 @@ const HELD_BACK_MS = 400;
 const LIARS_FROM = 50;
 const LIARS_UNTIL = 70;
 
-/** Replays the streams, each to an agent of its own. */
+/** Replays each stream as one agent. */
 export function replay(
   kind: PredictorKind,
   streams: readonly Stream[],
@@ -141,7 +140,7 @@ export function replay(
   };
 }
 
-/** What an attacker lets the predictor hear: acks held back, or three of ten agents that lie for 20 rounds. */
+/** The delay that the predictor sees under an attack: delayed acks, or three agents in ten that lie for 20 rounds. */
 function reported(
   delay: number,
   attack: Attack,
@@ -162,9 +161,9 @@ function reported(
 const REACHES = [2, 4, 8, 16, 32, 64, 128];
 
 /**
- * What one would lead with who knew each stream's distribution, though not the draw: quantiles of the messages
- * before and after, the message itself left out, and aimed at T the middle of the 100 ms that hold most of them.
- * How far it looks is chosen in hindsight for each stream. It is a reference and no strict bound.
+ * A reference predictor that knows each stream's distribution but not the sample. It uses quantiles of the
+ * neighbouring messages, and aims at the densest 100 ms. Its window is chosen in hindsight for each stream. It is not
+ * a strict bound.
  */
 export function oracle(streams: readonly Stream[]): Score {
   const all = new Tally();
@@ -204,7 +203,7 @@ function neighbours(delays: Float64Array, reach: number, tally: Tally): void {
 
 const REACH_MS = 50;
 
-/** Where most of the sorted values are within {@link REACH_MS}, as near as can be to the middle one of those. */
+/** The point with the most sorted values within {@link REACH_MS}, as close as possible to their median. */
 function densest(sorted: readonly number[]): number {
   let lowest = 0;
   let most = 0;

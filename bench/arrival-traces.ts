@@ -72,9 +72,9 @@ const SHARES = 28;
 const SLOWEST_MEDIAN_MS = 1000;
 
 /**
- * A mesh in the specification's mix of classes, `rounds` messages an agent: A = cell5g, B = faas, C = a path
- * of atlas and a machine of vm, D = a path and a model's time to its first token, E = seattle. Each agent gets
- * a part of a stream that begins somewhere in it. Streams slower than a second in the middle are left out.
+ * A mesh in the default mix of classes, with `rounds` messages per agent: A = cell5g, B = faas, C = an atlas path plus
+ * a vm, D = a path plus a model's time to first token, E = seattle. Each agent starts at a random point of a stream.
+ * Streams with a median above one second are left out.
  */
 export function composeMesh(
   traces: ReadonlyMap<string, readonly Stream[]>,

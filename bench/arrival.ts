@@ -111,12 +111,12 @@ function contestant(kind: PredictorKind): Contestant {
       measured(`warm.${letter}.p90`, clean.byClass.get(letter)?.p90 ?? Number.NaN);
     }
     time(kind, measured);
-    if (kind === "arrival") prove(clean.score);
+    if (kind === "arrival") verify(clean.score);
   };
 }
 
-/** The answer is proved by what any predictor must keep, and ours by the share it promises. */
-function prove({ ready90, ready95, ready99 }: Score): void {
+/** Checks the properties of any predictor, and that ours keeps its READY share. */
+function verify({ ready90, ready95, ready99 }: Score): void {
   assert.ok(ready90 <= ready95 && ready95 <= ready99, "a surer lead must be the longer one");
   for (const [got, asked] of [
     [ready90, 90],
@@ -140,7 +140,7 @@ function subjects(): [string, readonly Stream[]][] {
   ];
 }
 
-// Replays are the same in each run, and take longer than all that is timed.
+// Replays are deterministic and slow, so they are cached across runs.
 const replays = new Map<string, Replay>();
 function replayed(
   kind: PredictorKind,
@@ -163,7 +163,7 @@ function foresight(name: string, streams: readonly Stream[]): Score {
   return known;
 }
 
-/** Draws the plot once all have been replayed, from measurements alone. */
+/** Draws the plot once all predictors have been replayed. Needs real traces. */
 function draw(): void {
   if (directory === undefined || fitted.length > 0 || !oracles.has("mesh")) return;
   const scores = new Map<string, Score>();

@@ -24,7 +24,7 @@ const SIZE: RoundTripSize = {
   many: parameter("ask.cross asks with many outstanding", { smoke: 5_000, full: 2_000_000 }),
   outstanding: parameter("ask.cross outstanding", { smoke: 100, full: 1_000 }),
 };
-/** A tenth is enough for those that are slower by more than that. */
+/** These peers are over ten times slower, so a tenth of the asks is enough. */
 const PEER_SIZE: RoundTripSize = { ...SIZE, many: Math.max(SIZE.many / 10, SIZE.outstanding) };
 const LIMIT_MS = 120_000;
 

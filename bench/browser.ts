@@ -1,11 +1,11 @@
-// A real browser for the pages of a mesh: Debian's Chromium, driven by playwright-core, talking to this machine only.
+// Starts Chromium through playwright-core, restricted to loopback.
 import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 
 const NAMES = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
 const FLAGS = [
-  // Tests and benches run as root in containers, where Chromium's own sandbox cannot be made.
+  // Tests and benches run as root in containers, where Chromium's sandbox is unavailable.
   "--no-sandbox",
   "--disable-gpu",
   "--disable-quic",
@@ -15,7 +15,7 @@ const FLAGS = [
   "--disable-sync",
 ];
 
-/** Starts the browser of `CHROMIUM`, or the first on the PATH; an error that says how to get one. */
+/** Starts the browser named by `CHROMIUM`, or the first on the PATH. Throws if there is none. */
 export async function openBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: findChromium(), args: FLAGS });
 }

@@ -51,7 +51,7 @@ function ours(): Slots {
   };
 }
 
-/** What returns a buffer of its own is copied into shared memory, and out again where it must. */
+/** For codecs that return their own buffer: copies it into shared memory, and back where needed. */
 function allocating(
   encode: (message: unknown) => Uint8Array,
   decode: (bytes: Buffer) => unknown,

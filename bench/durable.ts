@@ -50,7 +50,7 @@ async function ours(measured: Measured): Promise<void> {
   }
 }
 
-/** What the disk takes: an append and a wait for each message, and for each thousand of them. */
+/** The disk's own cost: one synced append per message, and one per thousand messages. */
 async function bare(measured: Measured): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "bench-durable-"));
   const file = openSync(join(folder, "bare"), "wx");
@@ -83,7 +83,7 @@ async function bare(measured: Measured): Promise<void> {
 export const durable: Bench = {
   name: "durable",
   question:
-    "How long until a message of 256 bytes is on disk, and how many a second with 1,000 on their way?",
+    "How long until a message of 256 bytes is on disk, and how many a second with 1,000 in flight?",
   metrics: { ...ONE_METRICS, "perSecond.1000": { unit: "1/s", better: "more" } },
   ours,
   peers: { fdatasync: bare },

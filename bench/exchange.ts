@@ -2,10 +2,10 @@ import type { MessagePort } from "node:worker_threads";
 import { MessageChannel } from "node:worker_threads";
 import { Thread } from "./threads.ts";
 
-/** What a worker of an exchange is told besides the bench's own data. */
+/** Data passed to each worker of an exchange, in addition to the benchmark's own. */
 export interface ExchangeData {
   readonly role: "producer" | "consumer";
-  /** A channel to the other side, for those who use it. */
+  /** A channel to the other worker. */
   readonly port: MessagePort;
   /** Messages before the measurement begins: they warm both sides up. */
   readonly warm: number;
@@ -25,9 +25,8 @@ export interface FrameTraffic extends ExchangeSize {
 }
 
 /**
- * Runs a producer and a consumer thread of the same worker file, and gives what the consumer answers. The
- * consumer times the messages between the last of the warm-up and the last of all: a steady state, with
- * nothing of the start of threads in it.
+ * Runs a producer and a consumer thread from one worker file, and returns the consumer's result. The consumer times
+ * only the messages after the warm-up, so thread start-up is excluded.
  */
 export async function exchange<Answer>(
   file: string,

@@ -18,14 +18,14 @@ const LIMIT_MS = 30_000;
 
 /** What a page has drawn, and when. */
 interface Painted {
-  /** From the navigation to the browser's next picture after the one that has the cells. */
+  /** From navigation to the first frame after the cells were drawn. */
   readonly ms: number;
-  /** Agents whose cell had the colour of an impedance, and not that of one which is not up. */
+  /** Agents whose cell had an impedance colour. */
   readonly alive: number;
 }
 
-// What runs in the page is text, for the browser's names are not those of Node.
-/** Before the page's own code: notes the first picture that has cells. */
+// Page scripts are strings, because they use the browser's globals.
+/** Runs before the page's code, and records the first frame with cells. */
 const WATCH = `
   const draw = CanvasRenderingContext2D.prototype.drawImage;
   window.painted = new Promise((resolve, reject) => {
@@ -47,7 +47,7 @@ const PAINTED = `painted.then(async ({ ms, pixels }) => {
   return { ms, alive: pixels.filter((pixel) => colours.has(pixel)).length };
 })`;
 
-/** Opens the URL as somebody does who has never been there. */
+/** Opens the URL in a fresh browser context. */
 async function load(browser: Browser, url: string): Promise<Painted> {
   const context = await browser.newContext(DESK);
   try {

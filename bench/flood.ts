@@ -17,7 +17,7 @@ const AGENTS = parameter("flood agents a cluster", { smoke: 5, full: 30 });
 /** 6,000 heartbeats a second are the baseline of 30,000 agents. */
 const PER_MS = parameter("flood messages a ms", { smoke: 5, full: 60 });
 const WARM_MS = parameter("flood warm-up ms", { smoke: 50, full: 10_000 });
-/** The flood is so many times the baseline. */
+/** The flood as a multiple of the baseline. */
 const TIMES = 10;
 const NORMAL_MS = parameter("flood ms at the baseline before it", { smoke: 300, full: 60_000 });
 const FLOOD_MS = parameter("flood ms", { smoke: 300, full: 60_000 });
@@ -25,14 +25,14 @@ const ASK_EACH_MS = 10;
 const SAMPLE_EACH_MS = parameter("flood ms between looks at memory", { smoke: 50, full: 1_000 });
 const LIMIT_MS = 30_000;
 
-/** What came of background tells at one rate. */
+/** Results at one rate of background tells. */
 interface Load {
   readonly told: number;
-  /** How long each urgent ask took behind the warm-up. */
+  /** Latency of each urgent ask after the warm-up. */
   readonly controlMs: Float64Array;
 }
 
-/** Tells so many messages a ms for a while, and meanwhile asks one agent after another for a sign of life. */
+/** Sends `perMs` tells per ms, and meanwhile sends urgent asks to one agent after another. */
 async function load(mesh: Mesh, perMs: number, forMs: number): Promise<Load> {
   const agents = mesh.select("all");
   const startMs = performance.now();
@@ -91,7 +91,7 @@ async function ours(measured: Measured): Promise<void> {
 
 export const flood: Bench = {
   name: "flood",
-  question: "Ten times the baseline for a minute: does memory stay flat, and control quick?",
+  question: "At ten times the baseline load, does memory stay flat and do urgent asks stay fast?",
   metrics: {
     tellsPerS: { unit: "1/s", better: "more" },
     "controlMs.p50": { unit: "ms", better: "less" },

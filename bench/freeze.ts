@@ -14,7 +14,7 @@ import { startMesh } from "./mesh.ts";
 /** Sectors of ten clusters of thirty. */
 const SECTORS = parameter("freeze sectors", { smoke: 2, full: 100 });
 const ROUNDS = parameter("freeze rounds", { smoke: 4, full: 60 });
-/** Freezes without a file for each one with. */
+/** Freezes without a file, for each freeze with a file. */
 const PLAIN = 4;
 
 async function ours(measured: Measured): Promise<void> {
@@ -57,14 +57,14 @@ async function ours(measured: Measured): Promise<void> {
   }
 }
 
-/** Resolves when all have been accepted: some of them after the thaw. */
+/** Resolves when all are accepted, which for some is after the thaw. */
 async function tellAll(mesh: Mesh, number: number): Promise<void> {
   const message: LedgerMessage = { number };
   const receipts = Array.from({ length: SECTORS * 300 }, (_, agent) => mesh.tell(agent, message));
   assert.ok((await Promise.all(receipts)).every((status) => status === "accepted"));
 }
 
-/** Nobody has missed a message or had one twice. */
+/** Checks that no agent missed a message or handled one twice. */
 async function checkAll(mesh: Mesh, count: number): Promise<void> {
   const answers = await Promise.all(
     Array.from({ length: SECTORS * 300 }, (_, agent) =>
@@ -79,14 +79,13 @@ async function checkAll(mesh: Mesh, count: number): Promise<void> {
 
 export const freeze: Bench = {
   name: "freeze",
-  question:
-    "How soon does a whole mesh under load stand still, is preserved in a file, and goes on?",
+  question: "How long does a mesh under load take to pause, save to a file and resume?",
   metrics: {
     "ms.barrier.p50": { unit: "ms", better: "less" },
     "ms.barrier.p99": { unit: "ms", better: "less", goal: 50 },
     "ms.write": { unit: "ms", better: "less", goal: 1_000 },
     "ms.thaw": { unit: "ms", better: "less", goal: 1_000 },
-    // In another process this is its whole start, threads and all.
+    // Includes starting the threads, as a new process would.
     "ms.thaw.file": { unit: "ms", better: "less" },
   },
   ours,

@@ -16,7 +16,7 @@ const AGENTS = parameter("hang agents a cluster", { smoke: 5, full: 30 });
 const HANGS = parameter("hang rounds", { smoke: 1, full: 10 });
 const WATCHDOG_MS = parameter("hang watchdog, ms", { smoke: 300, full: 1_000 });
 
-/** Asks one agent once a millisecond and keeps how long each answer took. */
+/** Asks one agent every millisecond and records each latency. */
 class Asker {
   readonly tookMs: number[] = [];
   readonly #done: Promise<void>;
@@ -47,7 +47,7 @@ async function ours(measured: Measured): Promise<void> {
     workers: 2,
     watchdogMs: WATCHDOG_MS,
     topology: { sectors: SECTORS, clustersPerSector: CLUSTERS, agentsPerCluster: AGENTS },
-    // So many losses a minute would open every circuit, which is what they are for; here the watchdog is measured.
+    // This many worker losses would open every breaker, but the watchdog is what is measured.
     breakers: { clusterFailures: 10_000, sectorFailures: 10_000 },
   });
   const [, other] = (await agentsOnTwoThreads(mesh)) as ActorRef<HangMessage, number>[];
@@ -95,7 +95,7 @@ const MS: Metric = { unit: "ms", better: "less" };
 export const hang: Bench = {
   name: "hang",
   question:
-    "How soon is a handler named that never yields, and what do agents of other workers feel of it?",
+    "How soon is a hung handler identified, and how does it affect agents on other workers?",
   metrics: {
     "namedMs.beyond": { ...MS, goal: 100 },
     "ask.p99": MS,

@@ -1,24 +1,23 @@
 import assert from "node:assert/strict";
 
 /**
- * What a bench is, and how it is run: the subject and the peers take turns within one run of one process,
- * so that all of them meet the same machine in the same mood. Whoever measures also proves its answer, by
- * `assert`: a contestant that loses a message fails the bench, however fast it is.
+ * Runs benchmarks. The mesh and its peers take turns within each run, so they meet the same machine load. Each
+ * contestant asserts its result: one that loses a message fails, however fast it is.
  */
 
-/** Takes down one figure of one contestant in one run. */
+/** Records one value of one contestant in one run. */
 export type Measured = (metric: string, value: number) => void;
 
 /**
- * Starts what it needs, warms it up, measures it, proves the answer and stops what it started. A peer that
- * is not on this machine (Erlang) returns without having measured, and is left out.
+ * Sets up, warms up, measures, checks its result and cleans up. A peer that is not installed (Erlang) returns without
+ * measuring, and is left out.
  */
 export type Contestant = (measured: Measured) => Promise<void>;
 
 export interface Metric {
   readonly unit: "1/s" | "ns" | "µs" | "ms" | "B" | "MiB" | "%" | "1";
   readonly better: "more" | "less";
-  /** What the subject is to reach on a machine of two cores. */
+  /** The target on a machine with two cores. */
   readonly goal?: number;
 }
 
@@ -47,7 +46,7 @@ const SMOKE = process.argv.includes("--smoke");
 const OURS = "ours";
 const sizes = new Map<string, number>();
 
-/** A size of a bench: small in the tests, `full` otherwise. Its name is printed with the figures. */
+/** A benchmark size: `smoke` in tests, `full` otherwise. `--help` lists it by name. */
 export function parameter(
   name: string,
   size: { readonly smoke: number; readonly full: number },
@@ -73,7 +72,7 @@ export async function runBench(
   const samples = new Map<string, number[]>();
   const contestants = Object.entries({ [OURS]: bench.ours, ...bench.peers });
   for (let run = 0; run < runs; run++) {
-    // Each run begins with another contestant: none is always the one that meets a cold or a hot machine.
+    // Rotate the order, so that no contestant always meets a cold or a hot machine.
     for (let turn = 0; turn < contestants.length; turn++) {
       const [name, contestant] = contestants[(run + turn) % contestants.length];
       onTurn(name, run);
@@ -91,7 +90,7 @@ export async function runBench(
         await contestant(measured);
       } catch (error) {
         if (name === OURS) throw error;
-        // A peer that loses or mixes its own answers has no figure for this run; ours are proved all the same.
+        // A peer that fails has no value for this run. The mesh is still measured.
         onPeerFailed(name, run, error as Error);
       }
     }

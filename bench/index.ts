@@ -6,16 +6,16 @@ import { jsonLine, machine, markdown, table } from "./report.ts";
 const USAGE = `Usage: npm run bench -- [NAME…] [--smoke] [--runs N] [--json | --markdown]
                               [--traces DIR] [--help]
 
-  NAME        a bench, or the first part of several (heartbeat); all without one
-  --smoke     small sizes and one run: shows that the benches work, not how fast anything is
-  --runs N    how often each contestant measures (default 5)
+  NAME        a bench, or the first part of several (workload); all without one
+  --smoke     small sizes and one run, to check that the benchmarks work
+  --runs N    runs per contestant (default 5)
   --traces D  measured delays for the bench arrival, see bench/README.md
   --json      one line of JSON a metric on stdout
   --markdown  the table as Markdown
 
 `;
 const USAGE_ERROR = 2;
-/** A contestant that has not measured after this time hangs. */
+/** A contestant that takes longer than this is considered hung. */
 const TURN_LIMIT_MS = parameter("turn limit ms", { smoke: 60_000, full: 300_000 });
 
 process.exitCode = await main(process.argv.slice(2));
@@ -58,7 +58,7 @@ interface Options {
   readonly help: boolean;
 }
 
-/** The options, or the sentence that says what is wrong with them. */
+/** The options, or an error message. */
 function parse(args: readonly string[]): Options | string {
   try {
     const { values, positionals } = parseArgs({
@@ -67,9 +67,9 @@ function parse(args: readonly string[]): Options | string {
       options: {
         json: { type: "boolean", default: false },
         markdown: { type: "boolean", default: false },
-        // Read by harness.ts, where the sizes are born.
+        // Read by harness.ts.
         smoke: { type: "boolean", default: false },
-        // Read by arrival.ts, where the streams are.
+        // Read by arrival.ts.
         traces: { type: "string" },
         runs: { type: "string" },
         help: { type: "boolean", default: false },

@@ -13,7 +13,7 @@ const CLUSTERS = parameter("link.cascade clusters a sector", { smoke: 3, full: 1
 const AGENTS = parameter("link.cascade agents a cluster", { smoke: 5, full: 30 });
 const ROUNDS = parameter("link.cascade rounds", { smoke: 5, full: 60 });
 const WARM = 10;
-/** Of a wave whose sectors do not confirm in time, as on a machine that is slow for a moment. */
+/** Retries of a wave whose sectors do not confirm in time, as on a briefly slow machine. */
 const MAX_TRIES = 10;
 
 function ours(measured: Measured): Promise<void> {
@@ -27,7 +27,7 @@ async function measure(mesh: Mesh, measured: Measured): Promise<void> {
     const startMs = performance.now();
     for (let tries = 1; ; tries++) {
       const result = await mesh.cascade({ payload, at: "now" }, { strategy: "wave" });
-      // No agent has heard of it: tried again, and the time is that of both.
+      // No agent received it, so retry. The measured time includes both attempts.
       if (result.status === "FAILED_AT_SECTOR" && tries < MAX_TRIES) continue;
       assert.deepEqual([result.status, result.ready], ["SUCCESS", agents]);
       return performance.now() - startMs;
@@ -36,12 +36,12 @@ async function measure(mesh: Mesh, measured: Measured): Promise<void> {
   for (let round = 0; round < WARM; round++) await cascade("tick");
   const times = new Float64Array(ROUNDS);
   for (let round = 0; round < ROUNDS; round++) times[round] = await cascade("tick");
-  // Every agent of both contradicts this unless each round has reached it once.
+  // An agent answers CONFLICT unless it received each round exactly once.
   await cascade({ expect: WARM + ROUNDS });
   const other = mesh.nodes?.status().nodes.find(({ here }) => !here);
   const latencyMs = other?.latencyMs ?? Number.NaN;
   measured("latency", latencyMs);
-  // It goes there, confirms, is let through and reports: twice there and back.
+  // A wave takes two network round trips: one to confirm and one to report.
   const beyond = (share: number): number => percentile(times, share) - 4 * latencyMs;
   measured("p50.beyond", beyond(0.5));
   measured("p95.beyond", beyond(0.95));
@@ -52,7 +52,7 @@ const MS: Metric = { unit: "ms", better: "less" };
 
 export const linkCascade: Bench = {
   name: "link.cascade",
-  question: "How long does a wave to the agents of two nodes take, beyond the way between these?",
+  question: "How long does a wave to the agents of two nodes take, excluding network latency?",
   metrics: {
     latency: MS,
     "p50.beyond": MS,

@@ -3,7 +3,7 @@ import { type LinkNode, linkMesh } from "./link-mesh.ts";
 import { otherNode } from "./link-other.ts";
 import { NatsServer } from "./nats-server.ts";
 
-/** Does something in a mesh of two nodes with such agents, each a process: this one is node `one`, the other `two`. */
+/** Runs a function against a two-node mesh. This process is node `one`, and a child process is `two`. */
 export async function onTwoNodes(
   agent: "agent-tell" | "agent-count",
   options: Omit<LinkNode, "url" | "name">,
@@ -16,7 +16,7 @@ export async function onTwoNodes(
   try {
     await act(mesh);
   } finally {
-    // Nobody goes on with its sectors.
+    // No node takes over its sectors.
     await mesh.stop({ deadlineMs: 0 });
   }
 }

@@ -4,7 +4,7 @@ import { loaderFlags } from "../platform/package-files.ts";
 import type { LinkQuestion } from "./link-process.ts";
 import { moduleUrl } from "./threads.ts";
 
-/** Begins the other node, or client, in a process of its own, which ends with whoever has begun it. */
+/** Starts the second node, or the peer's second client, in a child process that ends with its parent. */
 export async function otherNode(question: LinkQuestion): Promise<AsyncDisposable> {
   const child = fork(fileURLToPath(moduleUrl("link-process")), [JSON.stringify(question)], {
     execArgv: loaderFlags(),

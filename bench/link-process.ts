@@ -1,17 +1,17 @@
-// The other node of the benches `link`, or the other client of their peer, until the bench lets go of it.
+// The second node of the `link` benchmarks, or the second client of their peer. Runs until its parent disconnects.
 import { connect } from "@nats-io/transport-node";
-import { proveTask } from "./cargo.ts";
+import { verifyTask } from "./cargo.ts";
 import { type LinkNode, linkMesh } from "./link-mesh.ts";
 import type { TaskMessage } from "./payload.ts";
 import { question } from "./processes.ts";
 
-/** Whose other side it is: a node with such agents, or a client. */
+/** What to run: a node with these agents, or a bare client. */
 export type LinkQuestion =
   | (Omit<LinkNode, "name"> & { readonly agent: "agent-tell" | "agent-count" })
   | { readonly url: string; readonly agent: "none" };
 
 const asked = question<LinkQuestion>();
-/** Whoever asked may be gone before there is anything to stop, and nobody else would end this process. */
+/** The parent may disconnect before start-up has finished, and nothing else would end this process. */
 let stop = async (): Promise<unknown> => undefined;
 process.once("disconnect", () => stop().then(() => process.exit(0)));
 if (asked.agent !== "none") {
@@ -23,7 +23,7 @@ if (asked.agent !== "none") {
   const connection = await connect({ servers: asked.url });
   let handled = 0;
   connection.subscribe("bench", {
-    callback: (_error, message) => proveTask(message.json<TaskMessage>(), handled++),
+    callback: (_error, message) => verifyTask(message.json<TaskMessage>(), handled++),
   });
   connection.subscribe("handled", {
     callback: (_error, message) => void message.respond(JSON.stringify(handled)),

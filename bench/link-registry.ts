@@ -13,9 +13,12 @@ const CLUSTERS = parameter("link.registry clusters a sector", { smoke: 2, full: 
 const AGENTS = parameter("link.registry agents a cluster", { smoke: 3, full: 30 });
 const CHANGES = parameter("link.registry changes", { smoke: 2, full: 400 });
 const READS = parameter("link.registry reads", { smoke: 100, full: 20_000 });
-/** A node that only reads for seconds loses its lease, and may come back with the sectors that it was to look at. */
+/**
+ * A node that does not yield for seconds loses its lease, and could then take over the sectors that it should read
+ * remotely.
+ */
 const READS_A_YIELD = 100;
-/** Changes come at any moment between two times at which rows are told. */
+/** Makes changes fall at any point of the gossip interval. */
 const BETWEEN_MS = 37;
 const LOOK_MS = 2;
 const LIMIT_MS = 10_000;
@@ -52,7 +55,7 @@ async function measure(mesh: Mesh, measured: Measured): Promise<void> {
   measured("lag.p99", percentile(sorted, 0.99));
 }
 
-/** From the last answer of an agent that ends until this node knows it, ms. */
+/** From a stopping agent's last answer until this node knows that it stopped, ms. */
 async function lagOf(mesh: Mesh, cluster: string): Promise<number> {
   const address = `${cluster}/agent-1`;
   const isThere = (): boolean =>
@@ -61,7 +64,7 @@ async function lagOf(mesh: Mesh, cluster: string): Promise<number> {
       .some(
         ({ agentId, operationalState }) => agentId === address && operationalState === "active",
       );
-  // This node may have the other's agents as they were before they were ready.
+  // This node may still have the other node's rows from before its agents were ready.
   for (const fromMs = performance.now(); !isThere(); await pause(LOOK_MS))
     assert.ok(performance.now() - fromMs < LIMIT_MS, `${address} is not active`);
   await mesh.ask(mesh.ref(address), "end" satisfies CountMessage, { timeoutMs: LIMIT_MS });
@@ -79,7 +82,7 @@ const MS: Metric = { unit: "ms", better: "less" };
 
 export const linkRegistry: Bench = {
   name: "link.registry",
-  question: "How long does it take to read how agents of another node are, and how old is that?",
+  question: "How long does reading another node's registry rows take, and how old are they?",
   metrics: {
     "read.p99": { ...MS, goal: 1 },
     "lag.p50": MS,

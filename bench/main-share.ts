@@ -2,8 +2,8 @@ import type { SimulatedMesh } from "../simulator/simulated-mesh.ts";
 import { type Used, usedBy } from "./used.ts";
 
 /**
- * What of a simulated mesh its main thread does: the cycles of that thread, and what happens in its event loop. All
- * threads of such a mesh share one, so that nothing else can tell.
+ * Measures the main thread's share of a simulated mesh: its cycles and its event-loop callbacks. All simulated threads
+ * share one real thread, so the operating system cannot report it.
  */
 export class MainShare {
   #workedMs = 0;
@@ -19,7 +19,7 @@ export class MainShare {
     }
   }
 
-  /** What is used while they do something, and the processor time of their main threads in it, ms. */
+  /** The resources used during `act`, and the main threads' CPU time within them, ms. */
   async usedBy(act: () => Promise<void>): Promise<Used & { readonly mainMs: number }> {
     this.#workedMs = 0;
     const used = await usedBy(act);

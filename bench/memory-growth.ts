@@ -1,11 +1,11 @@
 import { getHeapSpaceStatistics } from "node:v8";
 
-/** V8's nursery, grown to the full, bytes. */
+/** The full size of V8's young generation, bytes. */
 const NURSERY = 32 * 2 ** 20;
 
 /**
- * V8 doubles the nursery of the main thread once or twice at some moment of any load, and keeps it so: 16 MiB, which
- * are a tenth of all here. That is done before the measurement.
+ * Under load, V8 doubles the main thread's young generation at an arbitrary moment, adding 16 MiB. This triggers that
+ * before the measurement.
  */
 export function growNursery(): void {
   const size = (): number =>

@@ -8,14 +8,14 @@ import { setTimeout as pause } from "node:timers/promises";
 const START_MS = 10_000;
 const LOOK_MS = 20;
 
-/** The program: `NATS_SERVER`, or the one on the PATH or where Debian puts it; an error that says how to get it. */
+/** The path of nats-server: `NATS_SERVER`, the PATH, or Debian's location. Throws if it is missing. */
 export function natsProgram(): string {
   for (const name of [process.env.NATS_SERVER, "nats-server", "/usr/sbin/nats-server"])
     if (name && spawnSync(name, ["--version"]).status === 0) return name;
   throw new Error("no nats-server: apt-get install nats-server, or set NATS_SERVER");
 }
 
-/** A port of this machine that nobody has at this moment. */
+/** A loopback port that is free at the moment. */
 export function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();
@@ -27,7 +27,7 @@ export function freePort(): Promise<number> {
   });
 }
 
-/** Whether somebody speaks first at that port of this machine, as a NATS server does. */
+/** True if a server on this loopback port sends a greeting, as NATS does. */
 function answers(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, "127.0.0.1");
@@ -39,14 +39,14 @@ function answers(port: number): Promise<boolean> {
   });
 }
 
-/** A NATS server with JetStream on a free port of this machine, with its data in a folder of its own. */
+/** A NATS server with JetStream on a free loopback port, with a temporary data directory. */
 export class NatsServer implements AsyncDisposable {
   readonly url: string;
   readonly folder: string;
   readonly port: number;
   #process: ChildProcess | undefined;
 
-  /** Of its command line, besides where it is and what it keeps. */
+  /** Extra command-line options. */
   readonly #options: readonly string[];
 
   private constructor(port: number, options: readonly string[] = []) {
@@ -56,16 +56,16 @@ export class NatsServer implements AsyncDisposable {
     this.folder = mkdtempSync(join(tmpdir(), "mesh-nats-"));
   }
 
-  /** One that answers; an error says how to get the program where it is missing. */
+  /** Starts a server and waits until it answers. Throws if the program is missing. */
   static async start(options: readonly string[] = []): Promise<NatsServer> {
     const server = new NatsServer(await freePort(), options);
     await server.start();
     return server;
   }
 
-  /** So many that are one cluster. */
+  /** Starts several servers as one cluster. */
   static async cluster(count: number): Promise<NatsServer[]> {
-    // A port that was found free is given back, and may be found again.
+    // A free port is released again, so the same one may be returned twice.
     const free = new Set<number>();
     while (free.size < 2 * count) free.add(await freePort());
     const ports = [...free];
@@ -83,7 +83,7 @@ export class NatsServer implements AsyncDisposable {
     return servers;
   }
 
-  /** Starts it again where it was, this once with other options. */
+  /** Restarts it on the same port and data, optionally with other options. */
   async start(others: readonly string[] = this.#options): Promise<void> {
     const options = ["-js", "-sd", this.folder, "-a", "127.0.0.1", "-p", String(this.port)];
     this.#process = spawn(natsProgram(), [...options, ...others], { stdio: "ignore" });
@@ -95,7 +95,7 @@ export class NatsServer implements AsyncDisposable {
     }
   }
 
-  /** Ends it as a crash does; with `forget` its data is gone too. */
+  /** Kills it. With `forget`, also deletes its data. */
   async kill(forget = false): Promise<void> {
     const server = this.#process;
     this.#process = undefined;

@@ -47,8 +47,7 @@ async function ours(measured: Measured): Promise<void> {
 
 export const operations: Bench = {
   name: "operations",
-  question:
-    "How many scatter-gathers of 30 agents a second, all 1,000 of the clusters' out at once?",
+  question: "How many scatter-gathers of 30 agents a second, with 1,000 running at once?",
   metrics: {
     perSecond: { unit: "1/s", better: "more" },
     mixed: { unit: "1", better: "less", goal: 0 },

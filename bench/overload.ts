@@ -9,7 +9,7 @@ import { startMesh } from "./mesh.ts";
  *        ── an urgent ask each 10 ms ──▶ one of them, which must not wait behind the flood
  */
 const AGENTS = parameter("overload agents a cluster", { smoke: 1, full: 10 });
-/** The worker does ten. */
+/** The worker can handle ten. */
 const PER_MS = parameter("overload messages a ms", { smoke: 60, full: 60 });
 /** From when the first message is refused. */
 const WARM_MS = parameter("overload warm-up ms", { smoke: 0, full: 10_000 });
@@ -78,13 +78,13 @@ async function ours(measured: Measured): Promise<void> {
   measured("heapGrowth", growth(heap) * 100);
   measured("rssGrowth", growth(rss) * 100);
   measured("lost", lost);
-  // What waits would take seconds.
+  // Draining the backlog would take seconds.
   await mesh.stop({ deadlineMs: 0 });
 }
 
 export const overload: Bench = {
   name: "overload",
-  question: "More than slow agents can do: is it shed, does memory stay flat, and control quick?",
+  question: "Under overload, is load shed, does memory stay flat and do urgent asks stay fast?",
   metrics: {
     offeredPerS: { unit: "1/s", better: "more" },
     "shed.priority0": { unit: "%", better: "less" },

@@ -1,6 +1,6 @@
 /**
- * What the frames of the throughput benches hold: every word follows from the frame's number, so that the
- * reader can prove that each frame came whole, once, and in its order. Words 0 and 1 are left to the header.
+ * Frame contents for the throughput benchmarks. Every word derives from the frame's number, so the reader can verify
+ * that each frame arrived intact, once and in order. Words 0 and 1 are the header.
  */
 
 const FIRST_WORD = 2;
@@ -11,7 +11,7 @@ export function fillFrame(words: Int32Array, at: number, count: number, number: 
 }
 
 /** Reads all of a frame; throws when it is not frame `number`. */
-export function proveFrame(words: Int32Array, at: number, count: number, number: number): void {
+export function verifyFrame(words: Int32Array, at: number, count: number, number: number): void {
   let sum = 0;
   for (let i = FIRST_WORD; i < count; i++) sum = (sum + words[at + i]) | 0;
   const terms = count - FIRST_WORD;

@@ -1,16 +1,16 @@
 const SPINS = 2_000;
-/** A park of Atomics.wait takes no less than this, whatever is asked for. */
+/** The shortest sleep that Atomics.wait achieves. */
 const SLEEP_MS = 0.05;
 
 /**
- * How a thread of a bench waits for the other one: it looks again for a while, then sleeps a little, so
- * that two threads move on one busy core, too. The same for every contestant that polls.
+ * Waits for the other thread: spins for a while, then sleeps briefly, so that both progress even on one core. All
+ * polling contestants use it.
  */
 export class Pause {
   readonly #cell = new Int32Array(new SharedArrayBuffer(4));
   #spins = 0;
 
-  /** Call after looking in vain. */
+  /** Call after finding nothing. */
   wait(): void {
     if (++this.#spins < SPINS) return;
     this.#spins = 0;

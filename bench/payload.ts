@@ -1,6 +1,6 @@
 /**
- * The message that the benches send where a message has a body: what an agent would be told of a task, 256
- * bytes as msgpack. It is made anew for each send, as a program would, and its number proves it.
+ * A typical task message, 256 bytes as MessagePack. It is created for each send, as a program would, and carries a
+ * number for verification.
  */
 export interface TaskMessage {
   readonly number: number;

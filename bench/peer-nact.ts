@@ -9,11 +9,11 @@ import { type RoundTripSize, type RoundTrips, roundTrips } from "./round-trips.t
  * so nothing is copied and nothing survives a crash.
  */
 
-/** Messages on their way at most. */
+/** The most messages in flight. */
 const WINDOW = 8_192;
 const QUERY_LIMIT_MS = 60_000;
 
-/** Runs `work` in an actor system of its own. */
+/** Runs `work` in a fresh actor system. */
 async function inSystem<Result>(work: (system: Ref<never>) => Promise<Result>): Promise<Result> {
   const system = start();
   try {
@@ -80,7 +80,7 @@ export function roundTripsByNact(size: RoundTripSize): Promise<RoundTrips> {
   });
 }
 
-/** Milliseconds until each of `count` new actors has said that it is there, and heap bytes an actor. */
+/** Time until `count` new actors have each handled a message, ms, and heap bytes per actor. */
 export function spawnByNact(count: number): Promise<{ ms: number; bytes: number }> {
   globalThis.gc?.();
   const before = process.memoryUsage().heapUsed;

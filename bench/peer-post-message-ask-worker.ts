@@ -2,18 +2,18 @@ import { parentPort, workerData } from "node:worker_threads";
 import type { ExchangeData } from "./exchange.ts";
 import { type RoundTripSize, roundTrips } from "./round-trips.ts";
 
-/** What the two sides of the ask over a MessageChannel are told. */
+/** Data for both sides of the ask over a MessageChannel. */
 export interface PostMessageAskData {
   readonly size: RoundTripSize;
 }
 
-/** Answered questions are forgotten so many at a time. */
+/** Answered requests are removed in batches of this size. */
 const COMPACT_AT = 4_096;
 
 const { role, port, size } = workerData as ExchangeData & PostMessageAskData;
 if (role === "consumer") {
-  // The asker, for it is the one that has something to tell in the end. A channel keeps the order and the
-  // other side answers at once, so answers need no id: the oldest question is the answered one.
+  // The asking side. A channel keeps order and the other side answers at once, so an answer always belongs to the
+  // oldest request.
   const waiting: ((answer: number) => void)[] = [];
   let oldest = 0;
   port.on("message", (answer: number) => {

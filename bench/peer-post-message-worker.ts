@@ -4,14 +4,14 @@ import type { ExchangeData } from "./exchange.ts";
 import { Pause } from "./pause.ts";
 import { nowMs } from "./threads.ts";
 
-/** What the threads over a MessageChannel are told. */
+/** Data for the threads that use a MessageChannel. */
 export interface PostMessageData {
   readonly cargo: CargoKind;
-  /** One word: messages that the consumer has taken. A channel has no bound of its own. */
+  /** One word: how many messages the consumer has taken. A channel has no limit. */
   readonly credit: SharedArrayBuffer;
 }
 
-/** Messages on their way at most. */
+/** The most messages in flight. */
 const WINDOW = 8_192;
 
 const data = workerData as ExchangeData & PostMessageData;

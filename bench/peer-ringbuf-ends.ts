@@ -11,7 +11,7 @@ export function ringbufMemory(capacityBytes: number): SharedArrayBuffer {
   return RingBuffer.getStorageForCapacity(capacityBytes >>> 2, Int32Array);
 }
 
-/** The producer's end: waits for room, then publishes so many words at once. */
+/** The producer's end: waits for space, then publishes a run of words. */
 export function ringbufWriter(memory: SharedArrayBuffer, fill: Fill): (words: number) => void {
   const buffer = new RingBuffer(memory, Int32Array);
   const scratch = new Int32Array(buffer.capacity());
@@ -34,7 +34,7 @@ export function ringbufWriter(memory: SharedArrayBuffer, fill: Fill): (words: nu
   };
 }
 
-/** The consumer's end: takes out all that is there, at most so many words, and gives their number. */
+/** The consumer's end: reads the available words up to a limit, and returns their count. */
 export function ringbufReader(
   memory: SharedArrayBuffer,
 ): (limit: number, take: (words: Int32Array, count: number) => void) => void {

@@ -1,12 +1,12 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { Packr } from "msgpackr";
-import { proveTask } from "./cargo.ts";
+import { verifyTask } from "./cargo.ts";
 import type { ExchangeData } from "./exchange.ts";
 import { FIRST_TASK_NUMBER, taskMessage } from "./payload.ts";
 import { ringbufReader, ringbufWriter } from "./peer-ringbuf-ends.ts";
 import { nowMs } from "./threads.ts";
 
-/** What the threads that send task messages over ringbuf.js are told. */
+/** Data for the threads that send task messages over ringbuf.js. */
 export interface RingbufTaskData {
   readonly memory: SharedArrayBuffer;
 }
@@ -42,7 +42,7 @@ function consume(): number {
   const take = (words: Int32Array, count: number): void => {
     for (let at = 0; at < count; at += wordsFor(words[at])) {
       const bytes = new Uint8Array(words.buffer, (at + 1) * 4, words[at]);
-      proveTask(packr.unpack(bytes), next++);
+      verifyTask(packr.unpack(bytes), next++);
       if (next === data.warm) startMs = nowMs();
     }
   };

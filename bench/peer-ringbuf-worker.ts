@@ -1,10 +1,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import type { ExchangeData } from "./exchange.ts";
-import { fillFrame, proveFrame } from "./pattern.ts";
+import { fillFrame, verifyFrame } from "./pattern.ts";
 import { ringbufReader, ringbufWriter } from "./peer-ringbuf-ends.ts";
 import { nowMs } from "./threads.ts";
 
-/** What the threads that send frames over ringbuf.js are told. */
+/** Data for the threads that send frames over ringbuf.js. */
 export interface RingbufData {
   readonly memory: SharedArrayBuffer;
   readonly frameWords: number;
@@ -36,7 +36,7 @@ function consume(): number {
   let next = 0;
   const read = ringbufReader(data.memory);
   const take = (words: Int32Array, count: number): void => {
-    for (let at = 0; at < count; at += frameWords) proveFrame(words, at, frameWords, next++);
+    for (let at = 0; at < count; at += frameWords) verifyFrame(words, at, frameWords, next++);
   };
   const drainTo = (end: number): void => {
     while (next < end) read((end - next) * frameWords, take);

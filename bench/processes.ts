@@ -6,8 +6,8 @@ import { moduleUrl } from "./threads.ts";
 const LIMIT_MS = 240_000;
 
 /**
- * Runs a file of this folder in a process of its own and gives what it sends: for what is asked of a whole
- * process, its memory or its time, which the benches before have left their traces in.
+ * Runs a module below `bench/` in a fresh process and returns its answer, so that earlier benchmarks do not affect its
+ * memory or time. Throws if the process fails.
  */
 export async function askProcess<Answer>(name: string, question: object): Promise<Answer> {
   const child = fork(fileURLToPath(moduleUrl(name)), [JSON.stringify(question)], {
@@ -33,12 +33,12 @@ export async function askProcess<Answer>(name: string, question: object): Promis
   }
 }
 
-/** In such a process: what it was asked. */
+/** In the child process: the parent's question. */
 export function question<Question>(): Question {
   return JSON.parse(process.argv[2]) as Question;
 }
 
-/** In such a process: gives the answer; the process then ends by itself. */
+/** In the child process: sends the answer and disconnects. */
 export function answer(value: unknown): void {
   process.send?.(value, undefined, undefined, () => process.disconnect());
 }

@@ -14,7 +14,7 @@ const AGENTS = parameter("punctuality agents a cluster", { smoke: 10, full: 30 }
 const WARM = parameter("punctuality rounds to learn", { smoke: 1, full: 30 });
 const ROUNDS = parameter("punctuality rounds", { smoke: 2, full: 40 });
 const READY_BY = 0.95;
-/** Every agent but people, who have their own deadline. */
+/** All classes except humans, which have a separate deadline. */
 const MACHINES = {
   CLASS_A_EDGE: 10,
   CLASS_B_SERVERLESS: 8,
@@ -35,7 +35,7 @@ function note(delays: Delays, result: GatherResult, round: number): void {
   }
   for (const { address, readyErrorMs } of result.outcomes()) {
     const lead = leads.get(address);
-    // Of an operation that went around it nothing is known.
+    // An operation that skipped the agent has no delay for it.
     const list = delays.get(address) ?? new Array<number>(ROUNDS).fill(Number.NaN);
     delays.set(address, list);
     list[round] =

@@ -11,7 +11,7 @@ const CLUSTERS = parameter("release clusters a sector", { smoke: 3, full: 10 });
 const AGENTS = parameter("release agents a cluster", { smoke: 5, full: 30 });
 const ROUNDS = parameter("release rounds", { smoke: 2, full: 20 });
 const SPREAD_MS = parameter("release spread, ms", { smoke: 100, full: 500 });
-/** Until the estimates are those of the agents, and no longer those of their classes. */
+/** Rounds until the estimates come from each agent instead of its class. */
 const WARM = 6;
 
 async function ours(measured: Measured): Promise<void> {
@@ -40,7 +40,7 @@ async function ours(measured: Measured): Promise<void> {
 
 export const release: Bench = {
   name: "release",
-  question: "How far from its planned time is a message sent, with all agents' spread over 500 ms?",
+  question: "How far from its planned time is a message sent, with all sends spread over 500 ms?",
   metrics: {
     p50: { unit: "ms", better: "less" },
     p90: { unit: "ms", better: "less" },

@@ -6,7 +6,7 @@ export function jsonLine(figure: Figure): string {
   return JSON.stringify(figure);
 }
 
-/** What the figures were taken on: a figure without it says nothing. */
+/** Describes the machine, to be printed with the figures. */
 export function machine(): string {
   const processors = cpus();
   const model = processors[0]?.model.trim() ?? "unknown processor";
@@ -15,7 +15,7 @@ export function machine(): string {
   return `${processors.length} × ${model}, ${gib} GiB, ${platform} ${arch}, Node ${version}`;
 }
 
-/** Figures as rows for people: median, extremes, goal, and each peer with how much ours is ahead of it. */
+/** A text table: median, extremes, goal, and each peer with the ratio to it. */
 export function table(benches: readonly Bench[], figures: readonly Figure[]): string {
   const rows = figures.map((figure) => row(metricOf(benches, figure), figure));
   const lines = [HEADINGS, ...rows];

@@ -13,7 +13,7 @@ import { restartByNact } from "./peer-nact.ts";
  */
 const CLUSTERS = parameter("restart clusters, one crash in each", { smoke: 20, full: 1_000 });
 const AGENTS = parameter("restart agents a cluster", { smoke: 5, full: 30 });
-/** Waves before the measured one, each with other victims, as other benches warm up. */
+/** Warm-up waves, each with different victims. */
 const WARM_WAVES = parameter("restart warm-up waves", { smoke: 2, full: 12 });
 /** Clusters of one sector. */
 const PER_SECTOR = 10;
@@ -25,14 +25,14 @@ async function ours(measured: Measured): Promise<void> {
       clustersPerSector: PER_SECTOR,
       agentsPerCluster: AGENTS,
     },
-    // So many crashes a minute would open every circuit, which is what they are for; here supervision is measured.
+    // This many crashes would open every breaker, but supervision is what is measured.
     breakers: { clusterFailures: 10_000, sectorFailures: 10_000 },
   });
   const all = mesh.select("all") as readonly ActorRef<CountMessage, number>[];
   assert.equal(all.length, CLUSTERS * AGENTS);
   const wave = async (number: number): Promise<number> => {
     const victims = all.filter((_, i) => i % AGENTS === number);
-    // Each has a past that its new state must not know of.
+    // Give each agent a count that a restart must reset.
     for (const ticks of await Promise.all(victims.map((ref) => tick(mesh, ref))))
       assert.equal(ticks, 1);
     const startMs = performance.now();

@@ -2,11 +2,11 @@ import { parentPort, workerData } from "node:worker_threads";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind } from "../mailbox/frame.ts";
 import { type FrameReader, FULL, Ring } from "../mailbox/ring.ts";
 import type { ExchangeData } from "./exchange.ts";
-import { fillFrame, proveFrame } from "./pattern.ts";
+import { fillFrame, verifyFrame } from "./pattern.ts";
 import { Pause } from "./pause.ts";
 import { nowMs } from "./threads.ts";
 
-/** What the threads of `ring` are told. */
+/** Data for the threads of `ring`. */
 export interface RingData {
   readonly memory: SharedArrayBuffer;
   readonly capacityBytes: number;
@@ -51,7 +51,7 @@ function consume(): number {
   let next = 0;
   const reader: FrameReader = {
     onFrame: ({ words }, word) => {
-      proveFrame(words, word, frameWords, next++);
+      verifyFrame(words, word, frameWords, next++);
       return true;
     },
     onCorrupt: (_, sentence) => {

@@ -4,17 +4,17 @@ import { type FrameReader, Ring, ringBytes } from "../mailbox/ring.ts";
 import { exchange, type FrameTraffic, perSecond } from "./exchange.ts";
 import { type Bench, type Contestant, type Metric, parameter } from "./harness.ts";
 import { nsPerOperation } from "./loop.ts";
-import { fillFrame, proveFrame } from "./pattern.ts";
+import { fillFrame, verifyFrame } from "./pattern.ts";
 import { throughputByPostMessage } from "./peer-post-message.ts";
 import { framesByRingbuf, pushPopByRingbuf } from "./peer-ringbuf.ts";
 import type { RingData } from "./ring-worker.ts";
 
 /*
  *   producer thread ──[ ring, 1 MiB ]──▶ consumer thread
- *     fills every word                     proves every word
+ *     fills every word                     verifies every word
  */
 const CAPACITY_BYTES = 1024 * 1024;
-/** What is over in a few hundredths of a second tells how long its threads took to compile. */
+/** A shorter run would mostly measure JIT compilation. */
 const FRAMES = parameter("ring frames", { smoke: 20_000, full: 5_000_000 });
 const WARM = parameter("ring warm-up frames", { smoke: 2_000, full: 1_000_000 });
 const POSTED = parameter("ring frames of postMessage", { smoke: 20_000, full: 2_000_000 });
@@ -58,7 +58,7 @@ async function claimAndDrain(): Promise<number> {
   let next = 0;
   const reader: FrameReader = {
     onFrame: (_, word) => {
-      proveFrame(words, word, frameWords, next++);
+      verifyFrame(words, word, frameWords, next++);
       return true;
     },
     onCorrupt: (_, sentence) => assert.fail(sentence),
@@ -86,8 +86,7 @@ async function framesByPostMessage(traffic: FrameTraffic): Promise<number> {
 
 export const ring: Bench = {
   name: "ring",
-  question:
-    "How many frames a second go from one thread to another, all words written, read, proved?",
+  question: "How many frames a second go from one thread to another, with every word verified?",
   metrics: {
     "ns.64B.oneThread": { unit: "ns", better: "less" },
     ...Object.fromEntries(

@@ -9,12 +9,12 @@ export type Ask = (number: number) => Promise<number>;
 export interface RoundTripSize {
   /** Asks one at a time. */
   readonly one: number;
-  /** Asks in all with `outstanding` of them on their way; 0 to leave that out. */
+  /** Total asks with `outstanding` in flight; 0 skips this part. */
   readonly many: number;
   readonly outstanding: number;
 }
 
-/** What one asker found out. */
+/** One asker's results. */
 export interface RoundTrips {
   readonly p50Us: number;
   readonly p99Us: number;
@@ -22,7 +22,7 @@ export interface RoundTrips {
   readonly perSecond: number;
 }
 
-/** Asks one at a time, then many at once, both after a warm-up. Each answer is proved. */
+/** Asks one at a time, then many at once, each after a warm-up. Verifies every answer. */
 export async function roundTrips(ask: Ask, size: RoundTripSize): Promise<RoundTrips> {
   await askOneByOne(ask, Math.ceil(size.one / 10));
   const microseconds = await askOneByOne(ask, size.one);
@@ -66,7 +66,7 @@ export const ONE_METRICS: Readonly<Record<"one.p50" | "one.p99", Metric>> = {
   "one.p99": { unit: "µs", better: "less" },
 };
 
-/** Takes down the figures of an asker. */
+/** Records an asker's results. */
 export function measureRoundTrips(trips: RoundTrips, measured: Measured): void {
   measured("one.p50", trips.p50Us);
   measured("one.p99", trips.p99Us);

@@ -6,7 +6,7 @@ import { MainShare } from "./main-share.ts";
 import { answer, question } from "./processes.ts";
 import { liveBytes, usedBy } from "./used.ts";
 
-/** How large a mesh is to be, and how much it is to do while it is measured. */
+/** The size of the mesh, and its load during the measurement. */
 export interface MeshScaleQuestion {
   readonly agents: number;
   readonly idleMs: number;
@@ -15,7 +15,7 @@ export interface MeshScaleQuestion {
   readonly turns: number;
 }
 
-/** What one process of so many agents costs. Times are of one core. */
+/** The costs of one process with this many agents. Times are CPU time. */
 export interface MeshScale {
   readonly agents: number;
   /** Resident memory of the mesh, bytes. */
@@ -27,14 +27,14 @@ export interface MeshScale {
   /** An agent's part of a cascade, µs; and what of it is the main thread's. */
   readonly operationUs: number;
   readonly operationMainUs: number;
-  /** Heap of an agent that awaits something in an operation, bytes; not asked of more than 100,000 at once. */
+  /** Heap per agent that awaits in an operation, bytes; measured for at most 100,000 at once. */
   readonly awaitingBytes?: number;
 }
 
 const SETTLE_MS = 10_000;
 const HEARTBEAT_MS = 5_000;
 const LONGEST_MS = 600_000;
-/** Errands that are on their way at once. */
+/** Messages in flight at once. */
 const ERRANDS = 1_000;
 const WARM = 3;
 const MOST_AWAITING = 100_000;

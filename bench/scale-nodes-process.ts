@@ -7,13 +7,13 @@ import { MainShare } from "./main-share.ts";
 import { answer, question } from "./processes.ts";
 import { liveBytes } from "./used.ts";
 
-/** How many nodes there are to be, of how many agents each, and how long they are looked at. */
+/** The number of nodes, agents per node, and length of the measurement. */
 export interface NodesScaleQuestion {
   readonly nodes: number;
   readonly agentsEach: number;
   readonly idleMs: number;
   readonly workMs: number;
-  /** Messages that agents of each node are told in a second, by any node. */
+  /** Messages per second that each node's agents receive, from any node. */
   readonly told: number;
 }
 
@@ -35,13 +35,13 @@ export interface DistributedScale {
   readonly residentBytes: number;
   readonly idle: NodeSecond;
   readonly working: NodeSecond;
-  /** A cascade to all agents: what each node has said of it, and its processor time, ms. */
+  /** One cascade to all agents: what each node sent, and its CPU time, ms. */
   readonly cascade: { readonly said: Carried; readonly coreMs: number };
 }
 
 const SETTLE_MS = 20_000;
 const LONGEST_MS = 60_000;
-/** Messages come so often, ms. */
+/** Interval between bursts of messages, ms. */
 const BEAT_MS = 50;
 const WARM = 2;
 

@@ -60,7 +60,7 @@ async function spawn(): Promise<SpawnAnswer> {
     if (here < count) continue;
     assert.equal(here, count);
     const lastMs = Math.max(...seen.map((report) => report.lastMs));
-    // Only now: a collection among the spawns would be time of theirs.
+    // Only now, so that no collection is counted as spawn time.
     await reports("collect");
     globalThis.gc?.();
     return { ms: lastMs - startMs, bytes: (process.memoryUsage().rss - before) / count };

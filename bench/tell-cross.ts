@@ -12,7 +12,7 @@ import { tasksByRingbuf } from "./peer-ringbuf.ts";
 
 /*
  *   agent on worker 1 ──[ msgpack, 256 B ]──▶ agent on worker 2
- *        teller                                  told, proves each message
+ *        teller                                  told, verifies each message
  */
 const MESSAGES = parameter("tell.cross messages", { smoke: 5_000, full: 10_000_000 });
 const WARM = parameter("tell.cross warm-up messages", { smoke: 1_024, full: 200_000 });
@@ -45,7 +45,7 @@ export const tellCross: Bench = {
     "How many messages of 256 bytes a second go from an agent to one on another thread, at least once?",
   metrics: {
     perSecond: { unit: "1/s", better: "more", goal: 1_000_000 },
-    // A tenth of a byte a message: what is left of both heaps when they have been collected varies by more.
+    // A tenth of a byte per message, which is about the noise of the two collected heaps.
     heapGrowth: { unit: "B", better: "less", goal: 1_000_000 },
   },
   ours,

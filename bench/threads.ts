@@ -1,7 +1,7 @@
 import { type Transferable, Worker } from "node:worker_threads";
 import { codeUrl, loaderFlags, runsFromSource } from "../platform/package-files.ts";
 
-/** URL of a file of this folder, named without its ending. */
+/** URL of a module below `bench/`, named without its extension. */
 export function moduleUrl(name: string): URL {
   return codeUrl(`bench/${name}.ts`);
 }
@@ -21,7 +21,7 @@ export class Thread implements AsyncDisposable {
       this.#worker.once("error", reject);
       this.#worker.once("exit", (code) => reject(new Error(`${name} ended with ${code}`)));
     });
-    // Its end is an error only for those who wait for an answer.
+    // Its exit is an error only for a caller that waits for an answer.
     this.#failed.catch(() => {});
   }
 

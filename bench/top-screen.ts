@@ -5,18 +5,18 @@ import { loaderFlags, packageUrl } from "../platform/package-files.ts";
 import { moduleUrl } from "./threads.ts";
 
 const BIN = fileURLToPath(packageUrl("runtime/index.js"));
-/** What stands at the foot of each frame, and nowhere before the first. */
+/** The footer of each frame, which does not appear before the first. */
 const FOOT = "q quit";
 
-/** `mesh-30k top`, open in a process of its own. */
+/** `mesh-30k top`, running in a child process. */
 export interface TopScreen {
   /** From the start of its process to the first frame on the screen, ms. */
   readonly firstMs: number;
-  /** As somebody does who has seen enough. */
+  /** Quits it. */
   leave(): Promise<void>;
 }
 
-/** Opens `mesh-30k top` at the mesh of a data folder, as from a terminal. */
+/** Opens `mesh-30k top` on the mesh of a data directory, as from a terminal. */
 export async function openTop(dataDir: string): Promise<TopScreen> {
   const loaded = [...loaderFlags(), "--import", moduleUrl("terminal").href];
   const startMs = performance.now();
@@ -27,7 +27,7 @@ export async function openTop(dataDir: string): Promise<TopScreen> {
   await new Promise<void>((resolve, reject) => {
     let shown = "";
     child.stdout.on("data", (chunk) => {
-      // Read on, so that it never waits for us.
+      // Keep reading, so that it never blocks on its output.
       if (shown.includes(FOOT)) return;
       shown += chunk;
       if (shown.includes(FOOT)) resolve();

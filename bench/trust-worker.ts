@@ -20,13 +20,13 @@ import type { Session, TrustPlan } from "../trust/lanes/trust-plan.ts";
 import type { ExchangeData } from "./exchange.ts";
 import { nowMs } from "./threads.ts";
 
-/** What the threads of `trust` are told. */
+/** Data for the threads of `trust`. */
 export interface TrustData {
   readonly lanes: SharedArrayBuffer;
   readonly control: SharedArrayBuffer;
   readonly sizes: LaneSizes;
   readonly topology: TopologyOptions;
-  /** The thread that sends: 0 is main, by which all comes that enters the process. */
+  /** The sending thread; 0 is main. */
   readonly from: number;
   readonly frameBytes: number;
   /** Messages a second; 0 for as many as there can be. */
@@ -39,7 +39,7 @@ export interface TrustData {
   readonly trust?: { readonly plan: TrustPlan; readonly session: Session };
 }
 
-/** What the consumer measured of the messages behind the warm-up. */
+/** The consumer's results after the warm-up. */
 export interface TrustAnswer {
   readonly elapsedMs: number;
   /** From the making of a message to its delivery, ms; a sample of at most 100,000. */
@@ -49,7 +49,7 @@ export interface TrustAnswer {
 
 const CONSUMER = 2;
 const THREADS = 3;
-/** How long a thread sleeps that has nothing to do, ms. */
+/** How long an idle thread sleeps, ms. */
 const NAP_MS = 0.1;
 const SAMPLES = 100_000;
 

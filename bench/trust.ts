@@ -51,7 +51,7 @@ interface Traffic {
   readonly urgent: boolean;
 }
 
-/** At which level of trust a thread sends to a worker; without one nothing is signed. */
+/** The trust level and sending thread. Without a level, nothing is signed. */
 interface Way {
   readonly level: TrustPlan["level"];
   readonly from: number;
@@ -89,7 +89,7 @@ async function run({ messages, ...traffic }: Traffic, way?: Way): Promise<Outcom
   const used = await usedBy(() =>
     exchange<TrustAnswer>("trust-worker", { warm, measured: messages }, data),
   );
-  if (way && trust) proveCounts(trust.plan, way);
+  if (way && trust) verifyCounts(trust.plan, way);
   return { ...used.value, cores: coresOf(used) };
 }
 
@@ -108,7 +108,7 @@ function trustOf({ level, from }: Way): NonNullable<TrustData["trust"]> {
 }
 
 /** Every batch that was signed was verified; `boundary` signs those of main alone. */
-function proveCounts({ memory }: TrustPlan, { level, from }: Way): void {
+function verifyCounts({ memory }: TrustPlan, { level, from }: Way): void {
   const { counts } = new TrustMemory(memory, THREADS, ROWS);
   const signed = counts[from * TRUST_COUNT_WORDS + COUNT_SIGNED];
   assert.equal(signed > 0, level === "all" || from === MAIN);
@@ -157,7 +157,7 @@ async function measureIdentities(measured: Measured): Promise<void> {
 
 export const trust: Bench = {
   name: "trust",
-  question: "What does it cost that every message between two threads is signed and verified?",
+  question: "What does signing every message between two threads cost?",
   metrics: {
     cores: { unit: "1", better: "less", goal: 0.7 },
     "cores.boundary.inside": { unit: "1", better: "less" },

@@ -1,14 +1,14 @@
-/** What something took of this process. */
+/** The resources that a piece of work used in this process. */
 export interface Used<T = void> {
-  /** What it gave. */
+  /** Its result. */
   readonly value: T;
   /** Processor time of all its threads together, ms of one core. */
   readonly coreMs: number;
-  /** By the clock: longer where the machine had other things to do. */
+  /** Wall-clock time, which grows when the machine is busy. */
   readonly elapsedMs: number;
 }
 
-/** What this process uses while it does something. */
+/** Measures the resources that this process uses during `act`. */
 export async function usedBy<T>(act: () => Promise<T>): Promise<Used<T>> {
   const startMs = performance.now();
   const before = process.cpuUsage();
@@ -22,7 +22,7 @@ export function coresOf({ coreMs, elapsedMs }: Used<unknown>): number {
   return coreMs / elapsedMs;
 }
 
-/** What this process holds when its garbage is gone, bytes. */
+/** This process's memory after garbage collection, bytes. */
 export function liveBytes(): { readonly resident: number; readonly heap: number } {
   globalThis.gc?.();
   const { rss, heapUsed } = process.memoryUsage();

@@ -3,7 +3,7 @@ import { WebSocket } from "ws";
 import { applyFrame, FEED_PROTOCOL, sequenceOf } from "../dashboard/wire.ts";
 import { answer, question } from "./processes.ts";
 
-/** A page that looks for a while. */
+/** A dashboard client that stays connected for a while. */
 export interface ViewerQuestion {
   readonly url: string;
   readonly token: string;
@@ -21,7 +21,7 @@ export interface ViewerAnswer {
 const { url, token, agents, windowMs } = question<ViewerQuestion>();
 answer(await view());
 
-/** Looks, and checks that each frame follows from the one before. */
+/** Connects, and checks that each frame follows the previous one. */
 function view(): Promise<ViewerAnswer> {
   const startMs = performance.now();
   const cells = new Uint8Array(agents);

@@ -12,7 +12,7 @@ import { openTop } from "./top-screen.ts";
 import { coresOf, usedBy } from "./used.ts";
 import type { ViewerAnswer, ViewerQuestion } from "./viewer-process.ts";
 
-/** A mesh that has nothing to do but its heartbeats, and who looks at it: a page, then `top` as well, then nobody. */
+/** An idle mesh that is watched by a dashboard, then also by `top`, then by neither. */
 export interface WatchedQuestion {
   readonly sectors: number;
   readonly heartbeatMs: number;
@@ -21,17 +21,17 @@ export interface WatchedQuestion {
 }
 
 export interface WatchedAnswer {
-  /** Of one core, what the server's process takes more while somebody looks, %. */
+  /** Extra CPU of the server's process while a dashboard is open, % of one core. */
   readonly cpu: number;
-  /** The same once they have gone. */
+  /** The same after it has closed. */
   readonly cpuAfter: number;
   readonly framesPerSecond: number;
   readonly bytesPerSecond: number;
-  /** From the asking for a connection to the first cells, ms. */
+  /** From connecting to the first cells, ms. */
   readonly firstMs: number;
   /** From the start of the process of `top` to its first frame, ms. */
   readonly topFirstMs: number;
-  /** Heartbeats a second while nobody has looked yet. */
+  /** Heartbeats per second before any viewer has connected. */
   readonly beatsPerSecond: number;
   /** The same while `top` and a page are open, and once both have gone, as shares of that. */
   readonly beatsWatched: number;
@@ -62,7 +62,7 @@ async function watched(): Promise<WatchedAnswer> {
   };
 }
 
-/** The viewer is a process of its own: what it takes is not ours. */
+/** The viewer runs in a separate process, so its CPU is not counted. */
 async function look(server: MeshServer, agents: number): Promise<Cost<ViewerAnswer>> {
   const asked: ViewerQuestion = { url: server.origin, token: server.token, agents, windowMs };
   const cost = await cpuOver(() => askProcess<ViewerAnswer>("viewer-process", asked));

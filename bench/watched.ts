@@ -15,8 +15,7 @@ const QUESTION: WatchedQuestion = {
 
 export const watched: Bench = {
   name: "watched",
-  question:
-    "What does it cost that somebody looks at the dashboard or top, and how soon and live is what they see?",
+  question: "What does an open dashboard or top cost, and how soon does it show data?",
   metrics: {
     cpu: { unit: "%", better: "less", goal: 5 },
     cpuAfter: { unit: "%", better: "less", goal: 1 },
@@ -25,7 +24,7 @@ export const watched: Bench = {
     first: { unit: "ms", better: "less", goal: 1_000 },
     topFirst: { unit: "ms", better: "less", goal: 1_000 },
     beats: { unit: "1/s", better: "more" },
-    // Hearts beat in rounds of 250 ms: one more in one window and one less in the other is 5 %.
+    // Heartbeats run in rounds of 250 ms, so one round more or less in a window is 5 %.
     beatsWatched: { unit: "1", better: "more", goal: 0.95 },
     beatsAfter: { unit: "1", better: "more", goal: 0.95 },
   },

@@ -17,16 +17,16 @@ const AGENTS = parameter("worker-kill agents a cluster", { smoke: 5, full: 30 })
 const KILLS = parameter("worker-kill kills", { smoke: 2, full: 20 });
 /** Long enough for the next spare thread to load and warm up. */
 const BETWEEN_MS = parameter("worker-kill ms between kills", { smoke: 50, full: 3_000 });
-/** Under load before the first kill: what is killed is a mesh that runs, not one that is still getting ready. */
+/** Time under load before the first kill, so that the mesh is warm. */
 const RUNNING_MS = parameter("worker-kill ms before the first kill", { smoke: 50, full: 3_000 });
-/** Messages a burst, a burst a millisecond. */
+/** Messages per burst; there is one burst per millisecond. */
 const BURST = parameter("worker-kill messages a ms", { smoke: 5, full: 50 });
 const WORKERS = 2;
 const LIMIT_MS = 30_000;
 
 type Ledger = ActorRef<LedgerMessage, LedgerReport | undefined>;
 
-/** Tells all agents in turn, and keeps the books of what was accepted. */
+/** Sends to all agents in turn, and records what was accepted. */
 class Load {
   readonly counts: Float64Array;
   readonly sums: Float64Array;
@@ -74,7 +74,7 @@ async function ours(measured: Measured): Promise<void> {
     assert.ok(answer.state === 1 && answer.value, `agent ${ledger} answered ${answer.state}`);
     return answer.value;
   };
-  /** As whoever waits for a worker's agents would ask them; those of the other worker answer too. */
+  /** Asks all agents, as a caller that waits for the worker would. */
   const askAll = async (): Promise<void> => {
     const question = { payload: { number: 0 }, at: "now", timeoutMs: LIMIT_MS } as const;
     const { ready } = await mesh.cascade(question, { strategy: "parallel", quorum: 1 });
