@@ -6,7 +6,7 @@ import { readWords } from "./command/arguments.ts";
 import { dataFolder } from "./command/config.ts";
 import { type FrontEnd, printJson } from "./command/front-end.ts";
 import { commandNamed } from "./command/help-commands.ts";
-import type { MeshConnection } from "./command/line.ts";
+import type { MeshConnection } from "./command/mesh-connection.ts";
 import { perform, report } from "./command/perform.ts";
 import { COMMANDS } from "./commands.ts";
 import { ControlClient } from "./control/control-client.ts";

@@ -6,7 +6,8 @@ import { assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";
 import { changesWith } from "./command/command.ts";
-import { localLine, type MeshConnection, meshCommandNamed } from "./command/line.ts";
+import { localLine, meshCommandNamed } from "./command/line.ts";
+import type { MeshConnection } from "./command/mesh-connection.ts";
 import { COMMANDS } from "./commands.ts";
 import { Repl } from "./repl.ts";
 

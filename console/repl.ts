@@ -8,7 +8,7 @@ import { type Command, changesWith } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";
 import { type FrontEnd, print, printJson, say, styleOf } from "./command/front-end.ts";
-import type { MeshConnection } from "./command/line.ts";
+import type { MeshConnection } from "./command/mesh-connection.ts";
 import { type Call, isUnfinishedCall, readCall } from "./command/method-call.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { isForRepl, readTyped, type TypedLine } from "./command/typed-line.ts";

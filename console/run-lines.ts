@@ -1,6 +1,6 @@
 /** The commands of `start --run`. All are parsed before the mesh starts, then run in order. */
 import { type FrontEnd, printJson } from "./command/front-end.ts";
-import type { MeshConnection } from "./command/line.ts";
+import type { MeshConnection } from "./command/mesh-connection.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { readTyped, type TypedLine } from "./command/typed-line.ts";
 import { EXIT, errorMessageOf, problemOf, UsageError } from "./terminal/exit.ts";

@@ -1,7 +1,8 @@
 import { assert, beforeEach, describe, test } from "vitest";
 import type { GrowResult } from "../api/mesh/scale-api.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
-import { localLine, type MeshConnection } from "./command/line.ts";
+import { localLine } from "./command/line.ts";
+import type { MeshConnection } from "./command/mesh-connection.ts";
 import { COMMANDS } from "./commands.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";

@@ -2,7 +2,7 @@
 import { emitKeypressEvents } from "node:readline";
 import { type Command, changesWith, type MeshCommand, meshCommand } from "../command/command.ts";
 import { type FrontEnd, print, printJson, styleOf } from "../command/front-end.ts";
-import type { MeshConnection } from "../command/line.ts";
+import type { MeshConnection } from "../command/mesh-connection.ts";
 import { readLineOf } from "../command/typed-line.ts";
 import { duration, text, wholeNumber } from "../command/values.ts";
 import { Deferred } from "../terminal/deferred.ts";

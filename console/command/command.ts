@@ -22,9 +22,11 @@ import {
   targetOf,
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
-import type { MeshConnection } from "./line.ts";
-import type { FileUse } from "./named-file.ts";
+import type { MeshConnection } from "./mesh-connection.ts";
 import { flag, schemaOf, type ValueType } from "./values.ts";
+
+/** How a command uses a file argument. `elsewhere` means that the file need not be a frozen mesh. */
+export type FileUse = "reads" | "writes" | "elsewhere";
 
 /** One argument of a command. */
 export interface Parameter<T = unknown> {

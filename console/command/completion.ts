@@ -1,7 +1,7 @@
 /** Tab completion of commands, flags, fixed choices, and addresses level by level. */
 import { frontEndFlags, isFlag } from "./arguments.ts";
 import type { Command, Parameter } from "./command.ts";
-import type { Size } from "./line.ts";
+import type { Size } from "./mesh-connection.ts";
 import { flagOf } from "./settings.ts";
 import { isForRepl } from "./typed-line.ts";
 

@@ -17,46 +17,10 @@ import {
   type FrontEndCommand,
   type MeshCommand,
 } from "./command.ts";
+import type { MeshConnection } from "./mesh-connection.ts";
 import { checkNamedFiles } from "./named-file.ts";
 import { actOf } from "./operator-acts.ts";
 import { followed } from "./undo-entries.ts";
-
-/** The size of a mesh, for completing addresses and worker names. */
-export interface Size {
-  readonly sectors: number;
-  readonly clustersPerSector: number;
-  readonly agentsPerCluster: number;
-  readonly workers: number;
-}
-
-/** A connection to a mesh. */
-export interface MeshConnection {
-  readonly size: Size;
-  /** Process id of the mesh. */
-  readonly pid: number;
-  /** Aborts, with an error as its reason, when the mesh cannot be reached any more. */
-  readonly gone: AbortSignal;
-  /**
-   * Runs a command and returns its data as plain JSON. `onProgress` receives progress messages. Commands confirmed
-   * together share an `order` and are undone together.
-   */
-  call(
-    command: string,
-    args: Record<string, unknown>,
-    signal?: AbortSignal,
-    onProgress?: (progress: string) => void,
-    order?: string,
-  ): Promise<unknown>;
-  /** Runs a command now and every `everyMs`, until it fails or the returned function is called. */
-  watch(
-    command: string,
-    args: Record<string, unknown>,
-    everyMs: number,
-    onData: (data: unknown) => void,
-    onFailure: (error: unknown) => void,
-  ): () => void;
-  close(): void;
-}
 
 /** The error message for a CLI-only command that was sent to a mesh. */
 export function elsewhere({ name }: FrontEndCommand): string {

@@ -6,10 +6,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { type Caller, placeBeyond, RefusedError } from "../operator/role.ts";
-import type { Command } from "./command.ts";
-
-/** How a command uses a file argument. `elsewhere` means that the file need not be a frozen mesh. */
-export type FileUse = "reads" | "writes" | "elsewhere";
+import type { Command, FileUse } from "./command.ts";
 
 /** Throws RefusedError for a file that this caller may not name. `dataDir` is the mesh's data directory. */
 export function checkNamedFiles(

@@ -7,7 +7,7 @@ import { chmodSync, unlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command } from "../command/command.ts";
-import type { Size } from "../command/line.ts";
+import type { Size } from "../command/mesh-connection.ts";
 import { makeFolders, pidPath, socketPath } from "../command/socket-path.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { ConsoleError, errorMessageOf, NoMeshError } from "../terminal/exit.ts";

@@ -8,7 +8,8 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command, CommandWatch } from "../command/command.ts";
-import { localLine, type MeshConnection } from "../command/line.ts";
+import { localLine } from "../command/line.ts";
+import type { MeshConnection } from "../command/mesh-connection.ts";
 import { HttpError, SAFE_HEADERS } from "../http/http-answer.ts";
 import type { HttpCommands } from "../http/http-commands.ts";
 import { addressOf } from "../http/principal.ts";

@@ -10,7 +10,7 @@
  * Sectors and clusters are listed. Agents are too many to list, so clients find them by completion.
  */
 import { addresses } from "../command/completion.ts";
-import type { Size } from "../command/line.ts";
+import type { Size } from "../command/mesh-connection.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 
 /** Page size of the resource list and of completions. */

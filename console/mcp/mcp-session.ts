@@ -8,7 +8,8 @@
  *   the same change with the token     ──▶ dry run ──▶ command
  */
 import { type Command, checkArguments, type MeshCommand } from "../command/command.ts";
-import { elsewhere, type MeshConnection, meshCommandNamed } from "../command/line.ts";
+import { elsewhere, meshCommandNamed } from "../command/line.ts";
+import type { MeshConnection } from "../command/mesh-connection.ts";
 import { undoTargetOf } from "../command/undo-entries.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { ConsoleError, codeOf, errorMessageOf, problemOf } from "../terminal/exit.ts";

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { Person } from "../../test/support/person.ts";
-import { localLine, type MeshConnection } from "../command/line.ts";
+import { localLine } from "../command/line.ts";
+import type { MeshConnection } from "../command/mesh-connection.ts";
 import { showTop, sortOfKey } from "./top.ts";
 import { sortsOf, TOP_LISTS, type TopFrame, type TopSort, topFrame } from "./top-frame.ts";
 

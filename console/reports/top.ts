@@ -4,7 +4,7 @@
  */
 import { emitKeypressEvents } from "node:readline";
 import { type FrontEnd, print, printJson, styleOf } from "../command/front-end.ts";
-import type { MeshConnection } from "../command/line.ts";
+import type { MeshConnection } from "../command/mesh-connection.ts";
 import { EXIT } from "../terminal/exit.ts";
 import { ENTER_SCREEN, LEAVE_SCREEN, screenFrame } from "../terminal/screen.ts";
 import { cutTo } from "../terminal/text-width.ts";
