@@ -6,6 +6,8 @@
  * Exceeding a threshold that the user set is enough to open a breaker. With a default threshold, most of the region
  * must also be failing (`failing-agents.ts`).
  */
+
+import { setNewest } from "./bounded-map.ts";
 import { BREAKER_TIMES, type BreakerTimes, Circuit, type CircuitState } from "./breaker.ts";
 import { wholeNumber } from "./check.ts";
 import { type FailingAgents, isMostlyFailing } from "./failing-agents.ts";
@@ -290,10 +292,7 @@ export class BreakerTree {
       times.shift();
     }
     times.push(nowMs);
-    this.#agents.delete(agent);
-    this.#agents.set(agent, times);
-    if (this.#agents.size > COUNTED_AGENTS)
-      this.#agents.delete(this.#agents.keys().next().value as number);
+    setNewest(this.#agents, agent, times, COUNTED_AGENTS);
     return true;
   }
 

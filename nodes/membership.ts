@@ -7,6 +7,7 @@ import type { NodeOptions, NodesStatus, SharedConfig } from "../api/mesh/node-ap
 import { addressOf } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
 import type { JournalTail } from "../persistence/journal/journal-tail.ts";
+import { backOffMs } from "../platform/back-off.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { meetNodes, refuseStrangers } from "./leases/join-checks.ts";
@@ -42,8 +43,7 @@ const FROZEN_MS = 50;
 /** Extra time past the drain deadline for a node to store its states when it leaves a frozen mesh, ms. */
 const SAY_MS = 5_000;
 /** First and maximum retry delay after a failed handover, ms, and the consecutive failures that raise an incident. */
-const RETAIN_MS = 250;
-const LONGEST_RETAIN_MS = 30_000;
+const RETAIN_BACK_OFF = { firstMs: 250, mostMs: 30_000 };
 const RETAIN_TRIES = 3;
 
 /** Dependencies of {@link Membership}. */
@@ -339,7 +339,7 @@ export class Membership {
       return true;
     }
     const tries = (this.#retained.get(post)?.tries ?? 0) + 1;
-    const waitMs = Math.min(RETAIN_MS * 2 ** (tries - 1), LONGEST_RETAIN_MS);
+    const waitMs = backOffMs(RETAIN_BACK_OFF, tries);
     this.#retained.set(post, { tries, untilMs: clock.nowMs() + waitMs });
     if (tries === RETAIN_TRIES) {
       const address = addressOf(side.topology, coordinatorOf(side.topology, post));

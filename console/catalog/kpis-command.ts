@@ -2,7 +2,7 @@
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
-import { formatDuration, formatMs, formatNumber } from "../terminal/format.ts";
+import { formatDuration, formatMs, formatNumber, isKnown } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
@@ -132,19 +132,15 @@ function wordsOf(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 
-function isMeasured(value: number | null | undefined): value is number {
-  return typeof value === "number" && Number.isFinite(value);
-}
-
 function figure({ unit, value }: Indicator): string {
-  if (!isMeasured(value)) return "–";
+  if (!isKnown(value)) return "–";
   // Two decimals, because targets such as 99.9% turn on tenths of a percent.
   return unit === "share" ? `${(value * 100).toFixed(2)}%` : formatMs(value);
 }
 
 function skipped(indicator: Indicator | undefined): string {
   const share = indicator?.skippedShare;
-  return isMeasured(share) ? `${(share * 100).toFixed(2)}%` : "–";
+  return isKnown(share) ? `${(share * 100).toFixed(2)}%` : "–";
 }
 
 function target({ unit, sense, target: wanted }: Indicator): string {
@@ -153,7 +149,7 @@ function target({ unit, sense, target: wanted }: Indicator): string {
 }
 
 function isMet({ value, sense, target: wanted }: Indicator): boolean | undefined {
-  if (!isMeasured(value)) return undefined;
+  if (!isKnown(value)) return undefined;
   return sense === "at-least" ? value >= wanted : value <= wanted;
 }
 
@@ -174,5 +170,5 @@ function measured(name: string, { count }: Indicator): string {
 
 /** Formats a UTC time to the second, as operations require. */
 function moment(atMs: number | undefined): string {
-  return isMeasured(atMs) ? new Date(atMs).toISOString().slice(0, 19).replace("T", " ") : "–";
+  return isKnown(atMs) ? new Date(atMs).toISOString().slice(0, 19).replace("T", " ") : "–";
 }

@@ -16,7 +16,7 @@ import {
   NoMeshError,
   UsageError,
 } from "../terminal/exit.ts";
-import { toPlain } from "../terminal/plain.ts";
+import { isRecord, toPlain } from "../terminal/plain.ts";
 import { styleFor } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";
@@ -25,7 +25,7 @@ import { type Command, checkArguments, type MeshCommand } from "./command.ts";
 import { dataFolder } from "./config.ts";
 import { type FrontEnd, print, printJson, say, styleOf } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
-import type { MeshConnection } from "./line.ts";
+import type { MeshConnection } from "./mesh-connection.ts";
 
 /** How long an offline command waits for the audit log's lock, and (below) the polling interval, ms. */
 const TURN_MS = 10_000;
@@ -211,8 +211,4 @@ function printData(frontEnd: FrontEnd, command: Command, data: unknown, form: Fo
   else if (form === "flat-json" && isRecord(data)) {
     printJson(frontEnd, { command: command.name, ...data });
   } else printJson(frontEnd, { command: command.name, data });
-}
-
-function isRecord(data: unknown): data is Record<string, unknown> {
-  return typeof data === "object" && data !== null && !Array.isArray(data);
 }

@@ -16,8 +16,9 @@
  * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
  */
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
-import type { Size } from "../command/line.ts";
+import type { Size } from "../command/mesh-connection.ts";
 import { ROLES, type Role } from "../operator/role.ts";
+import { isRecord } from "../terminal/plain.ts";
 
 /** Protocol version. Increment it when an older console could not understand a newer mesh. */
 export const PROTOCOL = 3;
@@ -131,10 +132,6 @@ function asOf(document: Record<string, unknown>): AsRequest | undefined {
   if (face !== "socket" && face !== "mcp") return undefined;
   if (role === undefined) return { as: { face } };
   return ROLES.includes(role as Role) ? { as: { face, role: role as Role } } : undefined;
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function isOrder(value: unknown): value is string {

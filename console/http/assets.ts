@@ -39,11 +39,6 @@ export class Assets {
     }
   }
 
-  /** Whether there is a page to serve. */
-  get hasPage(): boolean {
-    return this.#files.has("/");
-  }
-
   has(path: string): boolean {
     return this.#files.has(path);
   }

@@ -3,6 +3,7 @@
  * short-lived and bound to that exact call. Presenting the token shows that the caller has seen the dry run.
  */
 import { randomBytes } from "node:crypto";
+import { setNewest } from "../../coordination/bounded-map.ts";
 import { stepDigest } from "../operator/step-digest.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 
@@ -29,12 +30,13 @@ export class Confirmations {
 
   /** Issues a token for `step`, a plain value that identifies the action. */
   issue(step: unknown): string {
-    if (this.#open.size >= MAX_OPEN_CONFIRMATIONS) {
-      const [oldest] = this.#open.keys();
-      this.#open.delete(oldest);
-    }
     const token = randomBytes(16).toString("base64url");
-    this.#open.set(token, { digest: stepDigest(step), untilMs: this.#nowMs() + CONFIRM_WITHIN_MS });
+    setNewest(
+      this.#open,
+      token,
+      { digest: stepDigest(step), untilMs: this.#nowMs() + CONFIRM_WITHIN_MS },
+      MAX_OPEN_CONFIRMATIONS,
+    );
     return token;
   }
 

@@ -1,5 +1,6 @@
 /** Size limits for tool results, because a model has a limited context and pays per token. */
 import { formatNumber } from "../terminal/format.ts";
+import { isRecord } from "../terminal/plain.ts";
 
 /** Maximum characters of a result's text. */
 export const MAX_TEXT = 32_768;
@@ -62,8 +63,4 @@ function fitting(rows: readonly unknown[], capacity: number): readonly unknown[]
     if (used > capacity) return rows.slice(0, index);
   }
   return rows;
-}
-
-function isRecord(data: unknown): data is Record<string, unknown> {
-  return typeof data === "object" && data !== null && !Array.isArray(data);
 }

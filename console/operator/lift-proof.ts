@@ -6,6 +6,8 @@
  *   another operator, in the dashboard: an assertion for this lift ──▶ recorded ──▶ lifted at the console
  *   neither exists (a single-person mesh)                          ──▶ lifted by any caller not suspended
  */
+
+import { setNewest } from "../../coordination/bounded-map.ts";
 import { opensRoot } from "../../trust/keys/root-proof.ts";
 import { readOwnFile } from "../../trust/keys/sealed-file.ts";
 import { ConsoleError } from "../terminal/exit.ts";
@@ -52,10 +54,12 @@ export class LiftProofs {
     )
       return false;
     await this.#authorizer.stepUp(caller, step);
-    this.#signed.delete(id);
-    this.#signed.set(id, { who: caller.who, untilMs: this.#authorizer.nowMs() + SIGNED_MS });
-    if (this.#signed.size > MAX_SIGNED)
-      this.#signed.delete(this.#signed.keys().next().value as string);
+    setNewest(
+      this.#signed,
+      id,
+      { who: caller.who, untilMs: this.#authorizer.nowMs() + SIGNED_MS },
+      MAX_SIGNED,
+    );
     return true;
   }
 

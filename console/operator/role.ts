@@ -105,11 +105,6 @@ export function includes(role: Role, other: Role): boolean {
   return ROLES.indexOf(role) >= ROLES.indexOf(other);
 }
 
-/** The lesser of two roles. */
-export function lesser(one: Role, other: Role): Role {
-  return includes(one, other) ? other : one;
-}
-
 /** The caller for the owner of the process or its socket. Step-up is waived, since the owner could bypass it. */
 export function ownerOf(face: FrontEndName, role: Role = "admin"): Caller {
   const uid = process.getuid?.();

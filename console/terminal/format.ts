@@ -77,7 +77,8 @@ export function formatDay(atMs: number | null | undefined): string {
   return moment === "–" ? moment : new Date(atMs ?? 0).toISOString();
 }
 
-function isKnown(value: number | null | undefined): value is number {
+/** True for a finite number, as opposed to a value that was not measured. */
+export function isKnown(value: number | null | undefined): value is number {
   return typeof value === "number" && Number.isFinite(value);
 }
 

@@ -52,3 +52,8 @@ function plainObject(value: object, path: readonly object[]): unknown {
   }
   return copy;
 }
+
+/** True for an object that is neither null nor an array. */
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

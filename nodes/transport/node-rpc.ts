@@ -1,5 +1,6 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
+import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { MOST_BYTES, NodeKind, type NodeMessage, nameOf } from "./node-message.ts";
 
@@ -12,21 +13,17 @@ export interface QuestionPorts {
   readonly say: (node: string, message: NodeMessage) => void;
 }
 
-interface Waiting {
+interface Waiting extends Waiter {
   readonly node: string;
-  readonly callOff: () => void;
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: MeshError) => void;
 }
 
 /** RPC between nodes: one request to one node, and its response. */
 export class NodeRpc {
   readonly #ports: QuestionPorts;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new PendingRequests<Waiting>();
   readonly #codec = PayloadCodec.forwarding();
   /** This node's handlers. */
   readonly answers: Record<string, (...words: never[]) => unknown> = {};
-  #id = 0;
 
   constructor(ports: QuestionPorts) {
     this.#ports = ports;
@@ -39,13 +36,12 @@ export class NodeRpc {
     words: readonly unknown[],
     timeoutMs: number = ANSWER_MS,
   ): Promise<unknown> {
-    const id = ++this.#id;
     return new Promise((resolve, reject) => {
       const bytes = this.#encode(question, words);
-      const callOff = this.#ports.later(timeoutMs, () => {
-        this.#fail(id, `has not answered within ${timeoutMs} ms`);
+      const cleanUp = this.#ports.later(timeoutMs, () => {
+        this.#waiting.take(id)?.reject(silent(node, `has not answered within ${timeoutMs} ms`));
       });
-      this.#waiting.set(id, { node, callOff, resolve, reject });
+      const id = this.#waiting.add({ node, resolve, reject, cleanUp });
       this.#ports.say(node, [NodeKind.QUESTION, id, question, bytes]);
     });
   }
@@ -79,32 +75,22 @@ export class NodeRpc {
     error: readonly [code: string, sentence: string] | null,
     value: Uint8Array | null,
   ): void {
-    const waiting = this.#waiting.get(id);
+    const waiting = this.#waiting.take(id);
     if (waiting === undefined) return;
-    this.#waiting.delete(id);
-    waiting.callOff();
     if (error !== null) waiting.reject(new MeshError(error[0], error[1]));
     else waiting.resolve(value && this.#codec.decodeBytes(value));
   }
 
   gone(node: string): void {
-    for (const [id, waiting] of this.#waiting) if (waiting.node === node) this.#fail(id, "is gone");
+    this.#waiting.rejectAll(silent(node, "is gone"), (waiting) => waiting.node === node);
   }
 
   /** Rejects pending requests after this node has left, so that their timers do not keep the process alive. */
   close(): void {
-    for (const { callOff, reject } of this.#waiting.values()) {
-      callOff();
-      reject(new MeshStoppedError());
-    }
-    this.#waiting.clear();
+    this.#waiting.rejectAll(new MeshStoppedError());
   }
+}
 
-  #fail(id: number, why: string): void {
-    const waiting = this.#waiting.get(id);
-    if (waiting === undefined) return;
-    this.#waiting.delete(id);
-    waiting.callOff();
-    waiting.reject(new MeshError("MESH_NODE_SILENT", `${nameOf(waiting.node)} ${why}`));
-  }
+function silent(node: string, why: string): MeshError {
+  return new MeshError("MESH_NODE_SILENT", `${nameOf(node)} ${why}`);
 }

@@ -1,7 +1,6 @@
 import {
   closeSync,
   fdatasyncSync,
-  fsyncSync,
   ftruncateSync,
   mkdirSync,
   openSync,
@@ -12,7 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { replaceFile } from "../../platform/atomic-write.ts";
+import { replaceFile, syncFolder } from "../../platform/atomic-write.ts";
 
 /** The journal's subdirectory in a data directory. */
 export const JOURNAL_FOLDER = "journal";
@@ -57,13 +56,13 @@ export interface JournalFolder extends JournalFiles {
 export function openJournalFiles(folder: string): JournalFolder {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   // Sync the parent too, or a crash could lose the directory with everything in it.
-  syncPath(dirname(folder));
+  syncFolder(dirname(folder));
   return {
     list: () => readdirSync(folder),
     read: (name) => new Uint8Array(readFileSync(join(folder, name))),
     create: (name) => createFile(join(folder, name)),
     remove: (name) => rmSync(join(folder, name)),
-    syncFolder: () => syncPath(folder),
+    syncFolder: () => syncFolder(folder),
     part: (name, offset, length) => readPart(join(folder, name), offset, length),
     replace: (name, bytes) => replaceFile(join(folder, name), bytes),
   };
@@ -100,13 +99,4 @@ function createFile(path: string): JournalFile {
     },
     close: () => closeSync(file),
   };
-}
-
-function syncPath(path: string): void {
-  const folder = openSync(path, "r");
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
-  }
 }

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { wholeNumber } from "../../coordination/check.ts";
 import { KEY_ID_BYTES, keyIdOf, MESH_ID_BYTES } from "./certificate.ts";
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES, type Signer } from "./signatures.ts";
 
@@ -86,19 +87,22 @@ export function writeTokenLink(body: TokenBody, issuer: Signer): Uint8Array {
   const view = new DataView(bytes.buffer);
   view.setUint32(0, MAGIC);
   view.setUint8(4, VERSION);
-  view.setUint8(5, whole("depth", body.depth, 0, MAX_TOKEN_LINKS - 1));
+  view.setUint8(5, wholeNumber("depth", body.depth, 0, MAX_TOKEN_LINKS - 1));
   view.setUint16(6, names.length);
   bytes.set(sized("meshId", body.meshId, MESH_ID_BYTES), 8);
-  view.setBigUint64(24, BigInt(whole("serial", body.serial, 1, Number.MAX_SAFE_INTEGER)));
+  view.setBigUint64(24, BigInt(wholeNumber("serial", body.serial, 1, Number.MAX_SAFE_INTEGER)));
   bytes.set(keyIdOf(issuer.publicKey), 32);
   bytes.set(sized("holderKey", body.holderKey, PUBLIC_KEY_BYTES), 40);
-  view.setUint32(72, whole("holderRow", body.holderRow, 0, 0xfffffffe));
-  view.setUint32(76, whole("from", body.from, 0, 0xfffffffe));
-  view.setUint32(80, whole("to", body.to, body.from + 1, 0xffffffff));
+  view.setUint32(72, wholeNumber("holderRow", body.holderRow, 0, 0xfffffffe));
+  view.setUint32(76, wholeNumber("from", body.from, 0, 0xfffffffe));
+  view.setUint32(80, wholeNumber("to", body.to, body.from + 1, 0xffffffff));
   const latest = Number.MAX_SAFE_INTEGER;
   const { notBeforeMs } = body;
-  view.setBigUint64(88, BigInt(whole("notBeforeMs", notBeforeMs, 0, latest)));
-  view.setBigUint64(96, BigInt(whole("notAfterMs", body.notAfterMs, notBeforeMs + 1, latest)));
+  view.setBigUint64(88, BigInt(wholeNumber("notBeforeMs", notBeforeMs, 0, latest)));
+  view.setBigUint64(
+    96,
+    BigInt(wholeNumber("notAfterMs", body.notAfterMs, notBeforeMs + 1, latest)),
+  );
   bytes.set(sized("parent", body.parent ?? NO_PARENT, PARENT_BYTES), 104);
   let at = HEAD_BYTES;
   for (const name of names) {
@@ -179,11 +183,6 @@ function sorted(capabilities: readonly string[]): readonly Buffer[] {
     throw new RangeError(`capabilities: expected ${expected}, got ${got}`);
   }
   return names.sort(Buffer.compare);
-}
-
-function whole(field: string, value: number, least: number, most: number): number {
-  if (Number.isSafeInteger(value) && value >= least && value <= most) return value;
-  throw new RangeError(`${field}: expected a whole number from ${least} to ${most}, got ${value}`);
 }
 
 function sized(field: string, bytes: Uint8Array, length: number): Uint8Array {

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { wholeNumber } from "../../coordination/check.ts";
 import { PUBLIC_KEY_BYTES, type Signer } from "./signatures.ts";
 
 /**
@@ -84,16 +85,19 @@ export function issueCertificate(
   view.setUint32(0, MAGIC);
   view.setUint8(4, VERSION);
   view.setUint8(5, 1 + KINDS.indexOf(body.kind));
-  view.setUint16(6, whole("thread", body.thread, 0, NO_THREAD));
+  view.setUint16(6, wholeNumber("thread", body.thread, 0, NO_THREAD));
   bytes.set(sized("meshId", body.meshId, MESH_ID_BYTES), 8);
-  view.setBigUint64(24, BigInt(whole("serial", body.serial, 1, Number.MAX_SAFE_INTEGER)));
-  view.setUint32(32, whole("from", body.from, 0, 0xfffffffe));
-  view.setUint32(36, whole("to", body.to, body.from + 1, 0xffffffff));
-  view.setUint32(40, whole("epoch", body.epoch, 0, 0xffffffff));
+  view.setBigUint64(24, BigInt(wholeNumber("serial", body.serial, 1, Number.MAX_SAFE_INTEGER)));
+  view.setUint32(32, wholeNumber("from", body.from, 0, 0xfffffffe));
+  view.setUint32(36, wholeNumber("to", body.to, body.from + 1, 0xffffffff));
+  view.setUint32(40, wholeNumber("epoch", body.epoch, 0, 0xffffffff));
   const { notBeforeMs, notAfterMs } = body;
-  view.setBigUint64(48, BigInt(whole("notBeforeMs", notBeforeMs, 0, Number.MAX_SAFE_INTEGER)));
+  view.setBigUint64(
+    48,
+    BigInt(wholeNumber("notBeforeMs", notBeforeMs, 0, Number.MAX_SAFE_INTEGER)),
+  );
   const latest = Number.MAX_SAFE_INTEGER;
-  view.setBigUint64(56, BigInt(whole("notAfterMs", notAfterMs, notBeforeMs + 1, latest)));
+  view.setBigUint64(56, BigInt(wholeNumber("notAfterMs", notAfterMs, notBeforeMs + 1, latest)));
   bytes.set(sized("publicKey", body.publicKey, PUBLIC_KEY_BYTES), 64);
   bytes.set(sized("issuerId", issuerId, KEY_ID_BYTES), 96);
   const fault = formFault(readFields(bytes));
@@ -154,11 +158,6 @@ function formFault(body: CertificateBody): boolean {
 
 function signedBytesOf(bytes: Uint8Array): Uint8Array {
   return Buffer.concat([DOMAIN, bytes.subarray(0, BODY_BYTES)]);
-}
-
-function whole(field: string, value: number, least: number, most: number): number {
-  if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new RangeError(`${field}: expected a whole number from ${least} to ${most}, got ${value}`);
 }
 
 function sized(field: string, bytes: Uint8Array, length: number): Uint8Array {
