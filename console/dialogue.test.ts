@@ -86,7 +86,7 @@ describe("what changes the mesh", () => {
     }
   });
 
-  test("is understood together with what only looks, also when it begins like a typed command", async () => {
+  test("is understood together with a read-only request, also when it begins like a typed command", async () => {
     const { out, calls } = await said("restart agent 1-1-1 and show me the status", "yes");
     assert.include(out, "MESH-30K STATUS");
     assert.deepEqual(calls, [`restart ${AGENT}`]);
@@ -137,7 +137,7 @@ describe("what changes the mesh", () => {
   });
 });
 
-describe("what only looks", () => {
+describe("a read-only request", () => {
   test("is done at once, two things in a sentence too", async () => {
     const { out, failed } = await said("how are things, and who are we avoiding?");
     assert.include(out, "MESH-30K STATUS");
@@ -145,7 +145,7 @@ describe("what only looks", () => {
     assert.equal(failed, 0);
   });
 
-  test("is remembered: they are whom it was about", async () => {
+  test("is remembered: they refers to its agents", async () => {
     const { out, calls } = await said("inspect agent 1-1-1", "route around it", "sure");
     assert.include(out, `route avoid ${AGENT}`);
     assert.deepEqual(
@@ -291,7 +291,7 @@ test("a dry run and the question before a yes name the operations in flight that
   assert.notInclude((await said("mode set EMERGENCY --dry-run")).out, "operation");
 });
 
-test("a dry run of work for some tells how many, and of whom they will be drawn", async () => {
+test("a dry run of work for some shows how many, and from which agents they are sampled", async () => {
   const { out } = await said(
     `pipeline ${AGENT},sector-2/cluster-1,${AGENT} hi --dry-run`,
     `pipeline ${AGENT},sector-1/cluster-1/agent-2 hi --dry-run`,

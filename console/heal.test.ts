@@ -36,7 +36,7 @@ describe("heal", () => {
     );
   });
 
-  test("tells of workers, clusters that came home, and poison that is kept", async () => {
+  test("reports workers, clusters returned to their lead, and kept poison messages", async () => {
     host.mesh.healed = {
       found: 3,
       workers: ["worker-1"],
@@ -51,7 +51,7 @@ describe("heal", () => {
     );
   });
 
-  test("tells of a worker that it only waited for", async () => {
+  test("reports a worker that it only waited for", async () => {
     const plan = [{ subject: "worker-1", problem: "restarting", remedy: "wait" }] as const;
     host.mesh.healed = { found: 1, plan };
     assert.equal(
@@ -148,6 +148,6 @@ test("inspect tells who leads a cluster and coordinates its sector, and what bec
     createStyle(false),
   );
   assert.match(page, /lead +held by sector-1\/cluster-1\/agent-1, term 2; failed/);
-  assert.include(page, "in the care of sector-1/cluster-2");
+  assert.include(page, "adopted by sector-1/cluster-2");
   assert.match(page, /coordinator +held by worker-2, term 3, as backup of worker-1/);
 });

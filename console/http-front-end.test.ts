@@ -45,7 +45,7 @@ async function start(...words: string[]): Promise<Person> {
 }
 
 describe("start", () => {
-  test("serves the dashboard where it says, for whoever has the token of its URL", async () => {
+  test("serves the dashboard where it says, for a client that has the token of its URL", async () => {
     const person = await start("--http", "127.0.0.1:0");
     const url = new URL(URL_SAID.exec(person.talk)?.[1] ?? assert.fail(person.talk));
     const token = url.searchParams.get("token") ?? "";

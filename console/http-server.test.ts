@@ -157,7 +157,7 @@ describe("commands", () => {
     assert.equal((await ask("/healthz", { method: "DELETE" })).status, 405);
   });
 
-  test("whoever accepts a stream hears of progress, then of the data", async () => {
+  test("a client that accepts a stream gets progress, then the data", async () => {
     const lines = await post("cascade", {}, { accept: "application/x-ndjson" });
     const documents = lines.text
       .trim()

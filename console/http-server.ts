@@ -154,7 +154,7 @@ export class HttpServer {
           new ConsoleError(
             taken ? "CONSOLE_PORT_TAKEN" : "CONSOLE_LISTEN",
             taken
-              ? `http: ${where} is taken: name another with --http, or turn it off with --no-http`
+              ? `http: ${where} is in use: choose another address with --http, or turn it off with --no-http`
               : `http: cannot listen on ${where}: ${errorMessageOf(error)}`,
           ),
         );
@@ -364,7 +364,7 @@ export class HttpServer {
       this.#running();
       const feed = this.#feed as Feed;
       if (feed.viewers >= MAX_VIEWERS) {
-        const busy = `${MAX_VIEWERS} viewers look already, and no more are taken`;
+        const busy = `${MAX_VIEWERS} viewers are connected, which is the limit: close one and retry`;
         throw new HttpError(503, "CONSOLE_BUSY", busy, undefined, { "retry-after": "5" });
       }
       feed.accept(request, socket, head);
@@ -394,11 +394,11 @@ function allow({ method = "" }: IncomingMessage, methods: readonly string[]): vo
 /** The error for a request that is malformed, has oversized headers or timed out. */
 function unreadable({ code }: NodeJS.ErrnoException): HttpError {
   if (code === "HPE_HEADER_OVERFLOW") {
-    const most = `headers: expected at most ${MAX_HEADER_BYTES} bytes, the URL among them`;
+    const most = `headers: expected at most ${MAX_HEADER_BYTES} bytes, including the URL`;
     return new HttpError(431, "CONSOLE_HEADERS", most, "headers");
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {
-    const most = `request: expected its head within ${HEADERS_MS / 1_000}s, all of it in ${REQUEST_MS / 1_000}s`;
+    const most = `request: expected the headers within ${HEADERS_MS / 1_000}s and the whole request within ${REQUEST_MS / 1_000}s`;
     return new HttpError(408, "CONSOLE_REQUEST", most, "request");
   }
   return new HttpError(

@@ -142,7 +142,7 @@ test("when most clusters fail the sector is isolated as a whole, and its recover
   assert.isEmpty(host.mesh.calls.filter((call) => call.startsWith("restart")));
 });
 
-test("a worker that hangs is named with who holds it, and begins anew", async () => {
+test("a worker that hangs is named with the agent that blocks it, and is replaced", async () => {
   sector({ answers: false, silentMs: 60_000 });
   const found = await report("--yes");
   assert.include(
@@ -203,7 +203,7 @@ test("a frozen cluster is not taken for a silent one", async () => {
   assert.deepEqual(commandsOf(await report("--yes")), ["person thaw sector-2/cluster-2"]);
 });
 
-test("a sector behind an open circuit is not healthy, whoever is active in it", async () => {
+test("a sector behind an open circuit is not healthy, even if its agents are active", async () => {
   await host.mesh.circuits.trip("sector-1", "another one");
   assert.isTrue((await report()).resolved);
   await host.mesh.circuits.trip("sector-2", "cooling failed");
@@ -214,7 +214,7 @@ test("a sector behind an open circuit is not healthy, whoever is active in it", 
   assert.notMatch(out, /healthy|responds/);
 });
 
-test("a dry run of a yes tells whom it would touch", async () => {
+test("a dry run of a yes shows the affected agents", async () => {
   sector({ active: [4, 1] });
   const { out, calls } = await host.say("incident", "sector-2", "--yes", "--dry-run");
   assert.match(out, /incident: touches 8 of 24 agents/);

@@ -23,7 +23,7 @@ test("keys are made, listed, renewed and revoked without a mesh", async () => {
   assert.match((await keys()).out, /^no keys in .*keys: create them with keys init/);
   const dry = await keys("init", ...SIZES, "--dry-run");
   assert.equal(dry.code, 0, dry.talk);
-  assert.match(dry.out, /Would make 12 identities/);
+  assert.match(dry.out, /Would create 12 identities/);
   assert.isFalse(existsSync(join(root, "data")));
   const made = await keys("init", ...SIZES);
   assert.equal(made.code, 0, made.talk);

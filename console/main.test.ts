@@ -161,7 +161,7 @@ describe("start", () => {
   test("without --agent the agents are trace agents, and a terminal's log goes to a file", async () => {
     const person = someone({ terminal: true });
     await person.run("start", ...SMALL, "--for", "1ms");
-    assert.match(String(person.mesh.options?.agent), /\/remote\/trace-agent\.[jt]s$/);
+    assert.match(String(person.mesh.options?.agent), /\/trace\/trace-agent\.[jt]s$/);
     assert.equal(person.mesh.options?.logFile, join(cwd, ".mesh-30k", "mesh.log"));
   });
 
@@ -349,7 +349,7 @@ describe("commands on a running mesh", () => {
     assert.match(person.out, /own state +unavailable: worker-2 is blocked/);
   });
 
-  test("nor can they in a document, which means the same to whoever reads it", async () => {
+  test("nor can they in a document, which means the same to every reader", async () => {
     const { mesh } = await started();
     // Each begins a sequence or turns the text, and JSON leaves it as it is.
     const value = "\u009b2J\u009d0;mine\u007f\u202eback\u2028";

@@ -38,10 +38,7 @@ describe("forecast", () => {
       out,
       /^T +in 500ms, at 22:13:20\.500Z\nscheduled +22 of 24 selected\nskipped +2\n/,
     );
-    assert.match(
-      out,
-      /expected READY +21 \(95\.5% of those scheduled\)\nquorum +98\.2% probable\n/,
-    );
+    assert.match(out, /expected READY +21 \(95\.5% of those scheduled\)\nquorum +98\.2% likely\n/);
     assert.match(out, /earliest quorum +in 412ms, at 22:13:20\.412Z\n/);
     assert.match(out, /SKIPPED AGENT +WOULD NEED +AVAILABLE\nsector-1\S+ +813ms +500ms\n$/);
     assert.deepEqual(calls, [
@@ -232,7 +229,7 @@ describe("cascade and scatter", () => {
       ],
     });
     const { out } = await host.say("cascade", "--strategy", "priority-first");
-    assert.match(out, /CLASS_D_GPU +9 of 10 ready, 98\.0% wanted, degraded\n/);
+    assert.match(out, /CLASS_D_GPU +9 of 10 ready, 98\.0% required, degraded\n/);
   });
 
   test("Ctrl-C between two of many calls the rest off", async () => {

@@ -82,7 +82,7 @@ test("a bare yes or no is told that nothing waits for it, and does nothing", asy
   assert.isAbove(fake.avoided.length, 0);
 });
 
-test("an order that lacks only whom it is for is about who was told of", async () => {
+test("a command that lacks only its target applies to the agents last mentioned", async () => {
   for (const order of ["route around", "route around them", "avoid them"]) {
     assert.include(await said("status sector-1", order), "route avoid sector-1/cluster-2/agent-1");
   }

@@ -1,4 +1,4 @@
-// Plain words for the procedures of spec 10; none of them is a line of the phrasebook as it stands.
+// Plain words for the operating procedures; none of them is a line of the phrasebook as it stands.
 import { assert, test } from "vitest";
 import { COMMANDS } from "./commands.ts";
 import { understand } from "./grammar/understand.ts";

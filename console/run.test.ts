@@ -1,4 +1,4 @@
-// `start --run`: commands on a fresh mesh, one document each, and an end in good order.
+// `start --run`: commands on a fresh mesh, one document each, and a graceful stop.
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

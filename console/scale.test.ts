@@ -94,7 +94,7 @@ function done(): unknown[] {
 
 test("shows how many there are and can be, and who is held back", async () => {
   const { out } = await said("scale");
-  assert.include(out, "30 agents in 40 places: 10 can be added");
+  assert.include(out, "30 agents in 40 slots: 10 can be added");
   assert.include(out, "2 not in the routing pool: sector-1/cluster-3/agent-1");
 });
 

@@ -82,13 +82,13 @@ function showWorkers(workers: readonly Worker[]): void {
     element("th", { scope: "col", class: "n" }, "restarts"),
   );
   const rows = workers.map((worker) => {
-    const troubled = worker.state !== "running" && worker.state !== "parked";
+    const isUnhealthy = worker.state !== "running" && worker.state !== "parked";
     const at = worker.current === undefined ? {} : { title: worker.current.address };
     return element(
       "tr",
       at,
       element("td", { class: "mono" }, worker.name),
-      element("td", troubled ? { class: "bad" } : {}, worker.state),
+      element("td", isUnhealthy ? { class: "bad" } : {}, worker.state),
       element("td", { class: "n" }, count(worker.agents)),
       element("td", { class: "n" }, count(worker.restarts)),
     );

@@ -99,7 +99,7 @@ function skillsOf(byCapability: Readonly<Record<string, TaskForecast>>): AgentCa
 }
 
 function impedanceOf({ all, byCapability }: ReturnType<Tasks["forecast"]>): CardImpedance {
-  const skills = Object.entries(byCapability).map(([id, told]) => [id, impedance(told)] as const);
+  const skills = Object.entries(byCapability).map(([id, skill]) => [id, impedance(skill)] as const);
   return { ...impedance(all), skills: Object.fromEntries(skills) };
 }
 

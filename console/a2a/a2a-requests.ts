@@ -151,7 +151,7 @@ export class A2aRequests implements A2ARequestHandler {
     if (message.contextId !== "" && message.contextId !== task.contextId)
       throw this.#malformed(`message.contextId: expected the context id of task ${task.id}`);
     const isHeard = await tasks.comment(mesh, task, message, watch).catch((error) => {
-      throw this.#told(error);
+      throw this.#toProtocolError(error);
     });
     if (!isHeard) throw this.#unsupported(`task ${task.id} is not waiting for input`);
     return task;
@@ -177,11 +177,11 @@ export class A2aRequests implements A2ARequestHandler {
     try {
       return act();
     } catch (error) {
-      throw this.#told(error);
+      throw this.#toProtocolError(error);
     }
   }
 
-  #told(error: unknown): unknown {
+  #toProtocolError(error: unknown): unknown {
     if (error instanceof HttpError || error instanceof RefusedError) this.refusal = error;
     return error instanceof UsageError ? this.#malformed(errorMessageOf(error)) : error;
   }

@@ -137,11 +137,11 @@ export const auditCommand: MeshCommand = meshCommand({
   run: async (session, args): Promise<Outcome> => {
     if (args.shared === true) return inStore(session.mesh.audits, args);
     const { auditLog, auditMemory } = authorizerOf(session, "audit");
-    if (auditLog !== undefined) return told(auditLog.paths, args, auditLog.head);
+    if (auditLog !== undefined) return report(auditLog.paths, args, auditLog.head);
     return inMemory(auditMemory?.entries ?? [], args);
   },
   withoutMesh: (dataDir, args, { env }) => {
-    if (args.shared !== true) return told(auditPaths(dataDir), args);
+    if (args.shared !== true) return report(auditPaths(dataDir), args);
     if (!env.MESH_STORE) return inStore(undefined, args);
     const list = (log: ConflictLog) => (limit: number) => log.audits(limit);
     return readLog(dataDir, env, (log) => inStore({ list: list(log) }, args));
@@ -153,7 +153,7 @@ export const auditCommand: MeshCommand = meshCommand({
       : outcome.action === "show" && outcome.entries.length === 0,
 });
 
-async function told(
+async function report(
   paths: AuditPaths,
   { action = "list", number, who, what, outcome, limit = LISTED, signer, head }: Given,
   live?: ChainHead,

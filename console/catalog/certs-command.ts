@@ -201,7 +201,7 @@ function renderOutcome(
     style,
   );
   if (action === "list") return page;
-  const word = action === "rotate" ? "Renewed" : "Made";
+  const word = action === "rotate" ? "Renewed" : "Created";
   const done =
     made.length === 0
       ? "No certificate is due for renewal"

@@ -140,8 +140,8 @@ function settingsOf({ agent, workers, config }: Named, mesh?: Mesh): Variables {
   const sources = { flags: { agent, workers }, env: {}, cwd: process.cwd(), file: config };
   const { variables } = readConfig(sources);
   if (mesh === undefined) return variables;
-  const isTold = variableOf("agent") in variables;
-  return { ...(variablesOf(mesh) ?? (isTold ? {} : agentOf(mesh))), ...variables };
+  const hasAgent = variableOf("agent") in variables;
+  return { ...(variablesOf(mesh) ?? (hasAgent ? {} : agentOf(mesh))), ...variables };
 }
 
 /** The agent settings, as variables, of a mesh that was created through the API. */

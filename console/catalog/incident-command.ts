@@ -46,7 +46,7 @@ export const incidentCommand: MeshCommand = meshCommand({
   help: "Follow the runbook for an unresponsive sector: inspect, isolate, recover, record.",
   details:
     "Read-only steps run immediately. Steps that change the mesh are printed as commands, and run only with " +
-    "--yes. Decisions that need a person are printed as questions. Exit code 1 while the sector is unhealthy.",
+    "--yes. Decisions that need a person are printed as questions. Exit code 1 while the sector needs attention.",
   parameters: {
     target: {
       schema: text("an address such as sector-12"),
@@ -137,7 +137,7 @@ function renderIncident({ steps, resolved, target }: IncidentReport, style: Styl
   ]);
   const wanted = steps.some(({ commands }) => commands.some(({ state }) => state === "wanted"));
   if (wanted) lines.push(`To run the proposed commands: incident ${target} --yes`);
-  lines.push(resolved ? style.green(`${target} responds`) : style.red(`${target} is unhealthy`));
+  lines.push(resolved ? style.green(`${target} responds`) : style.red(`${target} needs attention`));
   return lines.join("\n");
 }
 

@@ -192,9 +192,9 @@ function progressLine(
   { tier, sectors, ready, conflict, addressed }: OperationProgress,
 ): string {
   const which = count === 1 ? command : `${command} ${formatNumber(nth)}/${formatNumber(count)}`;
-  const torn = conflict === 0 ? "" : `, ${formatNumber(conflict)} in conflict`;
+  const conflicts = conflict === 0 ? "" : `, ${formatNumber(conflict)} in conflict`;
   const counts = `${formatNumber(ready)} of ${formatNumber(addressed)} agents READY`;
-  return `${which}: ${counts}${torn}; ${tier}, ${formatNumber(sectors)} sectors reported`;
+  return `${which}: ${counts}${conflicts}; ${tier}, ${formatNumber(sectors)} sectors reported`;
 }
 
 function missed({ achieved, count }: OperationDocument): boolean {

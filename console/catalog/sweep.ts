@@ -109,9 +109,9 @@ function runInChildProcess(
     env: { ...frontEnd.env },
   });
   const out: Buffer[] = [];
-  const talk: Buffer[] = [];
+  const stderrChunks: Buffer[] = [];
   child.stdout.on("data", (bytes: Buffer) => out.push(bytes));
-  child.stderr.on("data", (bytes: Buffer) => talk.push(bytes));
+  child.stderr.on("data", (bytes: Buffer) => stderrChunks.push(bytes));
   const onSignal = (signal: NodeJS.Signals): unknown => child.kill(signal);
   frontEnd.signals.on("SIGINT", onSignal).on("SIGTERM", onSignal);
   return new Promise<Sweep>((resolve, reject) => {
@@ -120,7 +120,7 @@ function runInChildProcess(
       try {
         resolve(JSON.parse(Buffer.concat(out).toString()) as Sweep);
       } catch {
-        const why = Buffer.concat(talk).toString().trim().split("\n").slice(-20).join("\n");
+        const why = Buffer.concat(stderrChunks).toString().trim().split("\n").slice(-20).join("\n");
         reject(new ConsoleError("CONSOLE_SWEEP", `seeds ${from}..${to} could not be run: ${why}`));
       }
     });

@@ -32,7 +32,7 @@ export const delegateCommand: MeshCommand = meshCommand({
     to: {
       schema: text("best_available, an impedance class, a capability or an address").optional(),
       help: "best_available (default), an impedance class, a capability or an address",
-      value: "whom",
+      value: "target",
       complete: "address",
     },
     requires: {

@@ -132,15 +132,15 @@ export const verifyCommand: FrontEndCommand = frontEndCommand({
   },
   run: (frontEnd, { file, root, data }): Verdict => {
     const known = knownMesh(dataFolder(frontEnd, data ?? frontEnd.data));
-    const believed = root ?? known?.root;
-    const own = known?.root === believed ? known : undefined;
+    const trusted = root ?? known?.root;
+    const own = known?.root === trusted ? known : undefined;
     const found = verifyEvidence(readEvidence(resolve(frontEnd.cwd, file)), {
       signatures: nativeSignatures,
-      root: believed,
+      root: trusted,
       revoked: own?.revoked,
     });
     const compared = {
-      rootCompared: believed !== undefined,
+      rootCompared: trusted !== undefined,
       revocationsCompared: own !== undefined,
     };
     const none = { sender: null, target: null };

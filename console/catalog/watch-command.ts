@@ -15,7 +15,7 @@ import { jsonText } from "../terminal/text-width.ts";
 const DEFAULT_MS = 2_000;
 
 /** A command that is watched. */
-interface Looking {
+interface WatchedCommand {
   readonly command: MeshCommand;
   readonly args: Record<string, unknown>;
 }
@@ -68,7 +68,7 @@ export const watchCommand: MeshCommand = meshCommand({
 });
 
 /** Parses the watched command. Throws UsageError unless it is a read-only mesh command that is not full-screen. */
-function readOnlyCommand(commands: readonly Command[], line: string): Looking {
+function readOnlyCommand(commands: readonly Command[], line: string): WatchedCommand {
   const { command, invocation } = readLineOf("watch", commands, line);
   const refuse = (why: string): UsageError =>
     new UsageError(`watch: ${command.name} ${why}`, "watch", "line");
@@ -84,7 +84,7 @@ async function showWatch(
   line: MeshConnection,
   args: WatchArguments,
 ): Promise<number> {
-  const looking = readOnlyCommand(frontEnd.commands, args.line);
+  const watched = readOnlyCommand(frontEnd.commands, args.line);
   const isScreen =
     frontEnd.stdout.isTTY === true && frontEnd.stdin.isTTY === true && !frontEnd.json;
   const screen = isScreen ? new Screen(frontEnd, args) : undefined;
@@ -99,16 +99,16 @@ async function showWatch(
   if (line.gone.aborted) onGone();
   screen?.open(end);
   const unwatch = line.watch(
-    looking.command.name,
-    looking.args,
+    watched.command.name,
+    watched.args,
     args.every ?? DEFAULT_MS,
     (data) => {
       if (args.times !== undefined && pictures >= args.times) return;
       pictures++;
-      failed = looking.command.failed(data);
+      failed = watched.command.failed(data);
       if (frontEnd.json) printJson(frontEnd, toPlain(data));
-      else if (screen !== undefined) screen.draw(looking.command.render(data, styleOf(frontEnd)));
-      else print(frontEnd, looking.command.render(data, styleOf(frontEnd)));
+      else if (screen !== undefined) screen.draw(watched.command.render(data, styleOf(frontEnd)));
+      else print(frontEnd, watched.command.render(data, styleOf(frontEnd)));
       if (pictures === args.times) end();
     },
     reject,

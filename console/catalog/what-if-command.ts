@@ -20,7 +20,7 @@ const HOUR_MS = 3_600_000;
 const EVERY_MS = 60_000;
 /** Commands that can be simulated. */
 const TRIED: ReadonlySet<string> = new Set(["cascade", "scatter"]);
-const STANDARD_LINE = "cascade sync";
+const DEFAULT_LINE = "cascade sync";
 const PROFILE_NAMES = FAULT_PROFILES.map(({ name }) => name);
 
 /** The scenario that the child process simulates. */
@@ -66,7 +66,7 @@ export const whatIfCommand: MeshCommand = meshCommand({
   parameters: {
     line: {
       schema: text("a command").optional(),
-      help: `a cascade or scatter with its arguments, in quotes (default: ${STANDARD_LINE})`,
+      help: `a cascade or scatter with its arguments, in quotes (default: ${DEFAULT_LINE})`,
       place: "rest",
     },
     kill: {
@@ -108,7 +108,7 @@ export const whatIfCommand: MeshCommand = meshCommand({
     if (every !== undefined && hours === undefined)
       throw new UsageError("what-if: --every needs --hours", "what-if", "every");
   },
-  run: (session, { line = STANDARD_LINE, kill, hours = 0, every = EVERY_MS, faults, seed }) => {
+  run: (session, { line = DEFAULT_LINE, kill, hours = 0, every = EVERY_MS, faults, seed }) => {
     checkLine(session, line);
     const loss = kill === undefined ? undefined : lossOf(session, kill);
     return tried(session, {

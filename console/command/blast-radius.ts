@@ -35,7 +35,15 @@ export interface Drawn {
 }
 
 /** Arguments that name a command's target, most specific first. */
-const WHOM = ["address", "target", "scope", "select", "capability", "to", "within"] as const;
+const TARGET_ARGUMENTS = [
+  "address",
+  "target",
+  "scope",
+  "select",
+  "capability",
+  "to",
+  "within",
+] as const;
 /** A worker name, with a node prefix if the worker is remote. */
 const WORKER = /^(?:[^/]+\/)?worker-\d+$/;
 /** Number of agents and operations shown by name. */
@@ -43,7 +51,7 @@ const EXAMPLES = 3;
 
 /** The target that the arguments name, or "all" if they name none. */
 export function targetOf(args: Readonly<Record<string, unknown>>): string {
-  for (const name of WHOM) {
+  for (const name of TARGET_ARGUMENTS) {
     const value = args[name];
     if (typeof value === "string" && value !== "best_available" && value !== "auto") return value;
   }

@@ -112,9 +112,9 @@ async function reachOr(
         ...(ticker && { tell: (progress: string) => ticker.show(progress) }),
       };
       const act = async (): Promise<unknown> => {
-        const told = command.withoutMesh(dataDir, args, asker);
-        if (told === undefined) throw error;
-        return toPlain(await told);
+        const offline = command.withoutMesh(dataDir, args, asker);
+        if (offline === undefined) throw error;
+        return toPlain(await offline);
       };
       return { data: await writtenDown(command, args, { dataDir, env: frontEnd.env }, act) };
     } finally {

@@ -170,7 +170,7 @@ export class ControlClient implements MeshConnection {
       const { protocol, version } = response.hello;
       const fits = protocol === PROTOCOL;
       const message =
-        `the mesh is version ${version} and speaks another control protocol ` +
+        `the mesh is version ${version} and uses a different control protocol ` +
         `(${protocol}, expected ${PROTOCOL})`;
       onHello(fits ? undefined : new ConsoleError("CONSOLE_PROTOCOL", message));
     } else if ("error" in response) {

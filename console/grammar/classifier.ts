@@ -32,7 +32,7 @@ export interface Guess {
 }
 
 /** Training hyperparameters. */
-export interface Schooling {
+export interface TrainingOptions {
   readonly rounds: number;
   /** Learning rate. */
   readonly pace: number;
@@ -42,7 +42,7 @@ export interface Schooling {
   readonly decay: number;
 }
 
-const SCHOOLING: Schooling = { rounds: 12, pace: 0.5, least: 2, decay: 1e-4 };
+const TRAINING: TrainingOptions = { rounds: 12, pace: 0.5, least: 2, decay: 1e-4 };
 
 /** A trained model that ranks labels for a set of features. */
 export class Classifier {
@@ -63,8 +63,8 @@ export class Classifier {
     this.#all = Int32Array.from(labels.keys());
   }
 
-  static learn(examples: readonly Example[], schooling: Partial<Schooling> = {}): Classifier {
-    const { rounds, pace, least, decay } = { ...SCHOOLING, ...schooling };
+  static learn(examples: readonly Example[], training: Partial<TrainingOptions> = {}): Classifier {
+    const { rounds, pace, least, decay } = { ...TRAINING, ...training };
     const labels = [...new Set(examples.map(({ label }) => label))].sort();
     const seen = new Map<string, number>();
     for (const { features } of examples)

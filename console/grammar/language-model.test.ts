@@ -142,7 +142,7 @@ describe("what the model proposes", () => {
     }
   });
 
-  test("is said as one would type it, and done at once when it only looks", async () => {
+  test("is said as one would type it, and done at once when it is read-only", async () => {
     calls(["status", {}]);
     const { out, failed } = await session("wie geht es euch allen");
     assert.equal(failed, 0);

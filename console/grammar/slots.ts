@@ -223,7 +223,7 @@ interface Text {
 }
 
 /** A recipient phrase, such as "to all agents". */
-const WHOM = new RegExp(
+const TARGET_PATTERN = new RegExp(
   " to (?:(?:the|all|any|half|every|of|in|agents|everyone|everybody) )*" +
     String.raw`(?:[ASWCP]\b|(?:mesh|agents|all|everyone|everybody)$)`,
 );
@@ -240,7 +240,9 @@ function isCutWrong(tokens: readonly Token[], { first, last }: Text): boolean {
     .map(({ word }) => word)
     .join(" ");
   const beside = tokens.filter(({ word }, at) => /^\w/.test(word) && (at < first || at > last));
-  return MIDST.test(text) || beside.length === 0 || (beside.length === 1 && WHOM.test(text));
+  return (
+    MIDST.test(text) || beside.length === 0 || (beside.length === 1 && TARGET_PATTERN.test(text))
+  );
 }
 
 function saidIn(sentence: string, tokens: readonly Token[], { first, last }: Text): string {

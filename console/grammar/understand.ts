@@ -164,8 +164,8 @@ function intentsIn(
       const call = callOf({ mood, meaning, args: filled.args }, commands);
       const found = call && checked(call.command, call.args, commands);
       // Drop a candidate whose mood disagrees with whether its command changes anything.
-      const isLook = found?.command === COMPARING ? mood === "look" : found?.changes === false;
-      if (found === undefined || isLook === (mood === "order")) return [];
+      const isReadOnly = found?.command === COMPARING ? mood === "look" : found?.changes === false;
+      if (found === undefined || isReadOnly === (mood === "order")) return [];
       const isCut = mood === "order" && reads.isCut(meaning, filled);
       const hidesScope = SCOPED.test(found.command ?? "") && hintsAtScope(sentence, filled.said);
       const widens = isMeshWide(found) && (hidesScope || isCut || filled.isPartial);

@@ -46,7 +46,8 @@ export class Assets {
   /** Sends the file at `path`, or 304 if the client's ETag matches. */
   send(path: string, request: IncomingMessage, response: ServerResponse): void {
     const asset = this.#files.get(path);
-    if (asset === undefined) throw new RangeError(`path: expected that of an asset, got ${path}`);
+    if (asset === undefined)
+      throw new RangeError(`path: expected the path of an asset, got ${path}`);
     const { bytes, type, tag } = asset;
     const headers = {
       ...SAFE_HEADERS,

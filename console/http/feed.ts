@@ -67,7 +67,7 @@ export class Feed {
 
   /** Closes all viewers, and terminates those still open after 500 ms. */
   close(): void {
-    for (const client of this.#server.clients) client.close(GOING_AWAY, "the mesh stops");
+    for (const client of this.#server.clients) client.close(GOING_AWAY, "the mesh is stopping");
     this.#server.close();
     this.#source.close();
     setTimeout(() => {

@@ -57,7 +57,7 @@ export async function argumentsInBody(request: IncomingMessage): Promise<Record<
 /** Throws HttpError if a value is nested deeply enough to overflow the stack of recursive code. */
 export function checkDepth(field: string, value: unknown): void {
   if (!isDeeper(value, MAX_DEPTH)) return;
-  const most = `${field}: expected at most ${MAX_DEPTH} objects and lists within each other`;
+  const most = `${field}: expected at most ${MAX_DEPTH} levels of nesting`;
   throw new HttpError(400, "CONSOLE_BODY", most, field);
 }
 

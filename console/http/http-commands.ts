@@ -103,7 +103,7 @@ export class HttpCommands {
     { request, response, ended }: Exchange,
   ): Promise<void> {
     const abort = this.#take();
-    const onClose = (): void => abort.abort(new Error("the caller has gone"));
+    const onClose = (): void => abort.abort(new Error("the client disconnected"));
     const onEnded = (): void => abort.abort(ended?.reason);
     response.once("close", onClose);
     ended?.addEventListener("abort", onEnded);
@@ -143,7 +143,7 @@ export class HttpCommands {
 
   #take(): AbortController {
     if (this.#ends.size >= MAX_IN_FLIGHT) {
-      const busy = `${MAX_IN_FLIGHT} commands are under way, and no more are taken`;
+      const busy = `${MAX_IN_FLIGHT} commands are in progress, which is the limit: retry later`;
       throw new HttpError(503, "CONSOLE_BUSY", busy, undefined, { "retry-after": "1" });
     }
     const abort = new AbortController();
@@ -153,7 +153,7 @@ export class HttpCommands {
 
   /** Cancels all running commands. */
   close(): void {
-    for (const abort of this.#ends) abort.abort(new Error("the mesh stops"));
+    for (const abort of this.#ends) abort.abort(new Error("the mesh is stopping"));
   }
 }
 

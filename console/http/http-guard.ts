@@ -29,20 +29,20 @@ export interface GuardRules {
 export function refusalOf(headers: IncomingHttpHeaders, rules: GuardRules): Refusal | undefined {
   const host = hostOf(headers.host);
   if (host === undefined || !(host === rules.name || isOurs(host, rules.host))) {
-    return refused("host", "this name is not served here: use the address that was printed");
+    return refused("host", "this host name is not served here: use the address that was printed");
   }
   const { origin } = headers;
   const beyond = isLoopback(rules.host) ? ["http"] : ["http", "https"];
   const schemes = rules.isTls === true ? ["https"] : beyond;
   const ours = schemes.map((scheme) => `${scheme}://${headers.host}`.toLowerCase());
   if (origin !== undefined && !ours.includes(origin.toLowerCase())) {
-    return refused("origin", "pages of other origins are not answered");
+    return refused("origin", "cross-origin requests are not allowed");
   }
   const site = headers["sec-fetch-site"];
   if (site === "cross-site" || site === "same-site") {
     // Following a link may open the page; every other cross-site request is rejected.
     if (headers["sec-fetch-mode"] !== "navigate") {
-      return refused("sec-fetch-site", "pages of other origins are not answered");
+      return refused("sec-fetch-site", "cross-origin requests are not allowed");
     }
   }
   return undefined;

@@ -121,7 +121,7 @@ export class LoginRoutes {
   ): Promise<unknown> {
     const session = sessionBy(request, place, true);
     if (session === undefined)
-      throw new RefusedError("session", "CONSOLE_SESSION", "session: nobody is logged in here");
+      throw new RefusedError("session", "CONSOLE_SESSION", "session: not logged in");
     const command = meshCommandNamed(this.#commands, textIn(body, "command"));
     const given = body.arguments ?? {};
     if (typeof given !== "object" || Array.isArray(given))
@@ -197,6 +197,6 @@ function expectName({ party }: VisitPlace): void {
   throw new HttpError(
     409,
     "CONSOLE_NO_NAME",
-    "authenticators need a name for this place: start with --http-name NAME, and open that",
+    "authenticators require a host name: start with --http-name NAME, and open the dashboard at that name",
   );
 }

@@ -7,18 +7,18 @@ type Json = Readonly<Record<string, unknown>>;
 const JSON_TYPE = "application/json";
 const FAILURES: readonly (readonly [status: number, description: string])[] = [
   [400, "An argument is wrong; `field` names it."],
-  [401, "No token and no login, a wrong one, or one that is over."],
+  [401, "The token or login is missing, invalid or expired."],
   [
     403,
-    "Host or Origin is not ours, the role does not reach, or a step-up is missing: see `code`.",
+    "Host or Origin is not allowed, the role is insufficient, or a step-up is missing: see `code`.",
   ],
-  [404, "No such address, or nobody fits."],
-  [409, "The mesh cannot do it as things are."],
+  [404, "No such address, or no agent matches."],
+  [409, "The mesh cannot do this in its current state."],
   [413, "The body or the message is too long."],
-  [415, "The body is no JSON."],
+  [415, "The body is not JSON."],
   [429, "Too many requests; see Retry-After."],
   [501, "A package that this needs is not installed."],
-  [503, "Too much is under way, or the mesh starts or stops."],
+  [503, "Too many commands are in progress, or the mesh is starting or stopping."],
 ];
 
 /** The document for these commands. */
@@ -31,7 +31,11 @@ export function openapiOf(commands: readonly MeshCommand[]): Json {
       },
     },
     "/metrics": {
-      get: guarded("metrics", "Figures of the mesh for Prometheus.", "text/plain; version=0.0.4"),
+      get: guarded(
+        "metrics",
+        "Mesh metrics in the Prometheus format.",
+        "text/plain; version=0.0.4",
+      ),
     },
     "/openapi.json": { get: open("openapi", "This document.", JSON_TYPE) },
     "/mcp": {
@@ -40,13 +44,13 @@ export function openapiOf(commands: readonly MeshCommand[]): Json {
     "/.well-known/agent-card.json": {
       get: open(
         "agent-card",
-        "The mesh as an agent of A2A; with the token, how busy it is.",
+        "The A2A agent card; with the token, it includes the current load.",
         JSON_TYPE,
       ),
     },
     "/a2a": { post: guarded("a2a", "The Agent2Agent protocol, as JSON-RPC.", JSON_TYPE) },
     "/v1/login": {
-      get: open("login", "Who is logged in by this browser, and how one can be.", JSON_TYPE),
+      get: open("login", "This browser's session, and the available login methods.", JSON_TYPE),
     },
     "/v1/commands": { get: guarded("commands", "The commands and their arguments.", JSON_TYPE) },
     "/v1/feed": {
@@ -64,8 +68,8 @@ export function openapiOf(commands: readonly MeshCommand[]): Json {
       version: packageVersion(),
       summary: "The commands of a running mesh over HTTP.",
       description:
-        "A command that may change the mesh is answered to GET as well, with arguments with which it changes " +
-        "nothing, such as dryRun.",
+        "A command that may change the mesh also accepts GET if its arguments make it " +
+        "read-only, such as dryRun.",
       license: { name: "MIT", identifier: "MIT" },
     },
     servers: [{ url: "/" }],
@@ -105,7 +109,7 @@ const ERROR: Json = {
         },
         step: {
           type: "object",
-          description: "With CONSOLE_STEP_UP: what an assertion is missing for.",
+          description: "With CONSOLE_STEP_UP: the command that needs an assertion.",
           required: ["command", "arguments"],
           properties: { command: { type: "string" }, arguments: { type: "object" } },
         },
@@ -145,7 +149,7 @@ function describe(command: MeshCommand): Json {
     responses: {
       "200": {
         description:
-          "What `--json` prints. The header `mesh-failed` says that what was wanted did not come about.",
+          "What `--json` prints. The header `mesh-failed` means that the command ran but did not succeed.",
         headers: { "mesh-failed": { schema: { type: "string", const: "true" } } },
         content: {
           [JSON_TYPE]: { schema: {} },

@@ -107,7 +107,7 @@ export function expectOwnPage(request: IncomingMessage, { authorizer }: VisitPla
     request.headers.upgrade === undefined;
   if (isRead) return;
   if (request.headers.origin !== undefined) return;
-  const message = "origin: expected that of this page, got none";
+  const message = "origin: expected the dashboard's origin, got none";
   throw authorizer.refuse(new RefusedError("origin", "CONSOLE_FORBIDDEN", message), {
     what: "request",
     who: "nobody",

@@ -101,7 +101,7 @@ export class RequestAuth {
   program(request: IncomingMessage, query: URLSearchParams, face: "mcp" | "a2a"): Caller {
     const { caller, session } = this.principal(request, query, face);
     if (session === undefined) return caller;
-    const message = `${face}: expected the token as a bearer, got a login`;
+    const message = `${face}: expected a bearer token, got a login`;
     throw new HttpError(401, "CONSOLE_UNAUTHORIZED", message, "authorization");
   }
 

@@ -284,7 +284,7 @@ describe("a session", () => {
   });
 });
 
-test("a command comes from where it was sent, whoever began the session", async () => {
+test("a command comes from where it was sent, no matter which client began the session", async () => {
   const origins: string[] = [];
   Object.assign(fake.threats, {
     act: ({ who }: OperatorAct) => origins.push(`${who.name} ${who.origin} ${who.local}`),

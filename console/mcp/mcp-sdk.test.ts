@@ -151,7 +151,7 @@ test("an unknown tool, and a command that needs no mesh, are errors of the proto
 });
 
 describe("a tool that changes, for a client that cannot ask", () => {
-  test("does nothing at first and tells whom it would touch; with the token it acts, once", async () => {
+  test("does nothing at first and shows the affected agents; with the token it acts, once", async () => {
     const client = await connect();
     const offered = await call(client, "kill", { target: AGENT });
     assert.isFalse(offered.isError);
@@ -238,7 +238,7 @@ describe("a tool that changes, for a client that cannot ask", () => {
 describe("a tool that changes, for a client that can ask", () => {
   const yes: ElicitResult = { action: "accept", content: { yes: true } };
 
-  test("asks with the command as typed and whom it touches, and acts on a yes", async () => {
+  test("asks with the command as typed and the affected agents, and acts on a yes", async () => {
     const asked: string[] = [];
     const client = await connect(({ params }) => {
       asked.push(params.message);

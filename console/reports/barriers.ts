@@ -26,7 +26,7 @@ function isOneLine(one: string, other: string): boolean {
   return `${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`);
 }
 
-/** `sector-7 is frozen since 12:00:00.000Z: it stands still until it is thawed` */
+/** `sector-7 is frozen since 12:00:00.000Z: it is paused until it is thawed` */
 export function frozenLine({ scope, sinceMs }: Frozen): string {
   const what = scope === "all" ? "the whole mesh" : scope;
   return `${what} is frozen since ${formatMoment(sinceMs)}: it is paused until it is thawed`;

@@ -103,8 +103,8 @@ function modeLine(mesh: Mesh): HealthLine {
     return line("mesh", "attention", `${active}; frozen: ${scopes.join(", ")}`, fix);
   }
   const found = `${active}; ${formatNumber(sectors.healthy)} of ${formatNumber(sectors.total)} sectors healthy`;
-  const sick = sickestSector(mesh);
-  const fix = sick === undefined ? "agents --state offline" : `incident ${sick}`;
+  const unhealthy = sickestSector(mesh);
+  const fix = unhealthy === undefined ? "agents --state offline" : `incident ${unhealthy}`;
   if (agents.active < AVAILABLE * agents.total) return line("mesh", "critical", found, fix);
   return line("mesh", sectors.healthy < sectors.total ? "attention" : "ok", found, fix);
 }

@@ -79,7 +79,7 @@ class Walk {
   #worker = "";
   #answers = true;
   /** Whether anything was wrong at the beginning. */
-  #wasIll = false;
+  #wasUnhealthy = false;
 
   constructor(mesh: Mesh, target: string, nowMs: () => number) {
     this.#mesh = mesh;
@@ -123,7 +123,7 @@ class Walk {
       found.push(`${worker} is blocked by ${address} for ${formatDuration(sinceMs)}`);
     }
     const isSilent = silentMs > SILENT_MS;
-    this.#wasIll = !this.#answers || isSilent || active < total;
+    this.#wasUnhealthy = !this.#answers || isSilent || active < total;
     if (this.#answers && !isSilent && active < total)
       found.push("the sector is reachable: individual agents in it are failing");
     if (this.#answers && isSilent)
@@ -245,7 +245,7 @@ class Walk {
       ...kept,
       isWell ? "the sector is healthy" : "not resolved: run the runbook again in a minute",
     ];
-    const decide = this.#wasIll
+    const decide = this.#wasUnhealthy
       ? [
           "write down what was learned",
           "whether thresholds have to change: heartbeat, watchdog, breakers",

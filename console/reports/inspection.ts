@@ -118,7 +118,7 @@ function summaryFacts({ cluster, sector, lead, coordinator }: Inspection): [stri
           `mean impedance ${formatNumber(sector.meanImpedance)}`,
       ],
       ["healthiest", sector.healthiestCluster ?? "not known yet"],
-      ["sickest", sector.sickestCluster ?? "not known yet"],
+      ["least healthy", sector.sickestCluster ?? "not known yet"],
     );
   }
   return pairs;

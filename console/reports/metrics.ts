@@ -41,10 +41,10 @@ export function authorizerMetrics(authorizer: Authorizer): string {
     [...authorizer.refused].map(([reason, count]) => [{ reason }, count]),
   );
   const sessions = authorizer.logins.sessions.list(authorizer.nowMs()).length;
-  text.one("mesh_operator_sessions", "gauge", "Operators who are logged in.", sessions);
-  text.one("mesh_audit_entries_total", "counter", "Entries of the audit log.", authorizer.entries);
+  text.one("mesh_operator_sessions", "gauge", "Logged-in operators.", sessions);
+  text.one("mesh_audit_entries_total", "counter", "Audit log entries.", authorizer.entries);
   const { waiting, dropped } = authorizer.unwritten;
-  text.one("mesh_audit_entries_waiting", "gauge", "Audit entries that wait for the disk.", waiting);
+  text.one("mesh_audit_entries_waiting", "gauge", "Audit entries waiting to be written.", waiting);
   text.one(
     "mesh_audit_entries_dropped_total",
     "counter",
@@ -59,23 +59,23 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
   const status = statusDocument(mesh.status("node"));
   const { agents, sectors, messages, restarts } = status;
   const { total, ...states } = agents;
-  text.one("mesh_agents_expected", "gauge", "Agents that the mesh has.", total);
+  text.one("mesh_agents_expected", "gauge", "Agents in the mesh.", total);
   text.family(
     "mesh_agents",
     "gauge",
     "Agents by state; degraded ones are active as well.",
     Object.entries(states).map(([state, count]) => [{ state }, count]),
   );
-  text.one("mesh_sectors_expected", "gauge", "Sectors that the mesh has.", sectors.total);
+  text.one("mesh_sectors_expected", "gauge", "Sectors in the mesh.", sectors.total);
   text.one("mesh_sectors_healthy", "gauge", "Sectors with over 95 % active.", sectors.healthy);
   text.one("mesh_impedance_mean", "gauge", "Mean impedance, 0 to 1000.", status.meanImpedance);
   text.one("mesh_impedance_p95", "gauge", "p95 of impedance, 0 to 1000.", status.p95Impedance);
-  text.one("mesh_heartbeats_total", "counter", "Heartbeats of agents.", status.heartbeats);
+  text.one("mesh_heartbeats_total", "counter", "Agent heartbeats.", status.heartbeats);
   const { inFlight, shed, ...counted } = messages;
   text.family(
     "mesh_messages_total",
     "counter",
-    "Messages by what became of them.",
+    "Messages by outcome.",
     Object.entries(counted).map(([what, count]) => [{ what: snake(what) }, count]),
   );
   text.family(
@@ -85,7 +85,7 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
     (shed ?? []).map((count, priority) => [{ priority: String(priority) }, count]),
   );
   text.one("mesh_messages_in_flight", "gauge", "Messages accepted and not finished.", inFlight);
-  text.one("mesh_messages_lost", "gauge", "Messages unaccounted for: 0.", status.lost);
+  text.one("mesh_messages_lost", "gauge", "Messages unaccounted for; should be 0.", status.lost);
   text.one(
     "mesh_conflicts_last_hour",
     "gauge",
@@ -99,7 +99,7 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
   text.family(
     "mesh_mode",
     "gauge",
-    "The operating mode: 1 for the one it is in.",
+    "The operating mode: 1 for the current mode.",
     MODES.map((mode) => [{ mode }, mode === status.mode ? 1 : 0]),
   );
   const circuits = mesh.circuits.list();
@@ -130,10 +130,10 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
   text.one(
     "mesh_frozen_scopes",
     "gauge",
-    "Parts of the mesh that stand still, the whole being one.",
+    "Frozen scopes; the whole mesh counts as one.",
     status.frozen?.length ?? 0,
   );
-  text.one("mesh_uptime_seconds", "gauge", "Since the mesh started.", status.uptimeMs / 1_000);
+  text.one("mesh_uptime_seconds", "gauge", "Time since the mesh started.", status.uptimeMs / 1_000);
 }
 
 function writeDisk(text: MetricsText, { journal, droppedLogLines = 0 }: StatusDocument): void {
@@ -152,35 +152,45 @@ function writeStore(text: MetricsText, { store }: StatusDocument): void {
   text.one(
     "mesh_store_reachable",
     "gauge",
-    "1 while the log of conflicts can be written where it is kept.",
+    "1 while the conflict log's store is writable.",
     store && (store.reachable ? 1 : 0),
   );
-  text.one("mesh_store_waiting", "gauge", "Entries that wait to be written.", store?.waiting);
+  text.one(
+    "mesh_store_waiting",
+    "gauge",
+    "Conflict log entries waiting to be written.",
+    store?.waiting,
+  );
   text.one(
     "mesh_store_lost",
     "gauge",
-    "Conflicts known by their number only, until the log can be written again.",
+    "Conflicts that are only counted until the log is writable again.",
     store?.lost,
   );
 }
 
 function writeThreats(text: MetricsText, mesh: Mesh): void {
   const { open, found, weightsLocked, held, suspended } = mesh.threats.status();
-  text.one("mesh_threats_open", "gauge", "Threats that nobody has lifted yet.", open);
+  text.one("mesh_threats_open", "gauge", "Open threats.", open);
   text.family(
     "mesh_threats_total",
     "counter",
-    "Threats that were found, by kind.",
+    "Threats detected, by kind.",
     Object.entries(found).map(([kind, count]) => [{ kind }, count]),
   );
   text.one(
     "mesh_weights_locked",
     "gauge",
-    "1 while what agents say of their timing does not count.",
+    "1 while agents' self-reported timing is ignored.",
     weightsLocked ? 1 : 0,
   );
-  text.one("mesh_held", "gauge", "1 while it is frozen for a threat.", held ? 1 : 0);
-  text.one("mesh_operators_suspended", "gauge", "Operators who may only look.", suspended.length);
+  text.one("mesh_held", "gauge", "1 while the mesh is frozen because of a threat.", held ? 1 : 0);
+  text.one(
+    "mesh_operators_suspended",
+    "gauge",
+    "Suspended operators (read-only access).",
+    suspended.length,
+  );
 }
 
 function writeWorkers(text: MetricsText, mesh: Mesh): void {
@@ -197,7 +207,7 @@ function writeWorkers(text: MetricsText, mesh: Mesh): void {
       help,
       workers.map((worker) => [{ worker: worker.name }, value(worker)]),
     );
-  each("mesh_worker_up", "gauge", "1 while the worker takes turns.", ({ state }) =>
+  each("mesh_worker_up", "gauge", "1 while the worker is running turns.", ({ state }) =>
     state === "running" || state === "parked" ? 1 : 0,
   );
   each("mesh_worker_agents", "gauge", "Agents of a worker.", ({ agents }) => agents);
@@ -208,7 +218,7 @@ function writeWorkers(text: MetricsText, mesh: Mesh): void {
     "Restarts of a worker.",
     ({ restarts }) => restarts,
   );
-  each("mesh_worker_turn_seconds", "gauge", "Age of the turn that runs; 0 for none.", (worker) =>
+  each("mesh_worker_turn_seconds", "gauge", "Age of the running turn; 0 for none.", (worker) =>
     worker.current === undefined ? 0 : worker.current.sinceMs / 1_000,
   );
 }
@@ -265,7 +275,7 @@ function writeKpis(text: MetricsText, mesh: Mesh): void {
   text.family(
     "mesh_kpi_target",
     "gauge",
-    "Their targets.",
+    "Targets of the key performance indicators.",
     indicators.map((kpi) => [{ kpi: kpi.name, unit: unitOf(kpi) }, inUnit(kpi, kpi.target)]),
   );
   text.family(
@@ -292,7 +302,7 @@ function writeKpis(text: MetricsText, mesh: Mesh): void {
   text.one(
     "mesh_operations_out",
     "gauge",
-    "Operations that are out, of eight at most.",
+    "Operations in flight; at most eight.",
     mesh.live.operations().length,
   );
   text.one("mesh_operations_ended_total", "counter", "Operations ended.", mesh.live.endedCount);

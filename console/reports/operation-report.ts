@@ -181,16 +181,16 @@ export class OperationTally {
   document(): OperationDocument {
     const last = this.#last;
     if (last === undefined) throw new RangeError("operations: expected at least one, got 0");
-    const told = this.#missed ?? last;
+    const shown = this.#missed ?? last;
     const { elapsedMs, quorumMs, idleMs, p50, p95, p99 } = this.#results;
     const { ready, addressed } = this.#counts;
     return {
       ...this.#head,
       count: elapsedMs.length,
       achieved: this.#achieved,
-      status: told.status,
-      operationId: told.operationId,
-      quorum: told.quorum,
+      status: shown.status,
+      operationId: shown.operationId,
+      quorum: shown.quorum,
       ...this.#counts,
       skippedBy: this.#skippedBy,
       responseRate: ready / addressed,

@@ -103,7 +103,7 @@ describe("the report on a place", () => {
     );
   });
 
-  test("tells of tasks that take too long, by agents that are not slow for all that", () => {
+  test("reports overdue tasks of agents that are not otherwise slow", () => {
     const fake = meshOf({});
     const task = { agentClass: "CLASS_E_LOCAL", requires: [] } as const;
     const list = () => [

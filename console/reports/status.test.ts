@@ -14,7 +14,7 @@ function statusOf(change: FakeMesh["status_"]) {
   return statusDocument(mesh.status());
 }
 
-describe("the box of spec 7.1", () => {
+describe("the status box", () => {
   test("has the lines of the specification, number for number", () => {
     const status = statusOf({
       agents: { total: 30_000, active: 29_847, degraded: 100, offline: 50, quarantined: 3 },
@@ -40,7 +40,7 @@ describe("the box of spec 7.1", () => {
     );
   });
 
-  test("tells of signatures only when some were refused", () => {
+  test("reports signatures only when some were refused", () => {
     const trust = {
       ...{ level: "all", meshId: "", root: "", kept: false, signed: 9, verified: 7 },
       refused: Object.fromEntries(REFUSALS.map((reason) => [reason, 0])),
@@ -51,7 +51,7 @@ describe("the box of spec 7.1", () => {
     assert.include(box, "Trust: all, 7 batches verified, 2 refused");
   });
 
-  test("tells of circuits that are not closed, though all agents are active", () => {
+  test("reports circuits that are not closed, though all agents are active", () => {
     const status = statusOf({ openCircuits: { cluster: 1_000, sector: 2, global: 0 } });
     assert.match(renderStatus(status, PLAIN), /Circuits not closed: 1,000 cluster, 2 sector +│/);
   });
@@ -98,7 +98,7 @@ describe("the box of spec 7.1", () => {
   });
 });
 
-describe("the mode of spec 6.3", () => {
+describe("the operating mode", () => {
   const cases: [number, string][] = [
     [1_000, "FULL"],
     [950, "FULL"],

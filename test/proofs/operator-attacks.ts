@@ -471,7 +471,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "a page of another site, with the cookie that the browser sends along",
     reason: "origin",
     status: 403,
-    says: /pages of other origins are not answered/,
+    says: /cross-origin requests are not allowed/,
     attack: async (at) => {
       const { cookie } = await at.enrol("alice", "admin");
       return at.run("freeze", {}, { cookie, origin: "http://evil.example" });
@@ -481,7 +481,7 @@ export const ATTACKS: readonly Attack[] = [
     name: "something that has the cookie and does not say from which page it comes",
     reason: "origin",
     status: 403,
-    says: /origin: expected that of this page, got none/,
+    says: /origin: expected the dashboard's origin, got none/,
     attack: async (at) => {
       const { cookie } = await at.enrol("alice", "admin");
       return at.run("freeze", {}, { cookie, origin: null });

@@ -142,7 +142,7 @@ test("a login is for the page: models have the token", async () => {
   const { cookie } = await world.enrol("alice", "admin");
   const { status, message } = await world.ask("/mcp", { cookie });
   assert.equal(status, 401);
-  assert.match(message, /expected the token as a bearer, got a login/);
+  assert.match(message, /expected a bearer token, got a login/);
 });
 
 test("a page that was open when its session ended sees nothing more", async () => {
